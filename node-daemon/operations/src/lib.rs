@@ -13,6 +13,7 @@
 // Building a cluster.
 
 // Upgrades and migration.
+pub mod install;
 
 // Diagnosis.
 pub mod check;

@@ -1,4 +1,4 @@
-//! `install`: installs or removes the binary and its supporting files.
+//! Installs or removes the binary and its supporting files.
 //!
 //! Files of other packages are never touched: installed Pacemaker and corosync CLI tools stay, and work with this node
 //! too. Configuration, keys and the state directory are never written.
@@ -9,83 +9,90 @@ mod names;
 mod stand_ins;
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::{fs, io};
 
-use anstream::println;
-use clap::Args;
-pub(crate) use cluster_operations::systemd;
-pub(crate) use contents::ARBITER_UNIT;
-pub use contents::Link;
-use contents::{Content, Item, Part};
-pub(crate) use contents::{MESSAGING_UNIT, REMOTE_UNIT, UNIT};
-use files::Found;
+pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
+use self::contents::{Content, Item};
+use self::files::Found;
+use crate::input::FileError;
+use crate::systemd::{self, ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
-/// Options of `install`.
-#[derive(Debug, Clone, Args)]
-pub struct Arguments {
-    /// Install below this directory, as for a package, and leave the running system alone
-    #[arg(long, value_name = "DIR", default_value = "/")]
-    root: PathBuf,
-    /// Install one part only
-    #[arg(long, value_name = "PART")]
-    only: Option<Part>,
-    /// With --only names: leave the names to Pacemaker if this host may be using it, as a full install does
-    #[arg(long, requires = "only", conflicts_with = "remove")]
-    keep_stack: bool,
-    /// Show the changes without making them
-    #[arg(long)]
-    dry_run: bool,
-    /// Uninstall; configuration, keys and state are kept
-    #[arg(long)]
-    remove: bool,
+#[derive(Debug, Clone, Copy)]
+pub struct Options<'o> {
+    /// The running system is changed only if this is `/`.
+    pub root: &'o Path,
+    pub only: Option<Part>,
+    /// Leave the unit names to Pacemaker if this host may be using it. A full install always does.
+    pub keep_stack: bool,
+    pub dry_run: bool,
+    pub remove: bool,
 }
 
-/// What was done, or would be.
+#[derive(Debug)]
+pub enum Event {
+    /// Another stack keeps its unit names.
+    NamesKept {
+        stack: &'static str,
+        reason: &'static str,
+    },
+    /// A unit of another stack no longer starts at boot.
+    Disabled(&'static str),
+    MessagingNotStarted(io::Error),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(
+        "{0} is running; stop it first, which moves its resources to other nodes: systemctl disable --now {0}"
+    )]
+    NodeRunning(&'static str),
+    #[error(
+        "{ARBITER_UNIT} is running; stop it first, which takes its vote from every cluster: systemctl disable --now {ARBITER_UNIT}"
+    )]
+    ArbiterRunning,
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Systemd(#[from] io::Error),
+}
+
 #[derive(Debug, Default)]
-struct Outcome {
-    done: Vec<PathBuf>,
-    foreign: Vec<PathBuf>,
+pub struct Outcome {
+    /// The files that were installed or removed, or would be.
+    pub done: Vec<PathBuf>,
+    /// The files that belong to other packages.
+    pub foreign: Vec<PathBuf>,
 }
 
-/// Installs or removes; `program` is the command line of this program, and `links` are its other names.
-pub fn run(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> ExitCode {
-    match execute(arguments, program, links) {
-        Ok(outcome) => {
-            tell(arguments, &outcome);
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("{} install: {error}", cluster_configuration::program::name());
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn execute(arguments: &Arguments, program: clap::Command, links: Vec<Link>) -> io::Result<Outcome> {
-    let mut items = contents::all(program, links, is_debian(&arguments.root))?;
+/// Installs or removes the files.
+pub fn install(
+    options: &Options,
+    commands: &Commands,
+    on_event: &mut dyn FnMut(Event),
+) -> Result<Outcome, Error> {
+    let mut items = contents::all(commands, is_debian(options.root));
     items.extend(stand_ins::agents());
-    items.extend(stand_ins::schemas(&arguments.root)?);
-    items.retain(|item| arguments.only.is_none_or(|part| part.includes(item.part)));
-    if arguments.root != Path::new("/") {
-        return apply(arguments, &items);
+    items.extend(stand_ins::schemas(options.root).map_err(FileError::at(options.root))?);
+    items.retain(|item| options.only.is_none_or(|part| part.includes(item.part)));
+    if options.root != Path::new("/") {
+        return apply(options, &items);
     }
     let changes_units = items.iter().any(|item| matches!(item.part, Part::Node | Part::Names));
-    if arguments.remove {
-        prepare_removal(changes_units && !arguments.dry_run)?;
+    if options.remove {
+        prepare_removal(changes_units && !options.dry_run)?;
     } else if items.iter().any(|item| item.part == Part::Names) {
-        let keep_stack = arguments.keep_stack || arguments.only.is_none();
-        let taken = names::take(keep_stack, arguments.dry_run)?;
+        let keep_stack = options.keep_stack || options.only.is_none();
+        let taken = names::take(keep_stack, options.dry_run, on_event)?;
         items.retain(|item| item.part != Part::Names || taken.contains(&item.command.as_str()));
     }
-    let outcome = apply(arguments, &items)?;
-    if changes_units && !arguments.dry_run && systemd::is_booted() {
+    let outcome = apply(options, &items)?;
+    if changes_units && !options.dry_run && systemd::is_booted() {
         systemd::run(&["daemon-reload"])?;
         // A node that was started as a single unit goes on. This keeps corosync.service active for it, as `pcs` and
         // dependent units expect, and must not start sbd.
         if systemd::runs(UNIT) && !systemd::runs(MESSAGING_UNIT) {
             let start = systemd::run(&["start", "--job-mode=ignore-dependencies", MESSAGING_UNIT]);
-            start.unwrap_or_else(|error| eprintln!("node-daemon install: warning: {error}"));
+            start.unwrap_or_else(|error| on_event(Event::MessagingNotStarted(error)));
         }
     }
     Ok(outcome)
@@ -98,16 +105,12 @@ fn is_debian(root: &Path) -> bool {
 }
 
 /// Refuses while resources may run or the arbiter does. Messaging alone runs none, and is stopped if `removes_units`.
-fn prepare_removal(removes_units: bool) -> io::Result<()> {
+fn prepare_removal(removes_units: bool) -> Result<(), Error> {
     if let Some(unit) = [UNIT, REMOTE_UNIT].into_iter().find(|unit| systemd::runs(unit)) {
-        return Err(io::Error::other(format!(
-            "{unit} is running; stop it first, which moves its resources to other nodes: systemctl disable --now {unit}"
-        )));
+        return Err(Error::NodeRunning(unit));
     }
     if removes_units && systemd::runs(ARBITER_UNIT) {
-        return Err(io::Error::other(format!(
-            "{ARBITER_UNIT} is running; stop it first, which takes its vote from every cluster: systemctl disable --now {ARBITER_UNIT}"
-        )));
+        return Err(Error::ArbiterRunning);
     }
     if removes_units && systemd::runs(MESSAGING_UNIT) {
         systemd::run(&["stop", MESSAGING_UNIT])?;
@@ -115,7 +118,7 @@ fn prepare_removal(removes_units: bool) -> io::Result<()> {
     Ok(())
 }
 
-fn apply(arguments: &Arguments, items: &[Item]) -> io::Result<Outcome> {
+fn apply(options: &Options, items: &[Item]) -> Result<Outcome, Error> {
     let mut outcome = Outcome::default();
     // A command of another package keeps its own manual page and completions.
     let mut others: Vec<&str> = Vec::new();
@@ -123,85 +126,46 @@ fn apply(arguments: &Arguments, items: &[Item]) -> io::Result<Outcome> {
         if others.contains(&item.command.as_str()) {
             continue;
         }
-        let path = arguments.root.join(item.path.strip_prefix("/").unwrap_or(&item.path));
-        let named =
-            |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+        let path = options.root.join(item.path.strip_prefix("/").unwrap_or(&item.path));
+        let named = FileError::at(&path);
         let found = files::find(&path, &item.content).map_err(named)?;
         match (found, &item.content) {
-            (Found::Ours, Content::Obsolete(_)) if !arguments.dry_run => {
+            (Found::Ours, Content::Obsolete(_)) if !options.dry_run => {
                 fs::remove_file(&path).map_err(named)?;
             }
             (_, Content::Obsolete(_)) => {}
             (Found::Foreign, _) => {
                 others.push(&item.command);
-                outcome.foreign.push(path);
+                outcome.foreign.push(path.clone());
             }
-            (Found::Nothing, _) if arguments.remove => {}
+            (Found::Nothing, _) if options.remove => {}
             _ => {
-                match (arguments.dry_run, arguments.remove) {
+                match (options.dry_run, options.remove) {
                     (true, _) => {}
                     (false, true) => fs::remove_file(&path).map_err(named)?,
                     (false, false) => files::put(&path, &item.content).map_err(named)?,
                 }
-                outcome.done.push(path);
+                outcome.done.push(path.clone());
             }
         }
     }
     Ok(outcome)
 }
 
-fn tell(arguments: &Arguments, outcome: &Outcome) {
-    let verb = match (arguments.dry_run, arguments.remove) {
-        (true, false) => "Would install",
-        (true, true) => "Would remove",
-        (false, false) => "Installed",
-        (false, true) => "Removed",
-    };
-    if arguments.dry_run {
-        for path in &outcome.done {
-            println!("{verb} {}", path.display());
-        }
-    } else {
-        println!("{verb} {} files.", outcome.done.len());
-    }
-    if !outcome.foreign.is_empty() && !arguments.remove {
-        println!(
-            "{} files belong to another package and were not replaced:",
-            outcome.foreign.len()
-        );
-        for path in &outcome.foreign {
-            println!("    {}", path.display());
-        }
-    }
-    // A package installs the commands by themselves, and more after them.
-    let more = matches!(arguments.only, Some(Part::Commands | Part::Remote));
-    if more
-        || arguments.keep_stack
-        || arguments.remove
-        || arguments.dry_run
-        || arguments.root != Path::new("/")
-    {
-        return;
-    }
-    println!("Next steps:");
-    println!("    understudy check                      # is the configuration right?");
-    println!("    systemctl enable --now {UNIT}     # start this node now and at boot");
-}
-
 #[cfg(test)]
 mod tests {
-    use super::contents::PROGRAM;
     use super::*;
 
-    fn program() -> clap::Command {
-        clap::Command::new("node-daemon").subcommand(clap::Command::new("run"))
+    pub fn commands() -> Commands {
+        let links = vec!["cibadmin", "crm_mon", "pacemaker-remoted"];
+        let page = |name| (format!("/usr/share/man/man8/{name}.8").into(), MARK.into());
+        let documents = links.iter().map(|name| (*name, vec![page(*name)])).collect();
+        Commands { links, daemons: vec!["pacemaker-fenced"], documents }
     }
 
     fn with(root: &Path, remove: bool, dry_run: bool) -> Outcome {
-        let arguments =
-            Arguments { root: root.to_owned(), only: None, keep_stack: false, dry_run, remove };
-        let links = [crate::links(), vec![("pacemaker-remoted", None)]].concat();
-        execute(&arguments, program(), links).unwrap()
+        let options = Options { root, only: None, keep_stack: false, dry_run, remove };
+        install(&options, &commands(), &mut drop).unwrap()
     }
 
     fn files(root: &Path) -> Vec<PathBuf> {
@@ -225,7 +189,7 @@ mod tests {
         assert_eq!(files(root), [] as [PathBuf; 0], "a dry run writes nothing");
         let crm_mon = root.join("usr/sbin/crm_mon");
         fs::create_dir_all(root.join("usr/sbin")).unwrap();
-        fs::write(&crm_mon, "the classic tool").unwrap();
+        fs::write(&crm_mon, "Pacemaker's tool").unwrap();
 
         let first = with(root, false, false);
         assert_eq!(first.foreign, std::slice::from_ref(&crm_mon));

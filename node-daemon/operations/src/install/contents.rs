@@ -1,14 +1,12 @@
 //! The files that make up an installation.
 
-use std::io;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::daemons;
-use clap::{Command, ValueEnum};
-use clap_complete::Shell;
 use cluster_configuration::directories::UNIT_ALIASES;
 use cluster_configuration::program::LINK;
-pub use cluster_operations::systemd::{ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
+
+use crate::systemd::{ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
 /// File name of the program, and target of every link.
 pub const PROGRAM: &str = "node-daemon";
@@ -30,15 +28,8 @@ const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
 /// Marker in every installed text file, which identifies the file as ours.
 pub const MARK: &str = "Understudy";
 
-/// Where completions of a shell are looked for, and what comes before and after the command's name.
-const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
-    (Shell::Bash, "/usr/share/bash-completion/completions", "", ""),
-    (Shell::Zsh, "/usr/share/zsh/vendor-completions", "_", ""),
-    (Shell::Fish, "/usr/share/fish/vendor_completions.d", "", ".fish"),
-];
-
 /// A component that can be installed separately, with its manual pages and completions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     /// The binary and its systemd units
     Node,
@@ -88,7 +79,7 @@ pub enum Content {
 }
 
 pub fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
-    let part = if command == PROGRAM { Part::Node } else { Part::Commands };
+    let part = if [PROGRAM, LINK].contains(&command) { Part::Node } else { Part::Commands };
     Item { part, command: command.to_owned(), path: path.into(), content }
 }
 
@@ -136,30 +127,38 @@ fn node(is_debian: bool) -> Vec<Item> {
     items
 }
 
-/// The name of a link to the binary, and the options of that command if known.
-pub type Link = (&'static str, Option<Command>);
+/// The path and text of a manual page or completion script. The text contains [`MARK`].
+pub type Document = (PathBuf, Vec<u8>);
 
-/// All files, those of a command together and its program or link first; `program` is the command line of this
-/// program, and `links` are its other names.
-///
-/// # Errors
-/// None in practice: texts are written to memory.
-pub fn all(program: Command, links: Vec<Link>, is_debian: bool) -> io::Result<Vec<Item>> {
+/// The names under which the binary runs.
+#[derive(Debug)]
+pub struct Commands {
+    /// Links in `/usr/sbin`, besides `understudy`.
+    pub links: Vec<&'static str>,
+    /// Pacemaker's daemons, which other tools ask for metadata.
+    pub daemons: Vec<&'static str>,
+    /// By the name of the binary or link.
+    pub documents: BTreeMap<&'static str, Vec<Document>>,
+}
+
+/// All files. The binary or link of a command precedes its other files.
+pub fn all(commands: &Commands, is_debian: bool) -> Vec<Item> {
+    let documents = |name: &'static str| {
+        let own = commands.documents.get(name).into_iter().flatten();
+        own.map(move |(path, text)| item(name, path, Content::Text(text.clone())))
+    };
     let mut items = node(is_debian);
-    explain(PROGRAM, program.clone(), &mut items)?;
-    items.extend(own_link(program)?);
-    for (name, command) in links {
+    items.extend(documents(PROGRAM));
+    for &name in [LINK].iter().chain(&commands.links) {
         let path = format!("/usr/sbin/{name}");
         items.push(match name {
             REMOTE_DAEMON => Item { part: Part::Remote, ..item(name, path, Content::HardLink) },
             _ => item(name, path, Content::Link(PROGRAM.into())),
         });
-        if let Some(command) = command {
-            explain(name, command.name(name), &mut items)?;
-        }
+        items.extend(documents(name));
     }
     let program = Path::new("/usr/sbin").join(PROGRAM);
-    for name in daemons() {
+    for name in &commands.daemons {
         let [debian, other] = DAEMONS.map(|directory| Path::new(directory).join(name));
         if !is_debian {
             items.push(item(name, &debian, Content::Obsolete(program.clone())));
@@ -171,36 +170,7 @@ pub fn all(program: Command, links: Vec<Link>, is_debian: bool) -> io::Result<Ve
         ));
     }
     items.extend(aliases());
-    Ok(items)
-}
-
-/// The link `understudy`, with its completions and manual pages.
-fn own_link(program: Command) -> io::Result<impl Iterator<Item = Item>> {
-    let mut items = vec![item(LINK, format!("/usr/sbin/{LINK}"), Content::Link(PROGRAM.into()))];
-    explain(LINK, crate::manual::named(program, LINK), &mut items)?;
-    Ok(items.into_iter().map(|item| Item { part: Part::Node, ..item }))
-}
-
-/// Adds completions and manual pages.
-fn explain(name: &str, mut command: Command, items: &mut Vec<Item>) -> io::Result<()> {
-    command.build();
-    for (shell, directory, before, after) in COMPLETIONS {
-        let mut text = Vec::new();
-        clap_complete::generate(shell, &mut command, name, &mut text);
-        text.extend_from_slice(format!("\n# Installed by {MARK}.\n").as_bytes());
-        let path = format!("{directory}/{before}{name}{after}");
-        items.push(item(name, path, Content::Text(text)));
-    }
-    manual(name, &command, items)
-}
-
-/// The page of a command, and those of its subcommands.
-fn manual(name: &str, command: &Command, items: &mut Vec<Item>) -> io::Result<()> {
-    let title = command.get_display_name().unwrap_or(name).to_owned();
-    let text = crate::manual::page(name, command, MARK)?;
-    items.push(item(name, format!("/usr/share/man/man8/{title}.8"), Content::Text(text)));
-    let visible = |part: &&Command| !part.is_hide_set() && part.get_name() != "help";
-    command.get_subcommands().filter(visible).try_for_each(|part| manual(name, part, items))
+    items
 }
 
 #[cfg(test)]
@@ -209,8 +179,7 @@ mod tests {
 
     #[test]
     fn every_file_has_a_place_of_its_own_and_every_text_the_mark() {
-        let program = Command::new("node-daemon").subcommand(Command::new("run"));
-        let items = all(program, crate::links(), true).unwrap();
+        let items = all(&crate::install::tests::commands(), true);
         let mut paths: Vec<_> = items.iter().map(|item| &item.path).collect();
         paths.sort_unstable();
         paths.dedup();
@@ -227,13 +196,6 @@ mod tests {
         }
         let drop_in = "corosync-qdevice.service.d/understudy.conf";
         assert!(items.iter().any(|item| item.path.ends_with(drop_in)), "pcs starts that unit");
-        for page in ["crm_mon.8", "crm_simulate.8", "node-daemon-run.8", "understudy-run.8"] {
-            let item = items.iter().find(|item| item.path.ends_with(page)).expect(page);
-            let Content::Text(text) = &item.content else { panic!("{page}") };
-            for section in [".SH \"EXIT STATUS\"\n.TP", ".SH FILES\n.TP", ".SH EXAMPLES\n.TP"] {
-                assert!(String::from_utf8_lossy(text).contains(section), "{page}: {section}");
-            }
-        }
         let link = items.iter().find(|item| item.path.ends_with("sbin/understudy")).unwrap();
         assert_eq!(link.part, Part::Node);
     }

@@ -1,13 +1,13 @@
-//! The names of corosync's and Pacemaker's units. Whoever has them is the stack that `pcs` and a boot start.
+//! The names of corosync's and Pacemaker's units. `pcs` and a boot start the stack that has them.
 
 use std::io;
 use std::path::Path;
 
-use anstream::println;
 use cluster_configuration::directories::UNIT_ALIASES;
 
-use super::contents::{CLUSTER_ALIASES, FORMER_ALIASES, REMOTE_ALIAS, UNIT};
-use super::systemd;
+use super::Event;
+use super::contents::{CLUSTER_ALIASES, FORMER_ALIASES, REMOTE_ALIAS};
+use crate::systemd;
 
 /// Evidence that Pacemaker has run here.
 const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
@@ -60,7 +60,11 @@ fn reason_to_keep(names: &[Name], keep_stack: bool, was_used: bool) -> Option<&'
 ///
 /// # Errors
 /// If a unit whose name is taken cannot be disabled: it would start this node at boot.
-pub fn take(keep_stack: bool, dry_run: bool) -> io::Result<Vec<&'static str>> {
+pub fn take(
+    keep_stack: bool,
+    dry_run: bool,
+    on_event: &mut dyn FnMut(Event),
+) -> io::Result<Vec<&'static str>> {
     let groups = [
         ("Pacemaker", &CLUSTER_ALIASES[..], Path::new(CIB).exists()),
         ("Pacemaker Remote", &[REMOTE_ALIAS], true),
@@ -69,21 +73,13 @@ pub fn take(keep_stack: bool, dry_run: bool) -> io::Result<Vec<&'static str>> {
     for (stack, aliases, was_used) in groups {
         let names: Vec<Name> = aliases.iter().map(|(name, _)| Name::read(name)).collect();
         if let Some(reason) = reason_to_keep(&names, keep_stack, was_used) {
-            println!(
-                "{stack} {reason} on this host, so its units keep their names. To change over:"
-            );
-            println!(
-                "    node-daemon adopt                  # a running cluster; its resources go on"
-            );
-            println!(
-                "    node-daemon install --only names   # this host alone, while it is stopped"
-            );
+            on_event(Event::NamesKept { stack, reason });
             continue;
         }
         for ((alias, _), name) in aliases.iter().zip(names) {
             if name.is_installed && name.is_enabled && !name.is_ours && !dry_run {
                 systemd::run(&["disable", "--quiet", alias])?;
-                println!("Disabled {alias}. To start this node at boot, enable {UNIT}.");
+                on_event(Event::Disabled(alias));
             }
             taken.push(*alias);
         }

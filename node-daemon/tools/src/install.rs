@@ -1,0 +1,183 @@
+//! `install`: installs or removes the binary and its supporting files.
+
+use std::error::Error;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anstream::println;
+use clap::{Args, Command, ValueEnum};
+use clap_complete::Shell;
+use cluster_configuration::program::{self, LINK};
+use cluster_operations::install::{
+    self, Commands, Document, Event, MARK, Options, Outcome, PROGRAM,
+};
+pub(crate) use cluster_operations::systemd::{
+    self, ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT,
+};
+
+/// The name of a link to the binary, and the options of that command if known.
+pub type Link = (&'static str, Option<Command>);
+
+/// Where completions of a shell are looked for, and what comes before and after the command's name.
+const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
+    (Shell::Bash, "/usr/share/bash-completion/completions", "", ""),
+    (Shell::Zsh, "/usr/share/zsh/vendor-completions", "_", ""),
+    (Shell::Fish, "/usr/share/fish/vendor_completions.d", "", ".fish"),
+];
+
+/// Options of `install`.
+#[derive(Debug, Clone, Args)]
+pub struct Arguments {
+    /// Install below this directory, as for a package, and leave the running system alone
+    #[arg(long, value_name = "DIR", default_value = "/")]
+    root: PathBuf,
+    /// Install one part only
+    #[arg(long, value_name = "PART")]
+    only: Option<Part>,
+    /// With --only names: leave the names to Pacemaker if this host may be using it, as a full install does
+    #[arg(long, requires = "only", conflicts_with = "remove")]
+    keep_stack: bool,
+    /// Show the changes without making them
+    #[arg(long)]
+    dry_run: bool,
+    /// Uninstall; configuration, keys and state are kept
+    #[arg(long)]
+    remove: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// The binary and its systemd units
+    Node,
+    /// Links named after the CLI tools and agents of Pacemaker and corosync
+    Commands,
+    /// The names corosync.service, pacemaker.service and pacemaker_remote.service for its units
+    Names,
+    /// Only the pacemaker-remoted link
+    Remote,
+}
+
+/// Installs or removes; `program` is the command line of this program, and `links` are its other names.
+pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCode {
+    let Arguments { ref root, only, keep_stack, dry_run, remove } = *arguments;
+    let only = only.map(|part| match part {
+        Part::Node => install::Part::Node,
+        Part::Commands => install::Part::Commands,
+        Part::Names => install::Part::Names,
+        Part::Remote => install::Part::Remote,
+    });
+    let options = Options { root, only, keep_stack, dry_run, remove };
+    let execute = || -> Result<Outcome, Box<dyn Error>> {
+        Ok(install::install(&options, &commands(program, links)?, &mut print_event)?)
+    };
+    execute()
+        .inspect(|outcome| print_outcome(arguments, outcome))
+        .inspect_err(|error| eprintln!("{} install: {error}", program::name()))
+        .map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS)
+}
+
+fn commands(program: Command, links: Vec<Link>) -> io::Result<Commands> {
+    let names = links.iter().map(|(name, _)| *name).collect();
+    let own = [(PROGRAM, program.clone()), (LINK, crate::manual::named(program, LINK))];
+    let links = links.into_iter().filter_map(|(name, command)| Some((name, command?.name(name))));
+    let documents = links.chain(own).map(|(name, command)| Ok((name, documents(name, command)?)));
+    let documents = documents.collect::<io::Result<_>>()?;
+    Ok(Commands { links: names, daemons: Vec::from_iter(crate::daemons()), documents })
+}
+
+/// The completions and manual pages of a command.
+fn documents(name: &str, mut command: Command) -> io::Result<Vec<Document>> {
+    command.build();
+    let mut documents = Vec::new();
+    for (shell, directory, before, after) in COMPLETIONS {
+        let mut text = Vec::new();
+        clap_complete::generate(shell, &mut command, name, &mut text);
+        text.extend_from_slice(format!("\n# Installed by {MARK}.\n").as_bytes());
+        documents.push((format!("{directory}/{before}{name}{after}").into(), text));
+    }
+    manual(name, &command, &mut documents)?;
+    Ok(documents)
+}
+
+/// The page of a command, and those of its subcommands.
+fn manual(name: &str, command: &Command, pages: &mut Vec<Document>) -> io::Result<()> {
+    let path = format!("/usr/share/man/man8/{}.8", command.get_display_name().unwrap_or(name));
+    pages.push((path.into(), crate::manual::page(name, command, MARK)?));
+    let visible = |part: &&Command| !part.is_hide_set() && part.get_name() != "help";
+    command.get_subcommands().filter(visible).try_for_each(|part| manual(name, part, pages))
+}
+
+fn print_event(event: Event) {
+    match event {
+        Event::NamesKept { stack, reason } => println!(
+            "{stack} {reason} on this host, so its units keep their names. To change over:
+    node-daemon adopt                  # a running cluster; its resources go on
+    node-daemon install --only names   # this host alone, while it is stopped"
+        ),
+        Event::Disabled(unit) => {
+            println!("Disabled {unit}. To start this node at boot, enable {UNIT}.")
+        }
+        Event::MessagingNotStarted(error) => eprintln!("node-daemon install: warning: {error}"),
+    }
+}
+
+fn print_outcome(arguments: &Arguments, outcome: &Outcome) {
+    let verb = match (arguments.dry_run, arguments.remove) {
+        (true, false) => "Would install",
+        (true, true) => "Would remove",
+        (false, false) => "Installed",
+        (false, true) => "Removed",
+    };
+    if arguments.dry_run {
+        for path in &outcome.done {
+            println!("{verb} {}", path.display());
+        }
+    } else {
+        println!("{verb} {} files.", outcome.done.len());
+    }
+    if !outcome.foreign.is_empty() && !arguments.remove {
+        println!(
+            "{} files belong to another package and were not replaced:",
+            outcome.foreign.len()
+        );
+        for path in &outcome.foreign {
+            println!("    {}", path.display());
+        }
+    }
+    // A package installs the commands by themselves, and more after them.
+    let more = matches!(arguments.only, Some(Part::Commands | Part::Remote));
+    if more
+        || arguments.keep_stack
+        || arguments.remove
+        || arguments.dry_run
+        || arguments.root != Path::new("/")
+    {
+        return;
+    }
+    println!("Next steps:");
+    println!("    understudy check                      # is the configuration right?");
+    println!("    systemctl enable --now {UNIT}     # start this node now and at boot");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_document_has_a_path_of_its_own_and_the_mark() {
+        let program = Command::new("node-daemon").subcommand(Command::new("run"));
+        let documents = commands(program, crate::links()).unwrap().documents;
+        let mut texts = std::collections::BTreeMap::new();
+        for (path, text) in documents.values().flatten() {
+            let text = String::from_utf8_lossy(text);
+            assert!(text.contains(MARK) && texts.insert(path, text).is_none(), "{path:?}");
+        }
+        for page in ["crm_mon.8", "crm_simulate.8", "node-daemon-run.8", "understudy-run.8"] {
+            let text = &texts[&Path::new("/usr/share/man/man8").join(page)];
+            for section in [".SH \"EXIT STATUS\"\n.TP", ".SH FILES\n.TP", ".SH EXAMPLES\n.TP"] {
+                assert!(text.contains(section), "{page}: {section}");
+            }
+        }
+    }
+}
