@@ -14,6 +14,7 @@
 
 // Upgrades and migration.
 pub mod install;
+pub mod roll;
 
 // Diagnosis.
 pub mod check;

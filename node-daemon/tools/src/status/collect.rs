@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use cib_model::Document;
 use cluster_health::{Facts, Host, Probe};
+pub(crate) use cluster_operations::status::local_ring_addresses;
 use cluster_operations::status::{self, Options};
-pub(crate) use cluster_operations::status::{live_facts, local_ring_addresses};
 
 use super::Arguments;
 use crate::crm_verify::InstalledAgents;

@@ -12,7 +12,7 @@ use super::files::{Files, WAITING};
 use super::machine::{self, Action, Machine};
 use super::record::{Driver, Phase, Record, State};
 use super::view::{Job, View};
-use super::{POLL, store};
+use super::{Error, Event, POLL, store};
 use crate::calls::{self, CallError};
 use crate::status;
 
@@ -20,12 +20,12 @@ use crate::status;
 const NODE_MISSING: Duration = Duration::from_secs(120);
 
 /// The local node's facts, without reports.
-pub fn view(state: &Path) -> Result<View, String> {
-    fn known<T>(probe: Probe<T>) -> Result<T, String> {
+pub fn view(state: &Path) -> Result<View, Error> {
+    fn known<T>(probe: Probe<T>) -> Result<T, Error> {
         match probe {
             Probe::Known(fact) => Ok(fact),
-            Probe::Failed(reason) => Err(reason),
-            _ => Err("the cluster is not running on this host".to_owned()),
+            Probe::Failed(reason) => Err(Error::Query(reason)),
+            _ => Err(Error::NotRunning),
         }
     }
     // Each node checks its own corosync.conf.
@@ -43,7 +43,7 @@ pub fn view(state: &Path) -> Result<View, String> {
 pub fn view_with(
     state: &Path,
     requests: impl Iterator<Item = (String, Inspect)>,
-) -> Result<View, String> {
+) -> Result<View, Error> {
     let reports =
         requests.map(|(node, request)| (node.clone(), ask(state, &node, &request))).collect();
     Ok(View { reports, ..view(state)? })
@@ -55,20 +55,20 @@ pub fn appoint(
     record: &Record,
     next: Record,
     members: &[String],
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let (mut stored, mut next) = (record.clone(), next);
-    let mut reason = "no other node is online to drive the roll".to_owned();
+    let mut reason = Error::NoDriver;
     for node in next.drivers(members) {
         let driver = Driver { node: node.clone(), since: next.revision };
         next.state = State::Running(driver.clone());
         store::save(&stored, &next)?;
         match ask(state, &node, &Task::Drive { roll: next.id, driver }) {
             Ok(()) => return Ok(()),
-            Err(error) => reason = format!("{node} cannot drive the roll: {error}"),
+            Err(error) => reason = Error::DriverNotStarted { node, error },
         }
         (stored, next) = (next.clone(), next.with_step(|_| ()));
     }
-    store::save(&stored, &Record { state: State::Stopped(reason.clone()), ..next })?;
+    store::save(&stored, &Record { state: State::Stopped(reason.to_string()), ..next })?;
     Err(reason)
 }
 
@@ -78,13 +78,14 @@ pub fn conclude(
     record: &Record,
     last: &Record,
     members: &[String],
-) -> Result<(), String> {
+    on_event: &mut dyn FnMut(Event),
+) -> Result<(), Error> {
     for node in members {
         if let Err(error) = ask(state, node, &Conclude(last.clone())) {
-            eprintln!("failed to store the result on {node}: {error}");
+            on_event(Event::ResultNotStored { node: node.clone(), error });
         }
     }
-    Ok(store::remove(record, last)?)
+    store::remove(record, last)
 }
 
 struct Driving<'d> {
@@ -100,14 +101,19 @@ struct Driving<'d> {
 }
 
 /// Drives until the roll stops or is over, or has another driver.
-pub fn drive(state: &Path, roll: u64, driver: &Driver) -> Result<(), String> {
-    let _lock = Files::of(state, roll).lock(&driver_file(driver)).map_err(|it| it.to_string())?;
+pub fn drive(
+    state: &Path,
+    roll: u64,
+    driver: &Driver,
+    on_event: &mut dyn FnMut(Event),
+) -> Result<(), Error> {
+    let _lock = Files::of(state, roll).lock(&driver_file(driver))?;
     let (machine, began) = (Machine::default(), Instant::now());
     let mut driving =
         Driving { state, roll, driver, machine, began, is_appointed: false, waits: 0 };
     let mut succeeded = began;
     loop {
-        match driving.turn() {
+        match driving.turn(on_event) {
             Ok(None) => return Ok(()),
             Ok(Some(pause)) => {
                 succeeded = Instant::now();
@@ -115,7 +121,7 @@ pub fn drive(state: &Path, roll: u64, driver: &Driver) -> Result<(), String> {
             }
             Err(error) if succeeded.elapsed() >= NODE_MISSING => return Err(error),
             Err(error) => {
-                driving.note(&error);
+                driving.note(&error.to_string());
                 thread::sleep(POLL);
             }
         }
@@ -124,7 +130,7 @@ pub fn drive(state: &Path, roll: u64, driver: &Driver) -> Result<(), String> {
 
 impl Driving<'_> {
     /// Takes one action. Returns the time until the next, if this process still drives.
-    fn turn(&mut self) -> Result<Option<Duration>, String> {
+    fn turn(&mut self, on_event: &mut dyn FnMut(Event)) -> Result<Option<Duration>, Error> {
         let before = view(self.state)?;
         let Some(record) = self.own_record(&before)? else { return Ok(None) };
         let view = view_with(self.state, requests(&record, before.members()))?;
@@ -141,11 +147,7 @@ impl Driving<'_> {
             }
             (Action::Save(next), _) => {
                 store::save(&record, &next)?;
-                println!(
-                    "roll {}: {:?}",
-                    next.summary(),
-                    next.current().map_or(Phase::Done, |it| it.phase)
-                );
+                on_event(Event::Advanced(next));
             }
             (Action::Launch, Some(step)) => {
                 let task =
@@ -153,7 +155,7 @@ impl Driving<'_> {
                 self.launch(&record, &view, &step.node, &task)?;
             }
             (Action::HandOver, _) => appoint(state, &record, record.with_step(|_| ()), &members)?,
-            _ => conclude(state, &record, &record.with_state(State::Finished), &members)?,
+            _ => conclude(state, &record, &record.with_state(State::Finished), &members, on_event)?,
         }
         self.note("");
         self.waits = 0;
@@ -161,14 +163,13 @@ impl Driving<'_> {
     }
 
     /// Without an answer, the command may have taken the node down at once. The next report shows that.
-    fn launch(&self, record: &Record, view: &View, node: &str, task: &Task) -> Result<(), String> {
+    fn launch(&self, record: &Record, view: &View, node: &str, task: &Task) -> Result<(), Error> {
         match calls::ask(self.state, node, task, TIMEOUT) {
             Err(CallError::Failed(error)) if !self.has_started(record, node) => {
                 let reason = format!("failed to start the command on {node}: {error}");
-                Ok(store::save(record, &machine::stop(record, view, reason))?)
+                store::save(record, &machine::stop(record, view, reason))
             }
-            Err(error) => Err(error.to_string()),
-            Ok(()) => Ok(()),
+            result => Ok(result?),
         }
     }
 
@@ -179,11 +180,11 @@ impl Driving<'_> {
         !report.is_ok_and(|report| report.job == Job::NotStarted)
     }
 
-    fn own_record(&mut self, view: &View) -> Result<Option<Record>, String> {
+    fn own_record(&mut self, view: &View) -> Result<Option<Record>, Error> {
         let record = store::read(&view.cib)?.filter(|record| record.id == self.roll);
         self.is_appointed |= record.as_ref().is_some_and(|it| it.revision >= self.driver.since);
         if !self.is_appointed {
-            return Err("this node's CIB does not show the roll".to_owned());
+            return Err(Error::NotAppointed);
         }
         Ok(record.filter(|record| record.state == State::Running(self.driver.clone())))
     }

@@ -9,35 +9,22 @@ use cluster_client::edit::attribute::Selector;
 use cluster_client::fencer::element;
 use cluster_health::ROLL_SUMMARY;
 
+use super::Error;
 use super::plan::is_on;
 use super::record::{Record, Step};
 use super::view::{self, STANDBY};
 
 /// The id of the set, and the name of the option that has the record.
-const NAME: &str = "understudy-roll";
+pub const NAME: &str = "understudy-roll";
 const SECTION: &str = "crm_config";
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("another command has changed the roll; see its --status")]
-    Conflict,
-    #[error("{0}")]
-    Other(String),
-}
 
 impl From<CibError> for Error {
     fn from(error: CibError) -> Error {
         // ENXIO: the earlier revision is gone. EEXIST and ENOTUNIQ: there is a set already.
         match error {
             CibError::Refused { code: -6 | -17 | -76, .. } => Error::Conflict,
-            error => Error::Other(error.to_string()),
+            error => Error::Cib(error),
         }
-    }
-}
-
-impl From<Error> for String {
-    fn from(error: Error) -> String {
-        error.to_string()
     }
 }
 
@@ -45,22 +32,17 @@ fn connect() -> Result<Cib, CibError> {
     Cib::connect(&Place::from_environment(), "roll")
 }
 
-pub fn read(cib: &Document) -> Result<Option<Record>, String> {
+pub fn read(cib: &Document) -> Result<Option<Record>, Error> {
     let options = cib.root().child("configuration").and_then(|all| all.child(SECTION));
     let mut pairs = options.into_iter().flat_map(Element::descendants);
     let Some(pair) = pairs.find(|pair| pair.attribute("name") == Some(NAME)) else {
         return Ok(None);
     };
-    serde_json::from_str(pair.attribute("value").unwrap_or_default()).map_err(|error| {
-        format!(
-            "the roll's record is invalid ({error}); remove it with: \
-             cibadmin --delete --xpath \"//cluster_property_set[@id='{NAME}']\""
-        )
-    })
+    serde_json::from_str(pair.attribute("value").unwrap_or_default()).map_err(Error::InvalidRecord)
 }
 
-pub fn load() -> Result<Option<Record>, String> {
-    read(&connect().and_then(|mut cib| cib.query()).map_err(|error| error.to_string())?)
+pub fn load() -> Result<Option<Record>, Error> {
+    read(&connect().and_then(|mut cib| cib.query()).map_err(Error::Cib)?)
 }
 
 /// Fails if a roll is unfinished.
@@ -82,8 +64,16 @@ pub fn save(old: &Record, new: &Record) -> Result<(), Error> {
 
 /// As [`save`], but leaves no record.
 pub fn remove(old: &Record, last: &Record) -> Result<(), Error> {
-    let set = element("cluster_property_set", &[("id", NAME)]);
-    replace(old, last, [Edit::new(Operation::Delete, SECTION, set)])
+    replace(old, last, [deletion()])
+}
+
+/// Removes a record that cannot be read.
+pub fn discard() -> Result<(), Error> {
+    Ok(connect()?.apply(&[deletion()])?)
+}
+
+fn deletion() -> Edit {
+    Edit::new(Operation::Delete, SECTION, element("cluster_property_set", &[("id", NAME)]))
 }
 
 fn replace(

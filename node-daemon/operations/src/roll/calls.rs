@@ -1,4 +1,4 @@
-//! What a roll asks of each node.
+//! The calls of a roll.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -11,23 +11,19 @@ use super::files::{COMMAND, DRIVER, Files, RESULT, WAITING};
 use super::record::{Driver, Record};
 use super::view::{Concern, Job, Kind, Report};
 use super::{host, job};
-use crate::calls::{self, Call, Here};
+use crate::calls::{self, Call, CallError, Here};
 
 pub const TIMEOUT: Duration = Duration::from_secs(40);
 /// For a detached process to begin its work.
 const STARTUP: Duration = Duration::from_secs(30);
 
-pub fn ask<C: Call>(state: &Path, node: &str, call: &C) -> Result<C::Answer, String> {
-    calls::ask(state, node, call, TIMEOUT).map_err(|error| error.to_string())
-}
-
-fn text(error: io::Error) -> String {
-    error.to_string()
+pub fn ask<C: Call>(state: &Path, node: &str, call: &C) -> Result<C::Answer, CallError> {
+    calls::ask(state, node, call, TIMEOUT)
 }
 
 /// The work of a detached process, which may be of a later release than the node that starts it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Task {
+pub enum Task {
     Drive { roll: u64, driver: Driver },
     Run { roll: u64, node: String, attempt: u32 },
 }
@@ -36,9 +32,9 @@ pub(crate) enum Task {
 impl Call for Task {
     const NAME: &'static str = "roll-start";
     type Answer = ();
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
+    fn answer(self, here: &Here) -> io::Result<()> {
         let has_begun = || -> io::Result<bool> {
             match &self {
                 Task::Drive { roll, driver } => {
@@ -52,23 +48,19 @@ impl Call for Task {
         if let Task::Run { roll, .. } = self
             && !Files::of(&here.state, roll).path(COMMAND).exists()
         {
-            return Err("the node does not have the command; abort this roll".to_owned());
+            return Err(io::Error::other("the node does not have the command; abort this roll"));
         }
-        let start = || {
-            let (state, task) = (std::path::absolute(&here.state)?, serde_json::to_string(&self)?);
-            host::detach(&["roll", "--state", &state.to_string_lossy(), "--serve", &task])?;
-            let deadline = Instant::now() + STARTUP;
-            while !has_begun()? {
-                if Instant::now() >= deadline {
-                    return Err(io::Error::other(
-                        "its process did not start; see the node's journal",
-                    ));
-                }
-                thread::sleep(Duration::from_millis(20));
+
+        let (state, task) = (std::path::absolute(&here.state)?, serde_json::to_string(&self)?);
+        host::detach(&["roll", "--state", &state.to_string_lossy(), "--serve", &task])?;
+        let deadline = Instant::now() + STARTUP;
+        while !has_begun()? {
+            if Instant::now() >= deadline {
+                return Err(io::Error::other("its process did not start; see the node's journal"));
             }
-            Ok(())
-        };
-        start().map_err(text)
+            thread::sleep(Duration::from_millis(20));
+        }
+        Ok(())
     }
 }
 
@@ -78,7 +70,7 @@ pub fn driver_file(driver: &Driver) -> String {
 
 /// Stores the command, and deletes the files of earlier rolls.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Prepare {
+pub struct Prepare {
     pub roll: u64,
     pub command: Vec<String>,
 }
@@ -86,35 +78,32 @@ pub(crate) struct Prepare {
 impl Call for Prepare {
     const NAME: &'static str = "roll-prepare";
     type Answer = ();
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
+    fn answer(self, here: &Here) -> io::Result<()> {
         let files = Files::only(&here.state, self.roll);
-        files.and_then(|files| files.write(COMMAND, &self.command)).map_err(text)
+        files.and_then(|files| files.write(COMMAND, &self.command))
     }
 }
 
 /// Stores the last revision of a record, and deletes the command.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Conclude(pub Record);
+pub struct Conclude(pub Record);
 
 impl Call for Conclude {
     const NAME: &'static str = "roll-conclude";
     type Answer = ();
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
-        let conclude = || {
-            let files = Files::only(&here.state, self.0.id)?;
-            files.remove(COMMAND)?;
-            files.write(RESULT, &self.0)
-        };
-        conclude().map_err(text)
+    fn answer(self, here: &Here) -> io::Result<()> {
+        let files = Files::only(&here.state, self.0.id)?;
+        files.remove(COMMAND)?;
+        files.write(RESULT, &self.0)
     }
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Inspect {
+pub struct Inspect {
     pub roll: u64,
     pub attempt: u32,
     /// Whether to assess the cluster's health too, which takes a run of the scheduler.
@@ -124,13 +113,12 @@ pub(crate) struct Inspect {
 impl Call for Inspect {
     const NAME: &'static str = "roll-inspect";
     type Answer = Report;
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<Report, String> {
+    fn answer(self, here: &Here) -> io::Result<Report> {
         // The job comes first: a reboot that it has requested is pending by the time that it has ended.
-        let (job, rebooted) =
-            job::inspect(&Files::of(&here.state, self.roll), self.attempt).map_err(text)?;
-        let mut rolls = Files::all(&here.state).map_err(text)?.into_iter();
+        let (job, rebooted) = job::inspect(&Files::of(&here.state, self.roll), self.attempt)?;
+        let mut rolls = Files::all(&here.state)?.into_iter();
         let is_busy = rolls.any(|files| files.is_locked(job::LOCK).unwrap_or(false));
         let unsettled =
             is_busy.then_some("the command of a roll still runs").or_else(host::unsettled);
@@ -168,7 +156,7 @@ fn concern(finding: &Finding) -> Option<Concern> {
 
 /// Asks what a driver waits for. The answer is `None` if it does not run.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub struct Progress {
     pub roll: u64,
     pub driver: Driver,
 }
@@ -176,18 +164,18 @@ pub(crate) struct Progress {
 impl Call for Progress {
     const NAME: &'static str = "roll-progress";
     type Answer = Option<String>;
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<Option<String>, String> {
+    fn answer(self, here: &Here) -> io::Result<Option<String>> {
         let files = Files::of(&here.state, self.roll);
         let waiting = std::fs::read_to_string(files.path(WAITING)).unwrap_or_default();
-        Ok(files.is_locked(&driver_file(&self.driver)).map_err(text)?.then_some(waiting))
+        Ok(files.is_locked(&driver_file(&self.driver))?.then_some(waiting))
     }
 }
 
 /// Reads the command's output. The answer is a part of it, and the offset of the next.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Output {
+pub struct Output {
     pub roll: u64,
     pub attempt: u32,
     pub offset: u64,
@@ -196,10 +184,10 @@ pub(crate) struct Output {
 impl Call for Output {
     const NAME: &'static str = "roll-output";
     type Answer = (Vec<u8>, u64);
-    type Error = String;
+    type Error = io::Error;
 
-    fn answer(self, here: &Here) -> Result<Self::Answer, String> {
+    fn answer(self, here: &Here) -> io::Result<Self::Answer> {
         let files = Files::of(&here.state, self.roll);
-        files.chunk(&job::output_file(self.attempt), self.offset).map_err(text)
+        files.chunk(&job::output_file(self.attempt), self.offset)
     }
 }

@@ -7,7 +7,7 @@ use std::{env, fs, io};
 
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 
-use crate::install::systemd::is_booted;
+use crate::systemd::{self, is_booted};
 
 /// The start of the names of our transient units.
 const UNIT: &str = "understudy-roll-";
@@ -50,7 +50,7 @@ pub fn unsettled() -> Option<&'static str> {
     if is_shutting_down() {
         return Some("a shutdown is in progress");
     }
-    let units = ["understudy.service", "understudy-messaging.service"];
+    let units = [systemd::UNIT, systemd::MESSAGING_UNIT];
     let has_job = jobs.split_whitespace().any(|word| units.contains(&word));
     has_job.then_some("the cluster daemons are starting or stopping")
 }

@@ -8,6 +8,9 @@ use cluster_client::edit::attribute::Setting;
 use cluster_health::{FenceOperation, Membership};
 use serde::{Deserialize, Serialize};
 
+use super::Refusal;
+use crate::calls::CallError;
+
 pub const STANDBY: &str = "standby";
 
 /// The cluster as one node sees it.
@@ -16,11 +19,11 @@ pub struct View {
     pub now: DateTime,
     pub membership: Membership,
     pub fencing: Vec<FenceOperation>,
-    /// What nodes have reported, or why they have not. The reports are older than the other facts.
-    pub reports: BTreeMap<String, Result<Report, String>>,
+    /// The reports of the nodes are older than the other facts.
+    pub reports: BTreeMap<String, Result<Report, CallError>>,
 }
 
-/// What only a node itself knows.
+/// The facts that only a node itself knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub job: Job,
@@ -89,10 +92,13 @@ impl Report {
 }
 
 impl View {
-    pub fn report(&self, node: &str) -> Result<&Report, String> {
-        let report = self.reports.get(node).map(|report| report.as_ref().map_err(String::as_str));
-        let report = report.unwrap_or(Err("the node is offline"));
-        report.map_err(|error| format!("no answer from {node}: {error}"))
+    pub fn report(&self, node: &str) -> Result<&Report, Refusal> {
+        let reason = match self.reports.get(node) {
+            Some(Ok(report)) => return Ok(report),
+            Some(Err(error)) => error.to_string(),
+            None => "the node is offline".to_owned(),
+        };
+        Err(Refusal::NoAnswer { node: node.to_owned(), reason })
     }
 
     /// The members of this partition.

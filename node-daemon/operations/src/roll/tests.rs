@@ -54,7 +54,7 @@ fn cluster(resources: &str, constraints: &str) -> View {
     View { cib, now, membership, fencing: Vec::new(), reports }
 }
 
-fn order(view: &View, options: &Options, nodes: &[&str]) -> Result<String, String> {
+fn order(view: &View, options: &Options, nodes: &[&str]) -> Result<String, super::Refusal> {
     let nodes: Vec<String> = nodes.iter().map(|node| (*node).to_owned()).collect();
     Ok(Planner::new(view, options)?.plan(&nodes)?.into_iter().map(|step| step.node).collect())
 }
@@ -74,7 +74,7 @@ fn a_resource_moves_once_and_the_local_node_comes_as_late_as_that_allows() {
 fn a_step_that_loses_a_resource_is_refused_unless_that_is_allowed() {
     let bans = prefers("g", "a", "-INFINITY") + &prefers("g", "c", "-INFINITY");
     let view = cluster(&format!(r#"<group id="g">{WEB}</group>"#), &bans);
-    let refusal = order(&view, &Options::default(), &NODES).unwrap_err();
+    let refusal = order(&view, &Options::default(), &NODES).unwrap_err().to_string();
     assert!(refusal.starts_with("without b, web would not be running"), "{refusal}");
     assert_eq!(order(&view, &Options::default(), &["a", "c"]).unwrap(), "ac");
     for id in ["web", "g"] {
@@ -96,7 +96,7 @@ fn clones_and_bundles_may_lose_instances_but_not_their_last_promoted_one() {
         value: Some("5".into()),
     };
     happen(&mut view, score("a"));
-    let refusal = order(&view, &Options::default(), &["a"]).unwrap_err();
+    let refusal = order(&view, &Options::default(), &["a"]).unwrap_err().to_string();
     assert!(refusal.starts_with("without a, web would not be promoted"), "{refusal}");
     let value = Some("3".into());
     happen(&mut view, Event::Attribute { node: "b".into(), name: "master-web".into(), value });
@@ -120,7 +120,7 @@ fn a_resource_that_standby_does_not_move_is_refused() {
     let mut view = cluster(WEB, &prefers("web", "b", "10"));
     let value = Some("true".into());
     happen(&mut view, Event::Attribute { node: "b".into(), name: "maintenance".into(), value });
-    let refusal = order(&view, &Options::default(), &["b"]).unwrap_err();
+    let refusal = order(&view, &Options::default(), &["b"]).unwrap_err().to_string();
     assert!(refusal.contains("does not take web off b"), "{refusal}");
 }
 

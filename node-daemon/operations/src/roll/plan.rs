@@ -9,6 +9,7 @@ use policy_engine::forecast::{
 };
 use policy_engine::status::{Instance, InstanceKind, Status};
 
+use super::Refusal;
 use super::record::{Instances, Options};
 use super::view::{Kind, View};
 
@@ -35,18 +36,13 @@ pub struct Planner<'v> {
 }
 
 impl<'v> Planner<'v> {
-    pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, String> {
+    pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, Refusal> {
         let settled = settle(&view.cib, view.now, &Assumptions::default());
-        Ok(Planner {
-            view,
-            options,
-            status: Status::of(&view.cib, view.now),
-            settled: settled.map_err(|error| error.to_string())?,
-        })
+        Ok(Planner { view, options, status: Status::of(&view.cib, view.now), settled: settled? })
     }
 
     /// The steps for `nodes`, in the order that interrupts resources least.
-    pub fn plan(&self, nodes: &[String]) -> Result<Vec<Planned>, String> {
+    pub fn plan(&self, nodes: &[String]) -> Result<Vec<Planned>, Refusal> {
         self.check_peers()?;
         for node in nodes {
             self.check_node(node, &[Kind::Fault, Kind::Outage])?;
@@ -55,33 +51,35 @@ impl<'v> Planner<'v> {
     }
 
     /// No other node may be about to go down, as after an aborted roll. Older releases cannot report that.
-    fn check_peers(&self) -> Result<(), String> {
+    fn check_peers(&self) -> Result<(), Refusal> {
         let mut reports = self.view.reports.iter();
         let unsettled = reports
             .find_map(|(node, report)| Some((node, report.as_ref().ok()?.unsettled.as_ref()?)));
-        unsettled.map_or(Ok(()), |(node, reason)| Err(format!("on {node}, {reason}")))
+        unsettled.map_or(Ok(()), |(node, reason)| {
+            Err(Refusal::MayGoDown { node: node.clone(), reason: reason.clone() })
+        })
     }
 
     /// Whether a node is up and sees a healthy cluster.
-    pub fn check_health(&self, node: &str, kinds: &[Kind]) -> Result<(), String> {
+    pub fn check_health(&self, node: &str, kinds: &[Kind]) -> Result<(), Refusal> {
         let report = self.view.report(node)?;
         self.check_peers()?;
         if let Some(concern) = report.concerns(kinds, &self.options.ignore).next() {
-            return Err(format!("{node} reports: {concern}"));
+            return Err(Refusal::Unhealthy { node: node.to_owned(), concern: concern.clone() });
         }
         match self.settled.before.up.iter().any(|up| up == node) {
             true => Ok(()),
-            false => Err(format!("{node} is not online")),
+            false => Err(Refusal::NotOnline(node.to_owned())),
         }
     }
 
     /// The same, and whether the others keep quorum without it.
-    pub fn check_node(&self, node: &str, kinds: &[Kind]) -> Result<(), String> {
+    pub fn check_node(&self, node: &str, kinds: &[Kind]) -> Result<(), Refusal> {
         self.check_health(node, kinds)?;
         check_quorum(&self.view.membership, node)
     }
 
-    fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), String> {
+    fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), Refusal> {
         let local = &self.view.membership.local;
         let mut candidates: Vec<&String> = nodes.iter().collect();
         // An empty node goes first, so that the resources of the next one can move to a node that is done.
@@ -105,13 +103,15 @@ impl<'v> Planner<'v> {
     }
 
     /// Simulates one step, and returns the cluster after it.
-    pub fn step(&self, from: &Forecast, node: &str) -> Result<(Planned, Forecast), String> {
+    pub fn step(&self, from: &Forecast, node: &str) -> Result<(Planned, Forecast), Refusal> {
         let then = |forecast: &Forecast, events: &[Event]| {
-            let next = forecast.then(events).map_err(|error| error.to_string())?;
+            let next = forecast.then(events)?;
             match (next.fenced.first(), &next.end) {
-                (Some(fenced), _) => Err(format!("without {node}, {fenced} would be fenced")),
+                (Some(fenced), _) => {
+                    Err(Refusal::WouldFence { node: node.to_owned(), target: fenced.clone() })
+                }
                 (None, End::Loop { .. } | End::Limit) => {
-                    Err(format!("without {node}, the cluster is not stable: {}", next.end))
+                    Err(Refusal::Unstable { node: node.to_owned(), end: next.end.clone() })
                 }
                 _ => Ok(next),
             }
@@ -125,9 +125,7 @@ impl<'v> Planner<'v> {
         for forecast in [&drained, &gone] {
             if let Some((id, state)) = self.lost(&before, &forecast.after) {
                 let reason = forecast.reason(&id).map(|it| format!(" {it}")).unwrap_or_default();
-                return Err(format!(
-                    "without {node}, {id} would not be {state}.{reason} (--allow-stop {id} overrides this)"
-                ));
+                return Err(Refusal::WouldStop { node: node.to_owned(), id, state, reason });
             }
         }
         // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
@@ -140,11 +138,9 @@ impl<'v> Planner<'v> {
         Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))
     }
 
-    pub fn check_empty(&self, places: &Places, node: &str) -> Result<(), String> {
+    pub fn check_empty(&self, places: &Places, node: &str) -> Result<(), Refusal> {
         self.active_on(places, node).first().map_or(Ok(()), |id| {
-            Err(format!(
-                "standby does not take {id} off {node}; is it unmanaged or in maintenance?"
-            ))
+            Err(Refusal::NotDrained { node: node.to_owned(), id: (*id).to_owned() })
         })
     }
 
@@ -244,18 +240,16 @@ pub fn resources(cib: &Document) -> BTreeMap<&str, Element<'_>> {
 }
 
 /// The quorum device's votes count only while it casts them. A tie-breaker is not relied on.
-fn check_quorum(membership: &Membership, node: &str) -> Result<(), String> {
+fn check_quorum(membership: &Membership, node: &str) -> Result<(), Refusal> {
     let Membership { votes, needed, quorate, .. } = *membership;
     let (own, others): (Vec<_>, Vec<_>) = membership.nodes.iter().partition(|it| it.name == node);
     let left = votes.saturating_sub(own.iter().filter_map(|it| it.votes).sum());
     if !quorate {
-        Err("this partition has no quorum".to_owned())
+        Err(Refusal::NoQuorum)
     } else if others.iter().all(|other| other.votes.is_none()) {
-        Err(format!("without {node}, no node would be left"))
+        Err(Refusal::LastNode(node.to_owned()))
     } else if left < needed {
-        Err(format!(
-            "without {node}, quorum would be lost: it needs {needed} votes, and {left} would be left"
-        ))
+        Err(Refusal::WouldLoseQuorum { node: node.to_owned(), needed, left })
     } else {
         Ok(())
     }

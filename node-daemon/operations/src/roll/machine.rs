@@ -7,13 +7,14 @@ use cluster_client::{in_flight, scheduled, summary};
 use super::plan::{Planner, is_on};
 use super::record::{Baseline, Options, Phase, Record, Standby, State, Step};
 use super::view::{self, Job, Kind, Report, View};
+use super::{Error, Refusal};
 
 /// Seconds that a problem may last before it stops the roll: agents set scores and attributes after a delay.
 const GRACE: u64 = 30;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Action {
-    /// For what.
+    /// With the reason.
     Wait(String),
     /// Store this revision, together with the changes of standby that it implies.
     Save(Record),
@@ -101,16 +102,13 @@ fn is_untouched(step: &Step) -> bool {
 }
 
 /// The revision that runs the command once more on the current node.
-pub fn retry(record: &Record) -> Result<Record, String> {
+pub fn retry(record: &Record) -> Result<Record, Error> {
     match record.current().map(|step| step.phase) {
         Some(Phase::Running | Phase::Returning) => Ok(record.with_step(|step| {
             (step.phase, step.attempt) = (Phase::Draining, step.attempt.saturating_add(1));
             step.accepted = false;
         })),
-        _ => {
-            Err("the roll has not stopped at a node's command; resume it without --retry"
-                .to_owned())
-        }
+        _ => Err(Error::NothingToRetry),
     }
 }
 
@@ -133,7 +131,8 @@ pub fn may_release(step: &Step, report: Option<&Report>) -> bool {
 
 fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle> {
     let (node, options) = (step.node.as_str(), &record.options);
-    let problem = |reason| Problem(reason, GRACE.min(options.timeout));
+    let pending = |refusal: Refusal| Pending(refusal.to_string());
+    let problem = |refusal: Refusal| Problem(refusal.to_string(), GRACE.min(options.timeout));
     let enter = |phase| Ok(Action::Save(record.with_step(|step| step.phase = phase)));
     if step.phase != Phase::Waiting {
         check_incidents(step, view, options)?;
@@ -151,7 +150,8 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
             enter(Phase::Running)
         }
         Phase::Running => {
-            let report = view.report(node).map_err(|why| Problem(why, options.boot_timeout))?;
+            let report =
+                view.report(node).map_err(|why| Problem(why.to_string(), options.boot_timeout))?;
             if report.job == Job::NotStarted {
                 // The roll may have been stopped for a long time.
                 check_drained(step, &idle()?).map_err(problem)?;
@@ -161,16 +161,16 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
             enter(Phase::Returning)
         }
         Phase::Returning => {
-            let report = view.report(node).map_err(Pending)?;
+            let report = view.report(node).map_err(pending)?;
             if options.expect_reboot && !report.rebooted && !step.accepted {
                 return Err(Pending(format!("{node} has not rebooted")));
             }
-            idle()?.check_health(node, &[Kind::Fault]).map_err(Pending)?;
+            idle()?.check_health(node, &[Kind::Fault]).map_err(pending)?;
             let release = |step: &mut Step| (step.phase, step.standby) = (Phase::Recovering, None);
             Ok(Action::Save(record.with_step(release)))
         }
         Phase::Recovering | Phase::Done | Phase::Skipped => {
-            check_recovered(step, &idle()?).map_err(Pending)?;
+            check_recovered(step, &idle()?).map_err(pending)?;
             enter(Phase::Done)
         }
     }
@@ -207,11 +207,11 @@ fn check_incidents(step: &Step, view: &View, options: &Options) -> Result<(), Ob
     new.map_or(Ok(()), |failure| Err(Problem(failure.to_string(), 0)))
 }
 
-fn check_drained(step: &Step, planner: &Planner<'_>) -> Result<(), String> {
+fn check_drained(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {
     let (node, places) = (&step.node, &planner.settled.before);
     planner.check_empty(places, node)?;
     if let Some((id, state)) = planner.lost(&step.baseline.instances, places) {
-        return Err(format!("{id} was not {state} after {node} had been drained"));
+        return Err(Refusal::Lost { node: node.clone(), id, state });
     }
     planner.check_node(node, &[Kind::Fault])
 }
@@ -230,12 +230,12 @@ fn check_job(node: &str, report: &Report) -> Result<(), Obstacle> {
     Err(Problem(format!("the command on {node} {how}"), 0))
 }
 
-fn check_recovered(step: &Step, planner: &Planner<'_>) -> Result<(), String> {
+fn check_recovered(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {
     let places = &planner.settled.before;
     if let Some((id, state)) =
         planner.shortfalls(&step.baseline.instances, places, usize::MAX).next()
     {
-        return Err(format!("fewer instances of {id} are {state} than before"));
+        return Err(Refusal::NotRecovered { id, state });
     }
     planner.check_health(&step.node, &[Kind::Fault, Kind::Outage])
 }
