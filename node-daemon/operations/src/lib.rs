@@ -13,6 +13,7 @@
 // Building a cluster.
 
 // Upgrades and migration.
+pub mod adopt;
 pub mod install;
 pub mod roll;
 
@@ -25,6 +26,7 @@ pub mod status;
 pub mod calls;
 pub mod fencing_events;
 pub mod input;
+pub mod shell;
 pub mod systemd;
 pub mod votes;
 

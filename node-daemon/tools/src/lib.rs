@@ -19,6 +19,8 @@
 
 mod access_view;
 #[doc(hidden)]
+pub mod adopt;
+#[doc(hidden)]
 pub mod arbiter;
 mod arguments;
 mod attrd_updater;
@@ -56,8 +58,6 @@ mod iso8601;
 pub mod keygen;
 #[doc(hidden)]
 pub mod manual;
-#[doc(hidden)]
-pub mod moving;
 mod node;
 mod options;
 mod output;
@@ -97,6 +97,12 @@ use clap::Command;
 use cluster_operations::fencing_events;
 #[doc(hidden)]
 pub use options::daemons;
+
+/// The released name of [`adopt`].
+#[doc(hidden)]
+pub mod moving {
+    pub use crate::adopt::{Arguments, adopt, release};
+}
 
 /// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
 pub struct Tool {

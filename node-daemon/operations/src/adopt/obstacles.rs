@@ -1,13 +1,12 @@
-//! What a move cannot carry over. It is refused before anything is changed.
+//! What a migration cannot carry over. It is refused before anything is changed.
 
 use cib_model::Document;
 use cib_model::scalar::{parse_boolean, parse_interval_ms};
 
-use super::begun::Move;
 use super::carried::option;
-use super::forecast;
-use super::machines::Machine;
-use crate::source;
+use super::hosts::Host;
+use super::migration::Migration;
+use super::{Error, forecast};
 
 /// The process groups of Pacemaker, sbd and this stack.
 const OWN_GROUPS: [&str; 6] = ["attrd", "cib", "crmd", "pacemakerd", "stonith-ng", "sbd:cluster"];
@@ -15,12 +14,12 @@ const OWN_GROUPS: [&str; 6] = ["attrd", "cib", "crmd", "pacemakerd", "stonith-ng
 /// Prints the lock spaces of the kernel, and the daemon that manages them.
 const DLM: &str = "ls /sys/kernel/dlm 2>/dev/null; grep -hsx dlm_controld /proc/[0-9]*/comm; true";
 
-/// Every reason to refuse the move.
-pub fn find(planned: &Move, cib: &Document, machines: &[Machine]) -> Result<Vec<String>, String> {
+/// Every reason to refuse the migration.
+pub fn find(planned: &Migration, cib: &Document, hosts: &[Host]) -> Result<Vec<String>, Error> {
     let mut found = in_cib(planned, cib);
-    for machine in machines {
-        let name = &machine.name;
-        let dlm = machine.run(DLM)?;
+    for host in hosts {
+        let name = &host.name;
+        let dlm = host.run(DLM)?;
         if !dlm.trim().is_empty() {
             found.push(format!(
                 "{name}: DLM is in use ({}) and its lock spaces would be abandoned; stop it and what uses it first",
@@ -28,14 +27,14 @@ pub fn find(planned: &Move, cib: &Document, machines: &[Machine]) -> Result<Vec<
             ));
         }
     }
-    let here = machines.iter().find(|machine| machine.is_local());
+    let here = hosts.iter().find(|host| host.is_local());
     let groups = here.map(|here| here.run("corosync-cpgtool")).transpose()?.unwrap_or_default();
     found.extend(foreign_groups(&groups).map(|group| {
         format!(
             "a program uses the process group {group} and would lose it; stop that program first"
         )
     }));
-    let disturbed = forecast::of_move(cib, &planned.before, source::now())?;
+    let disturbed = forecast::of_move(cib, &planned.before, cluster_client::now())?;
     if !disturbed.is_empty() {
         found.push(format!(
             "afterwards {}.\n  The cluster is not idle, or only its history keeps things as they are. Wait, run \
@@ -46,7 +45,7 @@ pub fn find(planned: &Move, cib: &Document, machines: &[Machine]) -> Result<Vec<
     Ok(found)
 }
 
-fn in_cib(planned: &Move, cib: &Document) -> Vec<String> {
+fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
     let before = &planned.before;
     let mut found: Vec<String> = (before.failed.iter())
         .map(|id| format!("{id} has failed and is still active; recover it first"))
@@ -116,7 +115,7 @@ mod tests {
                <primitive id='notifier' class='systemd' type='corosync-notifyd'/>
              </resources></configuration></cib>",
         );
-        let mut planned = Move::default();
+        let mut planned = Migration::default();
         let running = |id: &str| (id.to_owned(), "Started".to_owned(), "a".to_owned());
         planned.before.running = ["dlm", "notifier"].map(running).into();
         planned.units.entry("a".into()).or_default().dependents =

@@ -1,23 +1,23 @@
-//! A move in progress. It is recorded on disk until the cluster manages its resources again, so that either command
+//! A migration in progress. It is recorded on disk until the cluster manages its resources again, so that either command
 //! can finish an interrupted one.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 
-use anstream::println;
 use cib_model::Document;
 use cib_model::scalar::is_true;
 use cluster_configuration::settings::default_state;
+use cluster_files::AtomicFile;
 use serde::{Deserialize, Serialize};
 
-use super::machines::{Machine, for_all, quoted};
-use super::picture::Picture;
+use super::hosts::{Host, for_all};
+use super::snapshot::Snapshot;
 use super::stacks::{Stack, Units};
-use super::{MAINTENANCE, carried, cib, forecast, holds, look, wait};
-use crate::source;
+use super::{Error, Event, MAINTENANCE, carried, cib, forecast, holds, snapshot, wait};
+use crate::shell::quoted;
 
 /// Seconds after which a node switches by itself, in case the command was interrupted.
 const ALONE_AFTER: u32 = 60;
@@ -26,9 +26,9 @@ const TIMER: &str = "understudy-move";
 
 /// Stored as JSON. Earlier releases wrote only the first three fields.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Move {
+pub struct Migration {
     /// What ran at the beginning.
-    pub before: Picture,
+    pub before: Snapshot,
     /// Node, name and value of the transient attributes.
     attributes: Vec<(String, String, String)>,
     /// The value of `maintenance-mode` at the beginning.
@@ -39,24 +39,24 @@ pub struct Move {
     /// The permanent attribute `standby`, by node.
     #[serde(default)]
     standby: BTreeMap<String, Option<String>>,
-    /// By machine.
+    /// By host.
     #[serde(default)]
     pub units: BTreeMap<String, Units>,
 }
 
-fn place() -> PathBuf {
+pub fn file() -> PathBuf {
     default_state().join("move.json")
 }
 
-impl Move {
-    pub fn plan(before: Picture, cib: &Document, units: BTreeMap<String, Units>) -> Move {
+impl Migration {
+    pub fn plan(before: Snapshot, cib: &Document, units: BTreeMap<String, Units>) -> Migration {
         let maintenance = carried::option(cib, MAINTENANCE).map(str::to_owned);
-        let mut planned = Move { maintenance, units, ..Move::default() };
+        let mut planned = Migration { maintenance, units, ..Migration::default() };
         planned.record(before, cib);
         planned
     }
 
-    fn record(&mut self, before: Picture, cib: &Document) {
+    fn record(&mut self, before: Snapshot, cib: &Document) {
         let standby =
             |node: &String| (node.clone(), carried::standby(cib, node).map(str::to_owned));
         self.standby = before.online.iter().chain(&before.remote).map(standby).collect();
@@ -65,109 +65,101 @@ impl Move {
         self.before = before;
     }
 
-    /// The move that was interrupted, if there is one.
-    pub fn interrupted() -> Result<Option<Move>, String> {
-        let path = place();
-        let named = |error: String| format!("{}: {error}", path.display());
-        match fs::read(&path) {
-            Ok(text) => serde_json::from_slice(&text).map(Some).map_err(|e| named(e.to_string())),
+    /// The migration that was interrupted, if there is one.
+    pub fn interrupted() -> io::Result<Option<Migration>> {
+        match fs::read(file()) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(named(error.to_string())),
+            text => Ok(Some(serde_json::from_slice(&text?)?)),
         }
     }
 
-    fn save(&self) -> Result<(), String> {
-        let text = serde_json::to_vec(self).map_err(|error| error.to_string())?;
-        let directory = fs::DirBuilder::new().recursive(true).mode(0o750).create(default_state());
-        let written = directory.and_then(|()| source::write(&place(), &text));
-        written.map_err(|error| format!("{}: {error}", place().display()))
+    fn save(&self) -> io::Result<()> {
+        fs::DirBuilder::new().recursive(true).mode(0o750).create(default_state())?;
+        AtomicFile::new(&file()).write(&serde_json::to_vec(self)?)
     }
 
     /// Turns maintenance mode on, and records the state in which the cluster comes to rest.
-    pub fn begin(&mut self, here: &Machine) -> Result<(), String> {
+    pub fn begin(&mut self, here: &Host, on_event: &mut dyn FnMut(Event)) -> Result<(), Error> {
         self.save()?;
-        println!("Turning maintenance mode on.");
+        on_event(Event::EnteringMaintenance);
         let at_rest = freeze(here).and_then(|()| here.run("timeout 60 crm_resource --wait"));
         if let Err(error) = at_rest {
             self.finish(here)?;
             return Err(error);
         }
-        self.record(look(here)?, &cib(here)?);
-        self.save()
+        self.record(snapshot(here)?, &cib(here)?);
+        Ok(self.save()?)
     }
 
     /// Switches the stacks, and switches back if the new one does not work.
-    pub fn carry_out(
+    pub fn execute(
         &self,
-        machines: &[Machine],
-        here: &Machine,
+        hosts: &[Host],
+        here: &Host,
         from: &Stack,
         to: &Stack,
-    ) -> Result<(), String> {
-        let Err(error) = self.switch(machines, here, from, to) else {
-            return self.hand_over(here, to);
+        on_event: &mut dyn FnMut(Event),
+    ) -> Result<(), Error> {
+        let Err(error) = self.switch(hosts, here, from, to, on_event) else {
+            return self.hand_over(here, to, on_event);
         };
-        println!("{error}\nGoing back to {}.", from.name);
-        self.switch(machines, here, to, from).map_err(|second| {
-            format!(
-                "{error}\n{second}\nThe resources keep running, but no cluster manages them. Fix the cause, then run \
-                 `node-daemon adopt` or `node-daemon release` on this node"
-            )
-        })?;
-        self.hand_over(here, from)?;
+        on_event(Event::RollingBack { stack: from.name, reason: error.to_string() });
+        if let Err(rollback) = self.switch(hosts, here, to, from, on_event) {
+            return Err(Error::RollbackFailed { error: error.into(), rollback: rollback.into() });
+        }
+        self.hand_over(here, from, on_event)?;
         Err(error)
     }
 
     /// Makes all nodes run `to`, in maintenance mode, with its fence devices and connections.
     fn switch(
         &self,
-        machines: &[Machine],
-        here: &Machine,
+        hosts: &[Host],
+        here: &Host,
         from: &Stack,
         to: &Stack,
-    ) -> Result<(), String> {
+        on_event: &mut dyn FnMut(Event),
+    ) -> Result<(), Error> {
         // A stack that stops outside maintenance mode stops its resources.
         if cib(here).is_ok() {
             freeze(here)?;
         }
         let cancel = format!("systemctl stop {TIMER}.timer 2>/dev/null; true");
-        let cancelled = for_all(machines, |machine| machine.run(&cancel));
-        let others: Vec<&Machine> =
-            machines.iter().filter(|machine| machine.run(to.runs).is_err()).collect();
+        let cancelled = for_all(hosts, |host| host.run(&cancel));
+        let others: Vec<&Host> = hosts.iter().filter(|host| host.run(to.runs).is_err()).collect();
         cancelled?;
-        let start = |machine: &Machine| {
-            to.start(&self.units.get(&machine.name).cloned().unwrap_or_default())
-        };
-        for_all(&others, |machine| {
-            let alone = format!("{} || {{ {}; {}; }}", to.runs, from.stop(), start(machine));
+        let start =
+            |host: &Host| to.start(&self.units.get(&host.name).cloned().unwrap_or_default());
+        for_all(&others, |host| {
+            let alone = format!("{} || {{ {}; {}; }}", to.runs, from.stop(), start(host));
             // In a file, because systemd corrupts a `;` in the command of a transient unit when it reloads.
             let arm = format!(
                 "cat >/run/{TIMER}.sh && systemd-run --quiet --collect --unit {TIMER} \
                  --on-active {ALONE_AFTER} --timer-property AccuracySec=1s sh /run/{TIMER}.sh"
             );
-            machine.run_with_input(&arm, &alone)
+            host.run_with_input(&arm, &alone)
         })?;
-        println!("Stopping {} on all nodes.", from.name);
-        for_all(&others, |machine| machine.run(&from.stop()))?;
-        println!("Starting {} on all nodes.", to.name);
-        for_all(&others, |machine| machine.run(&start(machine)))?;
-        for_all(&others, |machine| machine.run(&cancel))?;
-        wait("all nodes are online", || {
-            Ok(self.before.online.difference(&look(here)?.online).cloned().collect())
+        on_event(Event::Stopping(from.name));
+        for_all(&others, |host| host.run(&from.stop()))?;
+        on_event(Event::Starting(to.name));
+        for_all(&others, |host| host.run(&start(host)))?;
+        for_all(&others, |host| host.run(&cancel))?;
+        wait("all nodes are online", on_event, || {
+            Ok(self.before.online.difference(&snapshot(here)?.online).cloned().collect())
         })?;
         self.restore(here, |node| !self.before.remote.contains(node))?;
         if let Some(status) = &self.status {
             here.run_with_input("cibadmin --modify --scope status --xml-pipe", status)?;
         }
         self.probe_missing(here);
-        self.start_built_in(here)
+        self.start_built_in(here, on_event)
     }
 
     /// Repeats the probes that failed or missed a resource. They may have run before the attributes were restored, and some
     /// agents depend on those. What stays missing is reported at the end.
-    fn probe_missing(&self, here: &Machine) {
+    fn probe_missing(&self, here: &Host) {
         let _ = here.run("timeout 60 crm_resource --wait");
-        let Ok(now) = look(here) else { return };
+        let Ok(now) = snapshot(here) else { return };
         let has_failed = |id| now.failed.contains(id) && !self.before.failed.contains(id);
         let before = self.before.running.iter();
         let missing = before.filter(|it| !now.running.contains(it) || has_failed(&it.0));
@@ -179,7 +171,7 @@ impl Move {
     }
 
     /// Restores the attributes of some nodes.
-    fn restore(&self, here: &Machine, on: impl Fn(&str) -> bool) -> Result<(), String> {
+    fn restore(&self, here: &Host, on: impl Fn(&str) -> bool) -> Result<(), Error> {
         let set = |node: &str, lifetime: &str, name: &str, value: Option<&str>| {
             let change =
                 value.map_or("--delete".into(), |value| format!("--update={}", quoted(value)));
@@ -203,9 +195,9 @@ impl Move {
     }
 
     /// Starts the fence devices and connections that ran before: see [`holds`].
-    fn start_built_in(&self, here: &Machine) -> Result<(), String> {
-        let missing = || -> Result<Vec<String>, String> {
-            let now = look(here)?;
+    fn start_built_in(&self, here: &Host, on_event: &mut dyn FnMut(Event)) -> Result<(), Error> {
+        let missing = || -> Result<Vec<String>, Error> {
+            let now = snapshot(here)?;
             let devices = self.before.built_in_ids();
             let devices =
                 devices.difference(&now.built_in_ids()).map(|id| (*id).to_owned()).collect();
@@ -218,59 +210,59 @@ impl Move {
         let fragment = holds::add(&mut cib(here)?, &self.before);
         let started = here.run_with_input("cibadmin --modify --xml-pipe", &fragment.to_xml());
         let started = started.and_then(|_| {
-            wait("the resources on cluster nodes are probed", || {
+            wait("the resources on cluster nodes are probed", on_event, || {
                 // One that died meanwhile is reported at the end.
                 here.run("timeout 60 crm_resource --wait")?;
-                forecast::of_leaving_maintenance(cib(here)?, &self.before, source::now())
+                forecast::of_leaving_maintenance(cib(here)?, &self.before, cluster_client::now())
             })?;
             here.run(&format!("crm_attribute --name {MAINTENANCE} --update false"))?;
-            wait("fence devices and remote connections are started", missing)
+            wait("fence devices and remote connections are started", on_event, missing)
         });
         started.and(freeze(here))
     }
 
     /// Lets the stack manage the resources, once it has found them all and would leave them alone.
-    fn hand_over(&self, here: &Machine, stack: &Stack) -> Result<(), String> {
-        let ready =
-            wait("all resources are found running", || Ok(self.before.missing_in(&look(here)?)));
+    fn hand_over(
+        &self,
+        here: &Host,
+        stack: &Stack,
+        on_event: &mut dyn FnMut(Event),
+    ) -> Result<(), Error> {
+        let ready = wait("all resources are found running", on_event, || {
+            Ok(self.before.missing_in(&snapshot(here)?))
+        });
         let ready =
             ready.and_then(|()| self.restore(here, |node| self.before.remote.contains(node)));
         let stays = is_true(self.maintenance.as_deref());
         let ready = ready.and_then(|()| match stays {
             true => Ok(()),
-            false => wait("the scheduler has nothing to change", || {
-                forecast::of_leaving_maintenance(cib(here)?, &self.before, source::now())
+            false => wait("the scheduler has nothing to change", on_event, || {
+                forecast::of_leaving_maintenance(cib(here)?, &self.before, cluster_client::now())
             }),
         });
-        ready.map_err(|error| {
-            format!(
-                "{error}\nMaintenance mode stays on. To let {} act on this state:\n    \
-                 crm_attribute --name {MAINTENANCE} --delete && rm {}",
-                stack.name,
-                place().display()
-            )
-        })?;
+        ready
+            .map_err(|error| Error::LeftInMaintenance { error: error.into(), stack: stack.name })?;
         self.finish(here)?;
-        println!("{} now manages all {} resources.", stack.name, self.before.running.len());
+        on_event(Event::Managed { stack: stack.name, resources: self.before.running.len() });
         Ok(())
     }
 
-    fn finish(&self, here: &Machine) -> Result<(), String> {
+    fn finish(&self, here: &Host) -> Result<(), Error> {
         here.run(&match &self.maintenance {
             Some(value) => format!("crm_attribute --name {MAINTENANCE} --update {}", quoted(value)),
             None => format!("crm_attribute --name {MAINTENANCE} --delete"),
         })?;
-        fs::remove_file(place()).map_err(|error| format!("{}: {error}", place().display()))
+        Ok(fs::remove_file(file())?)
     }
 }
 
 /// Turns maintenance mode on, and then removes the holds.
-fn freeze(here: &Machine) -> Result<(), String> {
+fn freeze(here: &Host) -> Result<(), Error> {
     let cib = cib(here)?;
     if !is_true(carried::option(&cib, MAINTENANCE)) {
         here.run(&format!("crm_attribute --name {MAINTENANCE} --update true"))?;
-        if !look(here)?.in_maintenance {
-            return Err(format!("{MAINTENANCE} cannot be turned on: another setting overrides it"));
+        if !snapshot(here)?.in_maintenance {
+            return Err(Error::MaintenanceOverridden);
         }
     }
     if holds::are_in(&cib) {
@@ -287,7 +279,7 @@ mod tests {
     fn the_record_of_an_earlier_release_is_read() {
         let text = r#"{"before":{"online":["a"],"running":[["web","Started","a"]]},
                        "attributes":[["a","master-db","10"]],"maintenance":null}"#;
-        let read: Move = serde_json::from_str(text).unwrap();
+        let read: Migration = serde_json::from_str(text).unwrap();
         assert_eq!((read.before.running.len(), read.attributes.len()), (1, 1));
     }
 }

@@ -1,8 +1,10 @@
-//! The two stacks as systemd units, and the commands that stop and start them on one machine.
+//! The two stacks as systemd units, and the commands that stop and start them on one host.
 
 use serde::{Deserialize, Serialize};
 
-use super::machines::{Machine, quoted};
+use super::Error;
+use super::hosts::Host;
+use crate::shell::quoted;
 
 /// Connects corosync to the quorum device. This stack has that built in.
 const QDEVICE: &str = "corosync-qdevice.service";
@@ -25,11 +27,11 @@ pub struct Stack {
     pub runs: &'static str,
     /// Succeeds where the stack could start, and prints warnings after `Note: `.
     pub check: &'static str,
-    /// Gives the classic unit names to this stack.
+    /// Gives Pacemaker's unit names to this stack.
     take_names: &'static str,
 }
 
-pub const CLASSIC: Stack = Stack {
+pub const PACEMAKER: Stack = Stack {
     name: "Pacemaker",
     units: ["corosync.service", "pacemaker.service"],
     runs: "systemctl is-active --quiet pacemaker && ! systemctl is-active --quiet understudy",
@@ -40,7 +42,7 @@ pub const CLASSIC: Stack = Stack {
     take_names: "node-daemon install --remove --only names",
 };
 
-pub const OWN: Stack = Stack {
+pub const UNDERSTUDY: Stack = Stack {
     name: "Understudy",
     units: ["understudy-messaging.service", "understudy.service"],
     runs: "systemctl is-active --quiet understudy",
@@ -48,7 +50,7 @@ pub const OWN: Stack = Stack {
     take_names: "node-daemon install --only names",
 };
 
-/// What systemd does around the stack on one machine.
+/// What systemd does around the stack on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Units {
     /// Whether each of the stack's two units starts at boot.
@@ -59,27 +61,27 @@ pub struct Units {
 }
 
 impl Default for Units {
-    /// For a move that an earlier release began, which recorded none of this.
+    /// For a migration that an earlier release began, which recorded none of this.
     fn default() -> Units {
         Units { enabled: [true; 2], dependents: Vec::new(), has_quorum_device: false }
     }
 }
 
 impl Stack {
-    /// Reads the state of the units on a machine that runs this stack.
-    pub fn units_on(&self, machine: &Machine, has_quorum_device: bool) -> Result<Units, String> {
+    /// Reads the state of the units on a host that runs this stack.
+    pub fn units_on(&self, host: &Host, has_quorum_device: bool) -> Result<Units, Error> {
         let is_enabled = |unit: &str| {
-            let state = machine.run(&format!("systemctl show --value -p UnitFileState {unit}"))?;
-            Ok::<_, String>(state.trim() == "enabled")
+            let state = host.run(&format!("systemctl show --value -p UnitFileState {unit}"))?;
+            Ok::<_, Error>(state.trim() == "enabled")
         };
         let enabled = [is_enabled(self.units[0])?, is_enabled(self.units[1])?];
-        let listed = machine.run(&format!(
+        let listed = host.run(&format!(
             "systemctl show --value -p RequiredBy -p BoundBy -p ConsistsOf {}",
             self.units.join(" ")
         ))?;
         let mut dependents: Vec<String> = (listed.split_whitespace())
             .filter(|unit| !PARTS.contains(unit))
-            .filter(|unit| machine.run(&format!("systemctl is-active -- {}", quoted(unit))).is_ok())
+            .filter(|unit| host.run(&format!("systemctl is-active -- {}", quoted(unit))).is_ok())
             .map(str::to_owned)
             .collect();
         dependents.sort();
@@ -105,7 +107,7 @@ impl Stack {
             .filter(|(_, on)| *on)
             .map(|(unit, _)| unit)
             .collect();
-        if *self == CLASSIC && units.has_quorum_device {
+        if *self == PACEMAKER && units.has_quorum_device {
             started.push(QDEVICE);
             enabled.extend((!enabled.is_empty()).then_some(QDEVICE));
         }
@@ -127,7 +129,7 @@ mod tests {
     #[test]
     fn a_stack_that_did_not_start_at_boot_is_not_enabled() {
         let units = Units { enabled: [false; 2], has_quorum_device: true, ..Units::default() };
-        for stack in [CLASSIC, OWN] {
+        for stack in [PACEMAKER, UNDERSTUDY] {
             assert!(!stack.start(&units).contains("enable"), "{}", stack.name);
         }
     }
@@ -136,10 +138,10 @@ mod tests {
     fn only_corosync_needs_a_daemon_for_the_quorum_device() {
         let dependents = vec!["corosync-notifyd.service".to_owned()];
         let units = Units { enabled: [true; 2], dependents, has_quorum_device: true };
-        assert!(CLASSIC.start(&units).ends_with(
+        assert!(PACEMAKER.start(&units).ends_with(
             "enable --quiet corosync.service pacemaker.service corosync-qdevice.service && systemctl start -- \
-             corosync.service pacemaker.service corosync-qdevice.service 'corosync-notifyd.service'"
+             corosync.service pacemaker.service corosync-qdevice.service corosync-notifyd.service"
         ));
-        assert!(!OWN.start(&units).contains("qdevice"));
+        assert!(!UNDERSTUDY.start(&units).contains("qdevice"));
     }
 }

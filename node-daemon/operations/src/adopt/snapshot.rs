@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Picture {
+pub struct Snapshot {
     /// Cluster nodes that are online.
     pub online: BTreeSet<String>,
     /// Remote, guest and bundle nodes that are online.
     pub remote: BTreeSet<String>,
-    /// Resource, role and node of each service.
+    /// Resource, role and node of each resource.
     pub running: BTreeSet<(String, String, String)>,
     /// Resource and node of the fence devices and remote connections. They are part of a stack and end with it.
     pub built_in: BTreeSet<(String, String)>,
@@ -21,37 +21,38 @@ pub struct Picture {
     pub in_maintenance: bool,
 }
 
-impl Picture {
-    pub fn of(status: &Status) -> Picture {
-        let mut picture = Picture { in_maintenance: status.in_maintenance(), ..Picture::default() };
+impl Snapshot {
+    pub fn of(status: &Status) -> Snapshot {
+        let mut snapshot =
+            Snapshot { in_maintenance: status.in_maintenance(), ..Snapshot::default() };
         for node in status.nodes().iter().filter(|node| node.state == NodeState::Online) {
             let is_remote = node.kind != NodeKind::Cluster;
-            let nodes = if is_remote { &mut picture.remote } else { &mut picture.online };
+            let nodes = if is_remote { &mut snapshot.remote } else { &mut snapshot.online };
             nodes.insert(node.name.clone());
         }
         let active =
             status.instances().filter(|it| matches!(it.state, State::Running | State::Failed));
         for instance in active.filter(|it| !it.removed) {
             let id = || instance.name().to_owned();
-            picture.failed.extend(instance.failed.then(id));
+            snapshot.failed.extend(instance.failed.then(id));
             for node in instance.nodes.iter().cloned() {
                 match instance.kind {
                     InstanceKind::FenceDevice | InstanceKind::Connection => {
-                        picture.built_in.insert((id(), node))
+                        snapshot.built_in.insert((id(), node))
                     }
-                    _ => picture.running.insert((id(), instance.role.to_string(), node)),
+                    _ => snapshot.running.insert((id(), instance.role.to_string(), node)),
                 };
             }
         }
-        picture
+        snapshot
     }
 
     pub fn is_online(&self, node: &str) -> bool {
         self.online.contains(node) || self.remote.contains(node)
     }
 
-    /// The services that do not run in `other`.
-    pub fn missing_in(&self, other: &Picture) -> Vec<String> {
+    /// The resources that do not run in `other`.
+    pub fn missing_in(&self, other: &Snapshot) -> Vec<String> {
         let missing = self.running.difference(&other.running);
         missing.map(|(id, role, node)| format!("{id} ({role} on {node})")).collect()
     }
@@ -68,8 +69,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn services_are_told_from_fence_devices_and_connections() {
-        let picture = |last: &str| {
+    fn resources_are_distinguished_from_fence_devices_and_connections() {
+        let snapshot = |last: &str| {
             let history = [("far", "start"), ("ipmi", "start"), ("s", last)].map(|(id, task)| {
                 format!(
                     "<lrm_resource id='{id}'><lrm_rsc_op id='{id}_last_0' operation='{task}' call-id='1' \
@@ -89,9 +90,9 @@ mod tests {
                 history.concat()
             );
             let cib = cib_model::Document::parse(&text).unwrap();
-            Picture::of(cluster_client::Status::from_cib(cib).unwrap().typed())
+            Snapshot::of(cluster_client::Status::from_cib(cib).unwrap().typed())
         };
-        let [before, same, after] = ["promote", "promote", "demote"].map(picture);
+        let [before, same, after] = ["promote", "promote", "demote"].map(snapshot);
         assert_eq!(before.remote, ["far".to_owned()].into());
         assert_eq!(before.online, ["a".to_owned()].into());
         assert_eq!(before.built_in_ids(), ["far", "ipmi"].into());

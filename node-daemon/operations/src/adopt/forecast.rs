@@ -1,13 +1,13 @@
-//! Predicts what a scheduler would do at each step of a move, so that no step starts, stops or moves a service.
+//! Predicts what a scheduler would do at each step of a migration, so that no step starts, stops or moves a resource.
 
 use cib_model::{DateTime, Document, Element, ElementId};
 use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, settle};
 
-use super::picture::Picture;
-use super::{MAINTENANCE, holds};
+use super::snapshot::Snapshot;
+use super::{Error, MAINTENANCE, holds};
 
-/// Checks a whole move before it begins. Returns what it would disturb or fail to restore.
-pub fn of_move(cib: &Document, before: &Picture, now: DateTime) -> Result<Vec<String>, String> {
+/// Checks a whole migration before it begins. Returns what it would disturb or fail to restore.
+pub fn of_move(cib: &Document, before: &Snapshot, now: DateTime) -> Result<Vec<String>, Error> {
     // Probes tell the new stack what runs, but not what failed or which monitors were active.
     let mut probed = cib.clone();
     remove(&mut probed, |element| {
@@ -41,13 +41,13 @@ pub fn of_move(cib: &Document, before: &Picture, now: DateTime) -> Result<Vec<St
 /// What turning maintenance mode off now would disturb.
 pub fn of_leaving_maintenance(
     cib: Document,
-    before: &Picture,
+    before: &Snapshot,
     now: DateTime,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     Ok(disturbances(&without_maintenance(cib, now)?, before))
 }
 
-fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, String> {
+fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, Error> {
     remove(&mut cib, |element| {
         element.attribute("name") == Some(MAINTENANCE)
             && element.parent().is_some_and(|set| set.name() == "cluster_property_set")
@@ -55,14 +55,13 @@ fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, Str
     run(cib, now)
 }
 
-fn run(mut cib: Document, now: DateTime) -> Result<Forecast, String> {
-    cib_model::schema::upgrade(&mut cib)
-        .map_err(|error| format!("the CIB is not valid: {error}"))?;
-    settle(&cib, now, &Assumptions::default()).map_err(|error| error.to_string())
+fn run(mut cib: Document, now: DateTime) -> Result<Forecast, Error> {
+    cib_model::schema::upgrade(&mut cib).map_err(|error| Error::InvalidCib(error.into()))?;
+    settle(&cib, now, &Assumptions::default()).map_err(Error::Forecast)
 }
 
 /// Everything but starting the fence devices and connections that ran before.
-fn disturbances(forecast: &Forecast, before: &Picture) -> Vec<String> {
+fn disturbances(forecast: &Forecast, before: &Snapshot) -> Vec<String> {
     let built_in = before.built_in_ids();
     let changes = forecast.changes.iter().filter(|change| {
         change.kind != ChangeKind::Start || !built_in.contains(change.resource.as_str())
@@ -107,14 +106,14 @@ mod tests {
         DateTime::from_epoch(1_790_000_000, 0)
     }
 
-    fn running() -> (Forecast, Picture) {
+    fn running() -> (Forecast, Snapshot) {
         let forecast = run(Document::parse(CLUSTER).unwrap(), now()).unwrap();
         let place = |id: &str| (id.to_owned(), forecast.after.nodes_of(id)[0].to_owned());
-        let before = Picture {
+        let before = Snapshot {
             online: ["a", "b"].map(str::to_owned).into(),
             remote: ["far", "guest", "box-0", "box-1"].map(str::to_owned).into(),
             built_in: ["fence", "far"].map(place).into(),
-            ..Picture::default()
+            ..Snapshot::default()
         };
         (forecast, before)
     }

@@ -1,12 +1,12 @@
 //! Temporary configuration under which only fence devices and remote connections can start.
 //!
 //! They end with the old stack, and maintenance mode keeps the new one from starting them. Without its connection the
-//! services of a remote node cannot be probed. So each other resource is put into maintenance on its own, and
+//! resources of a remote node cannot be probed. So each other resource is put into maintenance on its own, and
 //! maintenance mode is turned off until the connections are up.
 
 use cib_model::{Document, Element, ElementId};
 
-use super::picture::Picture;
+use super::snapshot::Snapshot;
 
 /// The start of every id that is added.
 const PREFIX: &str = "understudy-move-";
@@ -29,7 +29,7 @@ const MANAGED: &[(&str, &str)] =
     &[("maintenance", "false"), ("is-managed", "true"), ("resource-stickiness", "INFINITY")];
 
 /// Adds the holds to a CIB. Returns the added elements alone, for `cibadmin --modify`.
-pub fn add(cib: &mut Document, before: &Picture) -> Document {
+pub fn add(cib: &mut Document, before: &Snapshot) -> Document {
     let built_in = before.built_in_ids();
     let is_needed = |element: Element<'_>| {
         let id = element.xml_id().unwrap_or_default();
@@ -56,7 +56,7 @@ pub fn add(cib: &mut Document, before: &Picture) -> Document {
     fragment(cib, &added)
 }
 
-fn is_guest(primitive: Element<'_>, before: &Picture) -> bool {
+fn is_guest(primitive: Element<'_>, before: &Snapshot) -> bool {
     primitive.children().flat_map(Element::children).any(|pair| {
         pair.attribute("name") == Some("remote-node")
             && pair.attribute("value").is_some_and(|node| before.remote.contains(node))
