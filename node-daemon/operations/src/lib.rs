@@ -20,6 +20,7 @@ pub mod roll;
 // Diagnosis.
 pub mod check;
 pub mod drill;
+pub mod report;
 pub mod status;
 
 // Shared by the operations.

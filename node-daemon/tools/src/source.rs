@@ -16,7 +16,7 @@ use cluster_ipc::server::groups_of;
 
 pub use cluster_client::cib::Call;
 pub use cluster_client::now;
-pub use cluster_operations::input::{LARGEST, cause, decompressed, read};
+pub use cluster_operations::input::{LARGEST, cause, read};
 
 use super::exit;
 

@@ -1,7 +1,5 @@
 //! `page`: serves the web UI for a live cluster, a CIB file or a report.
 
-mod archive;
-mod report;
 mod serving;
 
 use std::net::SocketAddr;
@@ -17,8 +15,10 @@ use cluster_client::{Event, Status, Watch};
 use cluster_health::assess;
 use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
+use cluster_operations::report::{self, Report};
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
+use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Contact, Server};
 
 use crate::arguments::StateDirectory;
@@ -92,13 +92,19 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(
-                Board::new("").with_health_check(serving::follow(arguments.state.to_path_buf())?),
+                Board::new("").with_health_check(
+                    serving::follow(arguments.state.to_path_buf())
+                        .map_err(|error| error.to_string())?,
+                ),
             )
         }
         None => {
             let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
-            let board = board.with_health_check(serving::follow(arguments.state.to_path_buf())?);
+            let board = board.with_health_check(
+                serving::follow(arguments.state.to_path_buf())
+                    .map_err(|error| error.to_string())?,
+            );
             let board = board.with_drill(cluster_operations::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
@@ -133,11 +139,11 @@ fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, String> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let report =
         report::open(path).map_err(|error| format!("{}: {}", path.display(), input::cause(&error)));
-    if let Some(report::Report { incident, records }) = report? {
+    if let Some(report) = report? {
         if votes.given()?.is_some() {
             return Err("--corosync-conf does not apply to a report".to_owned());
         }
-        return Ok(Arc::new(board.with_incident(incident).with_records(move || records.clone())));
+        return Ok(Arc::new(with_report(board, report)));
     }
     // What is wrong with a file is said at once.
     let time = changed_at(path);
@@ -146,6 +152,18 @@ fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, String> {
     let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
     thread::spawn(move || follow_file(&shown, &path, &votes, time));
     Ok(board)
+}
+
+fn with_report(board: Board, Report { inputs, records, warnings }: Report) -> Board {
+    warnings.iter().for_each(|warning| eprintln!("{}: {warning}", voice().tool));
+    let listed = inputs
+        .iter()
+        .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
+    let incident = Incident::new(listed.collect(), move |index| {
+        prepare(inputs[index].content().map_err(|error| input::cause(&error))?)
+    });
+    let none = "this report has no records of events, which only `understudy report` collects";
+    board.with_incident(incident).with_records(move || records.clone().ok_or(none.to_owned()))
 }
 
 fn access(arguments: &Arguments) -> Result<Access, String> {

@@ -10,29 +10,29 @@ use cib_model::Document;
 use cib_model::scalar::natural_cmp;
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::files;
-use cluster_page::incident::{Incident, Input};
 use rayon::prelude::*;
 
-use super::{archive, local_time, prepare, voice};
-use crate::source;
+use super::archive;
 
-const MOST_INPUTS: usize = 50_000;
+const MAX_INPUTS: usize = 50_000;
 /// Bytes of all inputs as they are stored, with their names. They are kept in memory, since a node overwrites its own.
-const MOST_BYTES: usize = 512 << 20;
+const MAX_BYTES: usize = 512 << 20;
 /// Levels of folders that are searched; a report has its inputs at `REPORT/NODE/pengine`.
-const DEEPEST: usize = 4;
+const MAX_DEPTH: usize = 4;
 /// Bytes at the start of an input in which the `cib` tag is looked for.
 const HEAD: u64 = 8192;
 
-pub(super) struct Report {
-    /// The scheduler inputs, sorted by time.
-    pub incident: Incident,
-    /// The nodes' records of events, or why there are none.
-    pub records: Result<Records, String>,
+pub struct Report {
+    /// Sorted by time.
+    pub inputs: Vec<Input>,
+    /// The nodes' records of events, if it has any.
+    pub records: Option<Records>,
+    /// A message for each file of a record that is damaged.
+    pub warnings: Vec<String>,
 }
 
 /// The report in a folder or an archive; `None` for any other file.
-pub(super) fn open(path: &Path) -> io::Result<Option<Report>> {
+pub fn open(path: &Path) -> io::Result<Option<Report>> {
     let mut found = Found::default();
     if path.is_dir() {
         found.search(path, PathBuf::new())?;
@@ -41,7 +41,8 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Report>> {
     {
         return Ok(None);
     }
-    let (mut files, records) = (found.files, records(&found.events));
+    let mut warnings = Vec::new();
+    let (mut files, records) = (found.files, records(&found.events, &mut warnings));
     // A report of a quiet time has the nodes' CIBs alone.
     if files.iter().any(|file| is_input(file.name.as_ref())) {
         files.retain(|file| is_input(file.name.as_ref()));
@@ -49,39 +50,24 @@ pub(super) fn open(path: &Path) -> io::Result<Option<Report>> {
     if files.is_empty() {
         return Err(io::Error::other("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml"));
     }
-    files.par_iter_mut().for_each(Stored::read_head);
+    files.par_iter_mut().for_each(Input::read_head);
     files.sort_by(|a, b| {
         (a.time, a.version).cmp(&(b.time, b.version)).then_with(|| natural_cmp(&a.name, &b.name))
     });
-    let input = |file: &Stored| Input {
-        name: file.name.clone(),
-        time: local_time(file.time).unwrap_or_else(source::now),
-    };
-    let incident = Incident::new(files.iter().map(input).collect(), move |index| {
-        prepare(
-            source::decompressed(files[index].bytes.clone())
-                .map_err(|error| source::cause(&error))?,
-        )
-    });
-    Ok(Some(Report { incident, records }))
+    Ok(Some(Report { inputs: files, records, warnings }))
 }
 
-fn records(events: &BTreeMap<PathBuf, Vec<u8>>) -> Result<Records, String> {
+fn records(events: &BTreeMap<PathBuf, Vec<u8>>, warnings: &mut Vec<String>) -> Option<Records> {
     let open =
         |path: &Path| events.get(path).map(Vec::as_slice).ok_or(io::ErrorKind::NotFound.into());
     let directories: BTreeSet<&Path> = events.keys().filter_map(|path| path.parent()).collect();
     let records = directories.into_iter().filter_map(|directory| {
         let (streams, errors) = files::read_with(directory, open);
-        errors.iter().for_each(|error| eprintln!("{}: {error}", voice().tool));
+        warnings.extend(errors.iter().map(ToString::to_string));
         Record::from_stored(&streams)
     });
     let records: Vec<Record> = records.collect();
-    if records.is_empty() {
-        return Err(
-            "this report has no records of events, which only `understudy report` collects".into(),
-        );
-    }
-    Ok(Records::from_stored(records))
+    (!records.is_empty()).then(|| Records::from_stored(records))
 }
 
 fn is_record(path: &Path) -> bool {
@@ -101,7 +87,7 @@ fn is_wanted(path: &Path) -> bool {
 
 #[derive(Default)]
 struct Found {
-    files: Vec<Stored>,
+    files: Vec<Input>,
     events: BTreeMap<PathBuf, Vec<u8>>,
     bytes: usize,
 }
@@ -112,7 +98,7 @@ impl Found {
         for entry in fs::read_dir(root.join(&below))? {
             let entry = entry?;
             let (name, kind) = (below.join(entry.file_name()), entry.file_type()?);
-            if kind.is_dir() && name.components().count() <= DEEPEST {
+            if kind.is_dir() && name.components().count() <= MAX_DEPTH {
                 self.search(root, name)?;
             } else if kind.is_file() && is_wanted(&name) {
                 let named = |error| io::Error::other(format!("{}: {error}", name.display()));
@@ -128,35 +114,40 @@ impl Found {
             return Ok(());
         }
         let (name, mut bytes) = (name.display().to_string(), Vec::new());
-        content.take((MOST_BYTES - self.bytes) as u64).read_to_end(&mut bytes)?;
+        content.take((MAX_BYTES - self.bytes) as u64).read_to_end(&mut bytes)?;
         self.bytes += name.len() + bytes.len();
-        if self.bytes > MOST_BYTES || self.files.len() + self.events.len() == MOST_INPUTS {
-            let most = MOST_BYTES >> 20;
+        if self.bytes > MAX_BYTES || self.files.len() + self.events.len() == MAX_INPUTS {
+            let most = MAX_BYTES >> 20;
             return Err(io::Error::other(format!(
-                "it has more than {MOST_INPUTS} inputs or {most} MiB of them; use a report that covers a shorter period"
+                "it has more than {MAX_INPUTS} inputs or {most} MiB of them; use a report that covers a shorter period"
             )));
         }
         bytes.shrink_to_fit();
         if is_record(name.as_ref()) {
             self.events.insert(name.into(), bytes);
         } else {
-            self.files.push(Stored { name, time, version: [None; 3], bytes });
+            self.files.push(Input { name, time, version: [None; 3], bytes });
         }
         Ok(())
     }
 }
 
-struct Stored {
-    name: String,
+/// A scheduler input.
+pub struct Input {
+    pub name: String,
     /// Seconds since 1970: the `execution-date`, else when the file was modified.
-    time: i64,
+    pub time: i64,
     /// Orders the inputs of one second. Their numbers do not: each node has three series, which wrap around.
     version: [Option<i64>; 3],
     bytes: Vec<u8>,
 }
 
-impl Stored {
-    /// A damaged input keeps its place in the list; what is wrong is said when it is chosen.
+impl Input {
+    pub fn content(&self) -> io::Result<Vec<u8>> {
+        crate::input::decompressed(self.bytes.clone())
+    }
+
+    /// A damaged input keeps its place in the list; its error is reported when it is chosen.
     fn read_head(&mut self) {
         let Some(cib) = self.root_tag() else { return };
         let number = |name| cib.root().attribute(name)?.parse().ok();
@@ -234,17 +225,13 @@ mod tests {
         }
         fs::write(at("bzip2"), bzip2(&fs::read(at("plain")).unwrap())).unwrap();
         for form in ["", "plain", "gzip", "bzip2"] {
-            let Report { incident, records } = open(&at(form)).unwrap().unwrap();
+            let Report { inputs, records, .. } = open(&at(form)).unwrap().unwrap();
             let records = records.unwrap().records;
             assert!(records.iter().map(|record| &record.node).eq(["anna", "bert"]), "{form}");
-            let names = incident.inputs().iter().map(|input| &input.name);
-            assert!(
-                names.eq(files[..5].iter().map(|(name, _)| name)),
-                "{form}: {:?}",
-                incident.inputs()
-            );
-            assert_eq!(incident.seen(3).unwrap().now.epoch(), 30);
-            assert!(incident.seen(4).unwrap_err().starts_with(files[4].0));
+            let names = Vec::from_iter(inputs.iter().map(|input| &input.name));
+            assert_eq!(names, Vec::from_iter(files[..5].iter().map(|(name, _)| name)), "{form}");
+            assert_eq!(inputs[3].time, 30);
+            assert!(inputs[3].content().is_ok() && inputs[4].content().is_err());
         }
         assert!(open(&at(files[0].0)).unwrap().is_none(), "one input is a CIB file");
         for form in ["gzip", "bzip2"] {

@@ -9,9 +9,9 @@ use std::process::{Command, Stdio};
 use bzip2::read::MultiBzDecoder;
 
 /// Bytes of all files of an archive, logs included.
-const LARGEST: u64 = 16 << 30;
+const MAX_BYTES: u64 = 16 << 30;
 /// Bytes between two files. The tar reader keeps long names in memory.
-const LARGEST_HEADER: u64 = 1 << 20;
+const MAX_HEADER: u64 = 1 << 20;
 /// Programs for the formats other than bzip2, by the first bytes.
 const PROGRAMS: [(&[u8], &str); 3] =
     [(b"\x1f\x8b", "gzip"), (b"\xfd7zXZ", "xz"), (b"\x28\xb5\x2f\xfd", "zstd")];
@@ -58,12 +58,15 @@ fn entries(mut from: impl Read, visit: Visit<'_>) -> io::Result<bool> {
     if header.get(257..263).is_none_or(|magic| magic != b"ustar\0" && magic != b"ustar ") {
         return Ok(false);
     }
-    let (left, mut total) = (Cell::new(LARGEST_HEADER), 0_u64);
+    let (left, mut total) = (Cell::new(MAX_HEADER), 0_u64);
     for entry in tar::Archive::new(Limited { from: header.chain(from), left: &left }).entries()? {
         let mut entry = entry?;
         total = total.max(entry.raw_file_position()).saturating_add(entry.size());
-        if total > LARGEST {
-            return Err(io::Error::other(format!("it unpacks to more than {} GiB", LARGEST >> 30)));
+        if total > MAX_BYTES {
+            return Err(io::Error::other(format!(
+                "it unpacks to more than {} GiB",
+                MAX_BYTES >> 30
+            )));
         }
         left.set(entry.size());
         if entry.header().entry_type().is_file() {
@@ -71,7 +74,7 @@ fn entries(mut from: impl Read, visit: Visit<'_>) -> io::Result<bool> {
             visit(&path, modified.cast_signed(), &mut entry)?;
         }
         io::copy(&mut entry, &mut io::sink())?;
-        left.set(LARGEST_HEADER);
+        left.set(MAX_HEADER);
     }
     Ok(true)
 }

@@ -1,0 +1,6 @@
+//! Reports for troubleshooting.
+
+mod archive;
+mod read;
+
+pub use self::read::{Input, Report, open};
