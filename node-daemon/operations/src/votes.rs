@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use cluster_client::control::{Control, RingReport};
 use cluster_configuration::{SettingsError, settings};
 use cluster_infrastructure::{Voter, Votes};
-use cluster_messaging::{RingReport, report_socket};
 use cpg::configuration::WrittenAddress;
 use quorum::NodeId;
 
@@ -17,7 +17,7 @@ pub enum Error {
 }
 
 pub fn of_node(state: &Path) -> Option<Votes> {
-    of_report(&report_socket::look(state).ok()?)
+    of_report(&Control::at(state).status().ok()?)
 }
 
 pub fn of_report(report: &RingReport) -> Option<Votes> {

@@ -11,8 +11,8 @@ use std::time::Duration;
 use cib_model::{Document, acl};
 use cluster_client::Place;
 use cluster_client::cib::{Cib, CibError};
+use cluster_client::control::{self, Control};
 use cluster_drill::{Drill, Report, Start};
-use cluster_messaging::report_socket;
 
 use self::ask::Asker;
 pub use self::ask::installed;
@@ -34,10 +34,8 @@ pub enum Event {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("permission denied; run this command as root")]
-    PermissionDenied,
-    #[error("no node answers in {}: {error}", state.display())]
-    NotRunning { state: PathBuf, error: io::Error },
+    #[error(transparent)]
+    Control(#[from] control::Error),
     #[error("the membership is changing; try again")]
     MembershipChanging,
     #[error("this node has no quorum, so it cannot predict what the cluster would do")]
@@ -67,10 +65,7 @@ pub fn last(state: &Path) -> Result<Report, Error> {
 
 /// Runs a drill, and stores its result on every member.
 pub fn drill(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Report, Error> {
-    let ring = report_socket::look(options.state).map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => Error::PermissionDenied,
-        _ => Error::NotRunning { state: options.state.to_owned(), error },
-    })?;
+    let ring = Control::at(options.state).status()?;
     let members = &ring.ring.as_ref().ok_or(Error::MembershipChanging)?.members;
     let members = ring.nodes.iter().filter(|node| members.contains(&node.node));
     let local = members.clone().find(|node| node.node == ring.node).map_or("", |node| &node.name);

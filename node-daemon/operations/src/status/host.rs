@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use cluster_client::control::RingReport;
 use cluster_health::Host;
-use cluster_messaging::RingReport;
 
 /// For a host on which no daemon of a node runs. `config` is `corosync.conf` or its directory.
 pub(super) fn without_daemons(config: &Path) -> Host {

@@ -6,7 +6,6 @@ pub(crate) mod processes;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -14,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use cib_model::{Document, schema};
 use cluster_client::cib::{Cib, CibError, with_schema};
+use cluster_client::control::{self, Control, Failure, RingReport};
 use cluster_client::fencer::Fencer;
 use cluster_client::{ClientError, Place, now};
 use cluster_configuration::directories::local_state;
@@ -21,8 +21,6 @@ use cluster_configuration::{drift, program};
 use cluster_health::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
 };
-use cluster_messaging::{RingReport, report_socket};
-use nix::sys::socket::{getsockopt, sockopt};
 use policy_engine::lint::Agents;
 
 use crate::fencing_events::{self, State};
@@ -88,7 +86,7 @@ pub fn collect(
 
 /// The addresses of all nodes of the cluster that runs on this host.
 pub fn local_ring_addresses() -> Vec<IpAddr> {
-    report_socket::look(&local_state()).iter().flat_map(ring_addresses).collect()
+    Control::at(&local_state()).status().iter().flat_map(ring_addresses).collect()
 }
 
 fn ring_addresses(report: &RingReport) -> Vec<IpAddr> {
@@ -126,7 +124,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     let drill = cluster_drill::load(&crate::drill::last_result(options.state)).ok().flatten();
     facts.drill_alarm = drill.filter(|drill| drill.verdict.is_alarm()).map(|drill| drill.time);
     let supervisor = facts.cib.known().map(|_| processes::supervisor(options.state));
-    let running = supervisor.iter().flatten().copied().chain([pid]);
+    let running = supervisor.iter().flatten().copied().chain(pid);
     facts.replaced_binary = probe(processes::replaced_binary(running));
     if let Some(supervisor) = supervisor {
         facts.watchdog = probe(supervisor.and_then(processes::watchdog));
@@ -215,23 +213,15 @@ fn fencing() -> Probe<Vec<FenceOperation>> {
 }
 
 /// The report of messaging, and its process id.
-fn messaging(state: &Path) -> Probe<(RingReport, u32)> {
-    let ask = || {
-        let stream = UnixStream::connect(report_socket::socket_of(state))?;
-        let pid = getsockopt(&stream, sockopt::PeerCredentials)?.pid().unsigned_abs();
-        Ok::<_, io::Error>((report_socket::read_report(&stream)?, pid))
-    };
-    match ask() {
+fn messaging(state: &Path) -> Probe<(RingReport, Option<u32>)> {
+    let control = Control::at(state);
+    match control.status().and_then(|report| Ok((report, control.process_id()?))) {
         Ok(answer) => Probe::Known(answer),
-        Err(error) if is_absent(&error) => Probe::NotRunning,
-        Err(error) => {
-            let cause = match error.kind() {
-                io::ErrorKind::PermissionDenied => "permission denied; run this as root".to_owned(),
-                io::ErrorKind::WouldBlock => "messaging does not answer".to_owned(),
-                _ => error.to_string(),
-            };
-            Probe::Failed(format!("{}: {cause}", report_socket::socket_of(state).display()))
+        Err(control::Error::NotRunning { .. }) => Probe::NotRunning,
+        Err(control::Error::Failed(Failure::Timeout)) => {
+            Probe::Failed(format!("{}: messaging does not answer", state.display()))
         }
+        Err(error) => Probe::Failed(format!("{}: {error}", state.display())),
     }
 }
 

@@ -1,16 +1,15 @@
 //! Collects the facts behind `/health/RESOURCE`.
 
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster_client::Status;
+use cluster_client::control::{self, Control, RingReport};
 use cluster_client::controller::{Request, payload};
+use cluster_client::{ClientError, Status};
 use cluster_health::serving::{Answers, QuorumGrace};
-use cluster_messaging::{RingReport, report_socket};
 
 use super::voice;
 
@@ -69,7 +68,7 @@ impl Shared {
             drop(self.changed.wait_while(self.lock(), |facts| !facts.is_sample_wanted));
             let at = Instant::now();
             let name = quorate_name(state, &mut grace, at - start);
-            let reason = name.as_ref().err().cloned();
+            let reason = name.as_ref().err().map(ToString::to_string);
             if logged != reason {
                 let text = reason.as_ref().map(|why| format!("health checks fail: {why}"));
                 eprintln!(
@@ -89,9 +88,9 @@ impl Shared {
 /// Starts following the local node, and returns the function that answers health checks.
 pub(super) fn follow(
     state: PathBuf,
-) -> Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static, String> {
+) -> cluster_client::Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static> {
     let shared = Arc::new(Shared::default());
-    let watch = crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
+    let watch = crate::node::cluster(voice().tool).watch()?;
     let [watcher, reviewer, sampler] = [(); 3].map(|()| Arc::clone(&shared));
     // Interpreting a large CIB is slow. The reviewer skips versions, so that the watch never falls behind.
     let (notify, changes) = sync_channel(1);
@@ -120,17 +119,30 @@ pub(super) fn follow(
     })
 }
 
-const NO_QUORUM: &str = "this node has no quorum";
+/// Why all health checks fail.
+#[derive(Debug, thiserror::Error)]
+enum Fault {
+    #[error("this node has no quorum")]
+    NoQuorum,
+    #[error(transparent)]
+    Control(#[from] control::Error),
+    #[error("the cluster does not answer: {0}")]
+    NoAnswer(#[from] ClientError),
+    #[error("the cluster does not know this node")]
+    UnknownNode,
+    #[error("the node runs with another state directory; give it with --state")]
+    OtherState,
+}
 
-fn quorate_name(state: &Path, grace: &mut QuorumGrace, now: Duration) -> Result<String, String> {
-    match report_socket::look(state) {
+fn quorate_name(state: &Path, grace: &mut QuorumGrace, now: Duration) -> Result<String, Fault> {
+    match Control::at(state).status() {
         Ok(ring) => {
             let quorate = grace.sample(now, ring.quorate, is_settled(&ring), grace_period(&ring));
             // The CIB knows a node by its id too, even if corosync.conf has no name for it.
-            quorate.then(|| ring.node.to_string()).ok_or_else(|| NO_QUORUM.to_owned())
+            quorate.then(|| ring.node.to_string()).ok_or(Fault::NoQuorum)
         }
-        Err(error) if error.kind() == ErrorKind::NotFound => remote_name(),
-        Err(error) => Err(format!("{}: {error}", report_socket::socket_of(state).display())),
+        Err(control::Error::NotRunning { has_socket: false, .. }) => remote_name(),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -148,16 +160,15 @@ fn grace_period(ring: &RingReport) -> Duration {
 }
 
 /// A remote node has no ring. The controller of the cluster node that it is connected to answers for it.
-fn remote_name() -> Result<String, String> {
+fn remote_name() -> Result<String, Fault> {
     let request = Request { system: "crmd", ..Request::default() };
     let controller = crate::node::controller(voice().tool);
-    let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request));
-    let answer = answer.map_err(|error| format!("the cluster does not answer: {error}"))?;
-    let node = payload(&answer).ok_or("the cluster does not know this node")?;
+    let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request))?;
+    let node = payload(&answer).ok_or(Fault::UnknownNode)?;
     let is = |name| node.attribute(name) == Some("true");
     match node.attribute("uname") {
         Some(name) if is("remote_node") && is("have-quorum") => Ok(name.to_owned()),
-        _ if is("remote_node") => Err(NO_QUORUM.to_owned()),
-        _ => Err("the node runs with another state directory; give it with --state".to_owned()),
+        _ if is("remote_node") => Err(Fault::NoQuorum),
+        _ => Err(Fault::OtherState),
     }
 }

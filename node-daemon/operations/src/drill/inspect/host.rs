@@ -1,9 +1,9 @@
 //! Inspects the node itself.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::Path;
 
+use cluster_client::control::{self, Control, RingReport};
 use cluster_configuration::sbd::{Sbd, parse_timeout};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::{NodeSettings, drift};
@@ -14,7 +14,6 @@ use cluster_incident::exchange::Record;
 use cluster_incident::files;
 use cluster_ipc::Place;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
-use cluster_messaging::{RingReport, report_socket};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 
@@ -30,9 +29,8 @@ const LOCAL_KEYS: [&str; 5] = ["logging.", "system.", "qb.", "uidgid.", "totem.k
 const MAX_FENCINGS: usize = 64;
 const MAX_OPERATION_BYTES: usize = 96 << 10;
 
-pub(super) fn inspect(here: &Here, terms: &Terms) -> io::Result<Host> {
-    let ring = report_socket::look(&here.state)
-        .map_err(|error| io::Error::other(format!("messaging does not answer: {error}")))?;
+pub(super) fn inspect(here: &Here, terms: &Terms) -> Result<Host, control::Error> {
+    let ring = Control::at(&here.state).status()?;
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let remote_key =
         variable("PCMK_authkey_location").unwrap_or_else(|| lrm::remote::KEY_FILE.to_owned());

@@ -14,13 +14,13 @@ mod unit;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
+use cluster_client::control::{self, MAX_TIMEOUT};
 use cluster_drill::answer::{DeviceAnswer, Host, Reach, ResourceAnswer};
 use cluster_drill::question::{DeviceQuestion, ResourceQuestion, Role};
-use cluster_messaging::calls::MAX_TIMEOUT;
 use serde::{Deserialize, Serialize};
 
 use self::job::Job;
@@ -74,9 +74,9 @@ pub struct InspectHost {
 impl Call for InspectHost {
     const NAME: &'static str = "drill-host";
     type Answer = Host;
-    type Error = io::Error;
+    type Error = control::Error;
 
-    fn answer(self, here: &Here) -> io::Result<Host> {
+    fn answer(self, here: &Here) -> Result<Host, control::Error> {
         host::inspect(here, &self.terms)
     }
 }
