@@ -9,9 +9,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
-use cluster_tools::setup;
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
 use cluster_tools::{drill, manual, status, why};
+use cluster_tools::{init, join, token};
 use node_daemon::{demo, remote, supervisor};
 
 #[cfg(test)]
@@ -73,11 +73,11 @@ enum Command {
     /// Hand the cluster back to corosync and Pacemaker; its resources keep running
     Release(moving::Arguments),
     /// Create a cluster with this host as its first node, and print join tokens
-    Init(setup::InitArguments),
+    Init(init::Arguments),
     /// Add this host to a cluster, with a token from one of its members
-    Join(setup::JoinArguments),
+    Join(join::Arguments),
     /// Print a token with which another host can join this cluster
-    Token(setup::TokenArguments),
+    Token(token::Arguments),
     /// Generate the secret key that all nodes share
     Keygen(keygen::Arguments),
     /// Check whether this node can start, and show how to fix it if not
@@ -169,9 +169,9 @@ fn main() -> ExitCode {
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
             Command::Adopt(arguments) => moving::adopt(&arguments),
             Command::Release(arguments) => moving::release(&arguments),
-            Command::Init(arguments) => setup::init(&arguments),
-            Command::Join(arguments) => setup::join(&arguments),
-            Command::Token(arguments) => setup::token(&arguments),
+            Command::Init(arguments) => init::run(&arguments),
+            Command::Join(arguments) => join::run(&arguments),
+            Command::Token(arguments) => token::run(&arguments),
             Command::Keygen(arguments) => keygen::run(&arguments),
             Command::Check(arguments) => check::run(&arguments),
             Command::Arbiter(arguments) => cluster_tools::arbiter::run(&arguments),

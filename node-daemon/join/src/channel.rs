@@ -98,8 +98,8 @@ impl Channel {
     }
 
     /// Makes the peer's next [`Channel::receive`] fail with this reason, if the peer is still there.
-    pub fn refuse(&mut self, reason: &str) {
-        let _ = self.write::<()>(&Err(reason));
+    pub fn refuse(&mut self, reason: &impl fmt::Display) {
+        let _ = self.write::<()>(&Err(&reason.to_string()));
     }
 
     /// Waits for the next message.

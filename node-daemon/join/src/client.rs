@@ -19,6 +19,10 @@ const MAX_ADDRESSES: usize = 8;
 /// # Errors
 /// If the host is unreachable, is not the issuer, or refuses the token.
 pub fn connect(host: &str, token: &Token, kind: Kind) -> Result<Channel, Error> {
+    // Any holder of a pre-shared token can pose as its listener, so both sides enforce its expiry.
+    if token.is_preshared() && token.time_left().is_none() {
+        return Err(Error::Expired);
+    }
     let mut socket = Socket::new(open(host, token)?, CONNECT_TIMEOUT);
     let mut connection = tls::client(token.key_hash).map_err(io::Error::other)?;
     while connection.is_handshaking() {
@@ -47,8 +51,11 @@ fn open(host: &str, token: &Token) -> Result<TcpStream, Error> {
             Err(error) => last = error,
         }
     }
-    let advice = if token.seems_expired() {
+    let advice = if token.time_left().is_none() {
         "The token has expired; `understudy token` on a member prints a new one"
+    } else if token.is_preshared() {
+        "Check that `init` has run there with this token, that the token is not used up or revoked, \
+         and that no firewall blocks the port"
     } else if last.kind() == io::ErrorKind::ConnectionRefused {
         "The token has been used or revoked, another host issued it, or a firewall rejects the \
          port; `understudy token` on a member prints a new one"

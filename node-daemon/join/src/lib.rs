@@ -4,7 +4,8 @@
 //!
 //! A [`Listener`] has a key pair that exists only in its memory. Each [`Token`] holds the hash of the public key and a
 //! random secret. [`connect`] completes a TLS 1.3 handshake only with the owner of that key, and then sends the secret.
-//! Both sides then have a [`Channel`]; the messages on it are the caller's.
+//! Both sides then have a [`Channel`]; the messages on it are the caller's. A pre-shared token determines a key pair of
+//! its own, so it can be generated before the listener exists.
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
@@ -37,6 +38,17 @@ pub enum Kind {
     Arbiter,
 }
 
+/// What a token permits.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scope {
+    /// A new node or an arbiter.
+    Any,
+    /// Only an arbiter, which does not receive the ring's key.
+    Arbiter,
+    /// Only a new host for the node of this name.
+    Replacement(String),
+}
+
 /// The first message of a connection. The listener answers it with `()` when the session begins.
 #[derive(Serialize, Deserialize)]
 struct Hello {
@@ -66,6 +78,9 @@ pub enum Error {
          `understudy token` on a member prints a new one"
     )]
     WrongHost(String),
+    /// A pre-shared token has expired.
+    #[error("the token has expired, or this host's clock is wrong")]
+    Expired,
     /// The peer sent this reason instead of a message.
     #[error("{0}")]
     Refused(String),
@@ -93,11 +108,5 @@ impl From<std::io::Error> for Error {
             UnexpectedEof | BrokenPipe | ConnectionReset => Error::Closed,
             _ => Error::Io(error),
         }
-    }
-}
-
-impl From<Error> for String {
-    fn from(error: Error) -> String {
-        error.to_string()
     }
 }

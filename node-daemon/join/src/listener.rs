@@ -6,16 +6,15 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
-use ring::rand::SystemRandom;
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rustls::{ServerConnection, StreamOwned};
 use socket2::{Domain, Type};
 use subtle::ConstantTimeEq;
 
 use crate::channel::Socket;
-use crate::token::{KeyHash, Secret};
-use crate::{Channel, Error, Hello, Kind, Token, tls};
+use crate::token::{Secret, expiry, random};
+use crate::{Channel, Error, Hello, Kind, Scope, Token, tls};
 
 /// Tokens that may be valid at once.
 pub const MAX_TOKENS: usize = 384;
@@ -27,19 +26,18 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_HELLO: usize = 1024;
 const BACKLOG: usize = 256;
 
-type Handler = dyn Fn(&mut Session<'_>) -> Result<(), String> + Send + Sync;
+type Handler = dyn Fn(&mut Session<'_>) -> Result<(), Error> + Send + Sync;
 
 /// Issues tokens and serves their holders, one at a time. Call [`Listener::poll`] regularly.
 pub struct Listener {
     address: SocketAddr,
-    key_hash: KeyHash,
     shared: Arc<Shared>,
     connections: u64,
     threads: Vec<JoinHandle<()>>,
 }
 
 struct Shared {
-    tls: Arc<ServerConfig>,
+    key: tls::ServerKey,
     handler: Box<Handler>,
     /// Held during a session.
     turn: Mutex<()>,
@@ -58,8 +56,12 @@ struct State {
 struct Issued {
     secret: Secret,
     expires: Instant,
-    /// Why it is no longer valid, if that is not its age.
-    ended: Option<&'static str>,
+    scope: Scope,
+    /// How many more hosts it admits.
+    hosts: u16,
+    /// Of a pre-shared token.
+    key: Option<tls::ServerKey>,
+    is_revoked: bool,
 }
 
 /// A connection whose peer has a valid token.
@@ -68,18 +70,20 @@ pub struct Session<'l> {
     pub channel: Channel,
     /// What the peer wants to become.
     pub kind: Kind,
+    /// What its token permits.
+    pub scope: Scope,
     secret: Vec<u8>,
     shared: &'l Shared,
 }
 
 impl Session<'_> {
-    /// Uses the token up. Call it before sending a secret or changing anything; without it the token stays valid.
+    /// Counts one use of the token. Call it before sending a secret or changing anything; without it the token stays valid.
     ///
     /// # Errors
     /// If the token has expired or was revoked during the session.
     pub fn spend(&mut self) -> Result<(), Error> {
         let mut state = self.shared.state();
-        state.find(&self.secret)?.ended = Some("has already been used");
+        state.find(&self.secret)?.hosts -= 1;
         state.close_if_unused();
         Ok(())
     }
@@ -93,19 +97,63 @@ impl Listener {
     /// If no key can be generated.
     pub fn new(
         address: SocketAddr,
-        handler: impl Fn(&mut Session<'_>) -> Result<(), String> + Send + Sync + 'static,
+        handler: impl Fn(&mut Session<'_>) -> Result<(), Error> + Send + Sync + 'static,
     ) -> io::Result<Listener> {
-        let (tls, key_hash) = tls::server().map_err(io::Error::other)?;
+        let key = tls::ServerKey::new(random()?).map_err(io::Error::other)?;
         let (turn, state) = Default::default();
-        let shared = Arc::new(Shared { tls, handler: Box::new(handler), turn, state });
-        Ok(Listener { address, key_hash, shared, connections: 0, threads: Vec::new() })
+        let shared = Arc::new(Shared { key, handler: Box::new(handler), turn, state });
+        Ok(Listener { address, shared, connections: 0, threads: Vec::new() })
     }
 
     /// Creates tokens, and opens the port if it is closed.
     ///
     /// # Errors
     /// If the port cannot be opened, or more than [`MAX_TOKENS`] would be valid.
-    pub fn issue(&mut self, count: usize, lifetime: Duration) -> io::Result<Vec<Token>> {
+    pub fn issue(
+        &mut self,
+        count: usize,
+        lifetime: Duration,
+        scope: &Scope,
+    ) -> io::Result<Vec<Token>> {
+        let (mut state, port) = self.open(count)?;
+        let (expires, key_hash) = (Instant::now() + lifetime, self.shared.key.hash);
+        let issue = |_| {
+            let (secret, scope) = (random()?, scope.clone());
+            state.tokens.push(Issued {
+                secret,
+                expires,
+                scope,
+                hosts: 1,
+                key: None,
+                is_revoked: false,
+            });
+            Ok(Token { port, expires: expiry(lifetime), key_hash, secret, preshared: None })
+        };
+        (0..count).map(issue).collect()
+    }
+
+    /// Makes a pre-shared token valid until it expires, but for at most `limit`. A known token stays as it is.
+    ///
+    /// # Errors
+    /// As [`Listener::issue`], and for any other token.
+    pub fn accept(&mut self, token: &Token, limit: Duration) -> io::Result<()> {
+        let preshared = token.preshared.ok_or(io::Error::other("the token is not pre-shared"))?;
+        let (mut state, _) = self.open(1)?;
+        if state.tokens.iter().all(|known| known.secret != token.secret) {
+            state.tokens.push(Issued {
+                secret: token.secret,
+                expires: Instant::now() + token.time_left().unwrap_or_default().min(limit),
+                scope: if preshared.is_for_arbiter { Scope::Arbiter } else { Scope::Any },
+                hosts: preshared.hosts,
+                key: Some(token.server_key().map_err(io::Error::other)?),
+                is_revoked: false,
+            });
+        }
+        Ok(())
+    }
+
+    /// Prepares for `count` more tokens, and returns the port.
+    fn open(&self, count: usize) -> io::Result<(MutexGuard<'_, State>, u16)> {
         let mut state = self.shared.state();
         if state.valid().saturating_add(count) > MAX_TOKENS {
             return Err(io::Error::other(format!("at most {MAX_TOKENS} tokens can be valid")));
@@ -116,15 +164,7 @@ impl Listener {
         let socket = state.port.take().map_or_else(|| bind(self.address), Ok)?;
         let port = socket.local_addr()?.port();
         state.port = Some(socket);
-        let expires = (SystemTime::now() + lifetime).duration_since(UNIX_EPOCH).unwrap_or_default();
-        let expires = u32::try_from(expires.as_secs()).unwrap_or(u32::MAX);
-        let mut issue = |_| {
-            let secret = ring::rand::generate(&SystemRandom::new());
-            let secret = secret.map_err(|_| io::Error::other("no random numbers"))?.expose();
-            state.tokens.push(Issued { secret, expires: Instant::now() + lifetime, ended: None });
-            Ok(Token { port, expires, key_hash: self.key_hash, secret })
-        };
-        (0..count).map(&mut issue).collect()
+        Ok((state, port))
     }
 
     /// Invalidates all tokens and closes the port. Returns how many were valid.
@@ -132,7 +172,7 @@ impl Listener {
         let mut state = self.shared.state();
         let count = state.valid();
         for token in state.tokens.iter_mut().filter(|token| token.fault().is_none()) {
-            token.ended = Some("has been revoked");
+            token.is_revoked = true;
         }
         state.close_if_unused();
         count
@@ -169,22 +209,32 @@ impl Shared {
         let greeted = self.greet(stream);
         self.state().unauthenticated.remove(&number);
         let Ok((channel, Hello { secret, kind })) = greeted else { return };
-        let mut session = Session { channel, kind, secret: secret.0, shared: self };
+        let mut session =
+            Session { channel, kind, scope: Scope::Any, secret: secret.0, shared: self };
         if let Err(reason) = self.run(&mut session) {
             session.channel.refuse(&reason);
         }
     }
 
     fn greet(&self, stream: TcpStream) -> Result<(Channel, Hello), Error> {
-        let connection = ServerConnection::new(Arc::clone(&self.tls)).map_err(io::Error::other)?;
+        let mut keys = vec![self.key.clone()];
+        keys.extend(self.state().tokens.iter().filter_map(|token| token.key.clone()));
+        let connection =
+            tls::server(keys).and_then(ServerConnection::new).map_err(io::Error::other)?;
         let socket = Socket::new(stream, HELLO_TIMEOUT);
         let mut channel = Channel::new(StreamOwned::new(connection, socket))?;
         let hello = channel.receive_at_most(MAX_HELLO, HELLO_TIMEOUT)?;
         Ok((channel, hello))
     }
 
-    fn run(&self, session: &mut Session<'_>) -> Result<(), String> {
-        self.state().find(&session.secret)?;
+    fn run(&self, session: &mut Session<'_>) -> Result<(), Error> {
+        session.scope = self.state().find(&session.secret)?.scope.clone();
+        let refusal = |purpose| Err(Error::Refused(format!("the token is only for {purpose}")));
+        match (&session.scope, session.kind) {
+            (Scope::Arbiter, Kind::Node) => return refusal("an arbiter"),
+            (Scope::Replacement(_), Kind::Arbiter) => return refusal("a node"),
+            _ => {}
+        }
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         // The previous session may have used the same token.
         self.state().find(&session.secret)?;
@@ -195,7 +245,12 @@ impl Shared {
 
 impl Issued {
     fn fault(&self) -> Option<&'static str> {
-        self.ended.or((Instant::now() >= self.expires).then_some("has expired"))
+        let faults = [
+            (self.hosts == 0, "has already been used"),
+            (self.is_revoked, "has been revoked"),
+            (Instant::now() >= self.expires, "has expired"),
+        ];
+        faults.into_iter().find_map(|(applies, fault)| applies.then_some(fault))
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::channel::MAX_MESSAGE;
 use crate::listener::MAX_UNAUTHENTICATED;
-use crate::{Bytes, Error, Kind, Listener, MAX_TOKENS, Token, connect};
+use crate::{Bytes, Error, Kind, Listener, MAX_TOKENS, Scope, Token, connect};
 
 const HOST: &str = "127.0.0.1";
 const LONG: Duration = Duration::from_secs(600);
@@ -16,16 +16,16 @@ const LONG: Duration = Duration::from_secs(600);
 fn listener() -> Listener {
     let listener = Listener::new(([127, 0, 0, 1], 0).into(), |session| {
         if session.channel.receive::<String>(LONG)? == "taken" {
-            return Err("that name is taken".to_owned());
+            return Err(Error::Refused("that name is taken".to_owned()));
         }
         session.spend()?;
-        Ok(session.channel.send(&Bytes(vec![0, 255, 7]))?)
+        session.channel.send(&Bytes(vec![0, 255, 7]))
     });
     listener.unwrap()
 }
 
 fn issue(listener: &mut Listener, lifetime: Duration) -> Token {
-    listener.issue(1, lifetime).unwrap().remove(0)
+    listener.issue(1, lifetime, &Scope::Any).unwrap().remove(0)
 }
 
 fn ask(token: &Token, name: &str) -> Result<Bytes, Error> {
@@ -64,7 +64,7 @@ fn a_token_admits_one_host_and_the_listener_ends_with_the_last() {
 #[test]
 fn of_hosts_that_race_with_one_token_one_is_admitted() {
     let mut listener = listener();
-    let tokens = listener.issue(2, LONG).unwrap();
+    let tokens = listener.issue(2, LONG, &Scope::Any).unwrap();
     let admitted = serving(&mut listener, || {
         thread::scope(|scope| {
             let hosts = [(); 4].map(|()| scope.spawn(|| ask(&tokens[0], "bert").is_ok()));
@@ -102,7 +102,7 @@ fn revoked_and_expired_tokens_close_the_port() {
     let port = issue(&mut listener, LONG).port;
     let text = refusal(&mut listener, &Token { port, ..revoked }, "bert");
     assert!(text.contains("has been revoked"), "{text}");
-    assert!(listener.issue(MAX_TOKENS, LONG).is_err());
+    assert!(listener.issue(MAX_TOKENS, LONG, &Scope::Any).is_err());
 }
 
 #[test]

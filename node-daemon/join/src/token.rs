@@ -1,25 +1,41 @@
 //! The text of a join token: base32 of the format number, port, expiry, key hash, secret and a CRC-32.
+//!
+//! Format 2 is a pre-shared token. It has a [`Preshared`] in place of the hash and the secret, which are derived.
 
 use std::fmt;
+use std::io;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use data_encoding::BASE32_NOPAD;
+use ring::hmac;
+
+use crate::tls;
 
 /// The first 128 bits of the SHA-256 hash of a listener's public key.
 pub(crate) type KeyHash = [u8; 16];
 pub(crate) type Secret = [u8; 16];
 
 const FORMAT: u8 = 1;
+const PRESHARED_FORMAT: u8 = 2;
 
-/// The permission for one host to join. It has no `Display`, so that it cannot be logged by accident.
+/// The part of a pre-shared token with which a listener can accept it.
+#[derive(Clone, Copy)]
+pub(crate) struct Preshared {
+    pub hosts: u16,
+    pub is_for_arbiter: bool,
+    seed: [u8; 32],
+}
+
+/// The permission to join. It has no `Display`, so that it cannot be logged by accident.
 #[derive(Clone)]
 pub struct Token {
     pub(crate) port: u16,
-    /// Seconds since the epoch, by the issuer's clock. It only selects an error message: the listener enforces expiry.
+    /// Seconds since the epoch, by the issuer's clock.
     pub(crate) expires: u32,
     pub(crate) key_hash: KeyHash,
     pub(crate) secret: Secret,
+    pub(crate) preshared: Option<Preshared>,
 }
 
 /// Why a text is not a token.
@@ -33,11 +49,68 @@ pub enum TokenError {
     Newer,
 }
 
+pub(crate) fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    let filled = ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes);
+    filled.map(|()| bytes).map_err(|_| io::Error::other("no random numbers"))
+}
+
+pub(crate) fn expiry(lifetime: Duration) -> u32 {
+    let expires = (SystemTime::now() + lifetime).duration_since(UNIX_EPOCH).unwrap_or_default();
+    u32::try_from(expires.as_secs()).unwrap_or(u32::MAX)
+}
+
 impl Token {
+    /// A pre-shared token for this many hosts. It needs no listener until [`Listener::accept`](crate::Listener::accept).
+    ///
+    /// # Errors
+    /// If the system has no random numbers.
+    pub fn generate(
+        port: u16,
+        lifetime: Duration,
+        hosts: u16,
+        is_for_arbiter: bool,
+    ) -> io::Result<Token> {
+        let preshared = Preshared { hosts, is_for_arbiter, seed: random()? };
+        Token::derived(port, expiry(lifetime), preshared).map_err(io::Error::other)
+    }
+
+    fn derived(port: u16, expires: u32, preshared: Preshared) -> Result<Token, rustls::Error> {
+        let token =
+            Token { port, expires, key_hash: [0; 16], secret: [0; 16], preshared: Some(preshared) };
+        Ok(Token { key_hash: token.server_key()?.hash, secret: token.derive("secret"), ..token })
+    }
+
+    /// Depends on every field, so that a token with another expiry or scope is another token.
+    fn derive<const N: usize>(&self, label: &str) -> [u8; N] {
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.content()), label.as_bytes());
+        std::array::from_fn(|at| tag.as_ref()[at])
+    }
+
+    /// Only for a pre-shared token.
+    pub(crate) fn server_key(&self) -> Result<tls::ServerKey, rustls::Error> {
+        tls::ServerKey::new(self.derive("server key"))
+    }
+
+    fn content(&self) -> Vec<u8> {
+        let (port, expires) = (self.port.to_be_bytes(), self.expires.to_be_bytes());
+        match self.preshared {
+            None => [&[FORMAT][..], &port, &expires, &self.key_hash, &self.secret].concat(),
+            Some(Preshared { hosts, is_for_arbiter, seed }) => {
+                let (hosts, scope) = (hosts.to_be_bytes(), [is_for_arbiter.into()]);
+                [&[PRESHARED_FORMAT][..], &port, &expires, &hosts, &scope, &seed].concat()
+            }
+        }
+    }
+
     /// The text to show to the administrator.
     pub fn reveal(&self) -> String {
-        let (port, expires) = (self.port.to_be_bytes(), self.expires.to_be_bytes());
-        encode(&[&[FORMAT][..], &port, &expires, &self.key_hash, &self.secret].concat())
+        encode(&self.content())
+    }
+
+    /// Whether it is from [`Token::generate`].
+    pub fn is_preshared(&self) -> bool {
+        self.preshared.is_some()
     }
 
     /// The listener's TCP port.
@@ -45,20 +118,25 @@ impl Token {
         self.port
     }
 
-    pub(crate) fn seems_expired(&self) -> bool {
-        SystemTime::now() >= UNIX_EPOCH + Duration::from_secs(self.expires.into())
+    /// By this host's clock; `None` once it has expired.
+    pub fn time_left(&self) -> Option<Duration> {
+        (UNIX_EPOCH + Duration::from_secs(self.expires.into()))
+            .duration_since(SystemTime::now())
+            .ok()
     }
 
-    fn from_fields(fields: &[u8]) -> Option<Token> {
+    fn from_fields(format: u8, fields: &[u8]) -> Option<Token> {
         let (port, rest) = fields.split_first_chunk()?;
         let (expires, rest) = rest.split_first_chunk()?;
-        let (key_hash, secret) = rest.split_first_chunk()?;
-        Some(Token {
-            port: u16::from_be_bytes(*port),
-            expires: u32::from_be_bytes(*expires),
-            key_hash: *key_hash,
-            secret: secret.try_into().ok()?,
-        })
+        let (port, expires) = (u16::from_be_bytes(*port), u32::from_be_bytes(*expires));
+        if format == PRESHARED_FORMAT {
+            let (&[high, low, scope], seed) = rest.split_first_chunk()?;
+            let (hosts, seed) = (u16::from_be_bytes([high, low]), seed.try_into().ok()?);
+            let preshared = Preshared { hosts, is_for_arbiter: scope != 0, seed };
+            return Token::derived(port, expires, preshared).ok();
+        }
+        let (&key_hash, secret) = rest.split_first_chunk()?;
+        Some(Token { port, expires, key_hash, secret: secret.try_into().ok()?, preshared: None })
     }
 }
 
@@ -78,7 +156,9 @@ impl FromStr for Token {
         let (content, checksum) = bytes.split_last_chunk().ok_or(TokenError::Damaged)?;
         match content.split_first() {
             _ if crc32fast::hash(content).to_le_bytes() != *checksum => Err(TokenError::Damaged),
-            Some((&FORMAT, fields)) => Token::from_fields(fields).ok_or(TokenError::Damaged),
+            Some((&format @ (FORMAT | PRESHARED_FORMAT), fields)) => {
+                Token::from_fields(format, fields).ok_or(TokenError::Damaged)
+            }
             Some(_) => Err(TokenError::Newer),
             None => Err(TokenError::Damaged),
         }
@@ -96,7 +176,8 @@ mod tests {
     use super::*;
 
     fn text() -> String {
-        Token { port: 5405, expires: 1 << 31, key_hash: [7; 16], secret: [9; 16] }.reveal()
+        Token { port: 5405, expires: 1 << 31, key_hash: [7; 16], secret: [9; 16], preshared: None }
+            .reveal()
     }
 
     #[test]
@@ -123,6 +204,9 @@ mod tests {
 
     #[test]
     fn a_later_format_is_not_reported_as_a_typing_error() {
-        assert_eq!(encode(&[FORMAT + 1; 50]).parse::<Token>().unwrap_err(), TokenError::Newer);
+        assert_eq!(
+            encode(&[PRESHARED_FORMAT + 1; 50]).parse::<Token>().unwrap_err(),
+            TokenError::Newer
+        );
     }
 }

@@ -11,6 +11,13 @@
 // Daily work.
 
 // Building a cluster.
+pub mod arbiter;
+pub mod init;
+pub mod join;
+pub mod keygen;
+pub mod ring;
+pub mod setup;
+pub mod token;
 
 // Upgrades and migration.
 pub mod adopt;

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Write};
 use std::process::ExitCode;
 
-pub(crate) use cluster_operations::calls::{Call, CallError, Here, Reply, Version, ask, run};
+pub(crate) use cluster_operations::calls::{Call, Here, Reply, Version, run};
 
 fn answer(here: &Here, name: &str, json: &str) -> Reply {
     type Run = fn(&Here, &str) -> Reply;
@@ -13,13 +13,14 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
     #[rustfmt::skip]
     const CALLS: &[(&str, Run)] = &[
         entry::<Version>(),
-        entry::<crate::arbiter::Probe>(),
-        entry::<crate::ring::change::files::Read>(),
-        entry::<crate::ring::change::files::KeyId>(),
-        entry::<crate::ring::change::files::Stage>(),
-        entry::<crate::ring::change::files::Discard>(),
-        entry::<crate::ring::change::files::Retire>(),
-        entry::<crate::setup::Locate>(),
+        entry::<cluster_operations::arbiter::Probe>(),
+        entry::<cluster_operations::ring::files::Read>(),
+        entry::<cluster_operations::ring::files::KeyId>(),
+        entry::<cluster_operations::ring::files::Stage>(),
+        entry::<cluster_operations::ring::files::Discard>(),
+        entry::<cluster_operations::ring::files::Retire>(),
+        entry::<cluster_operations::token::Locate>(),
+        entry::<cluster_operations::token::Revoke>(),
         entry::<cluster_operations::roll::calls::Conclude>(),
         entry::<cluster_operations::roll::calls::Inspect>(),
         entry::<cluster_operations::roll::calls::Output>(),

@@ -1,7 +1,7 @@
 //! `claims`: lists the tenures and claims of a running cluster, and forces the release of a claim.
 
 use crate::arguments::StateDirectory;
-use std::collections::BTreeSet;
+
 use std::fmt::Write;
 use std::io;
 use std::path::Path;
@@ -56,26 +56,6 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-/// The resources on which a node holds claims.
-pub(crate) fn held_by(state: &Path, node: &str) -> io::Result<BTreeSet<String>> {
-    let holders = Session::open(state)?.list()?.holders.into_iter();
-    let claims = holders.filter(|it| it.name.eq_ignore_ascii_case(node)).flat_map(|it| it.claims);
-    Ok(claims.map(|claim| claim.resource).collect())
-}
-
-/// Whether a node has ended its tenure itself, by a clean shutdown.
-pub(crate) fn has_shut_down(state: &Path, node: &str) -> io::Result<bool> {
-    let mut holders = Session::open(state)?.list()?.holders.into_iter();
-    Ok(holders.any(|it| {
-        it.name.eq_ignore_ascii_case(node) && matches!(it.tenure, Some((State::Closed, _)))
-    }))
-}
-
-/// As `claims release --force`.
-pub(crate) fn release(state: &Path, resource: &str, node: &str) -> io::Result<()> {
-    Session::open(state)?.release(resource, node, true)
 }
 
 struct Session(Connection);

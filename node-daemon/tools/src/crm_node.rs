@@ -3,17 +3,17 @@
 use std::ffi::OsString;
 
 use cib_model::Document;
-use cib_model::operation::Operation;
+
 use clap::{ArgMatches, Command};
-use cluster_client::attributes::Attributes;
 use cluster_client::controller::{Request, payload};
 use cluster_client::{ClientError, Place};
+use cluster_operations::ring::removal;
 
 use super::commands::{flag, given, last_given, text, tool, value};
 use super::exit;
 use super::node;
 use super::output::Output;
-use super::source::{Call, Source};
+use super::source::Source;
 
 const COMMANDS: [&str; 7] =
     ["name", "cluster-id", "quorum", "list", "partition", "name-for-id", "remove"];
@@ -131,14 +131,7 @@ fn info(command: &str, answer: &Document, out: &mut Output) -> u8 {
 
 /// Removes a node from what the other daemons keep.
 fn remove(name: &str, out: &mut Output) -> u8 {
-    let purge = cluster_client::attributes::request([
-        ("src", Some("crm_node")),
-        ("task", Some("peer-remove")),
-        ("attr_host", Some(name)),
-    ]);
-    if let Err(error) =
-        Attributes::connect(&Place::from_environment()).and_then(|mut to| to.ask(&purge))
-    {
+    if let Err(error) = removal::purge_attributes(&Place::from_environment(), name) {
         out.error(format!("crm_node: Could not remove {name} from the attribute manager: {error}"));
         return node::exit_of(&error);
     }
@@ -146,12 +139,8 @@ fn remove(name: &str, out: &mut Output) -> u8 {
         Ok(source) => source,
         Err(failure) => return failure.exit(),
     };
-    for (section, element) in [("nodes", "node"), ("status", "node_state")] {
-        let mut data = Document::new(element);
-        let root = data.root_id();
-        data.set_attribute(root, "uname", name);
-        let call = Call { section: Some(section), options: 0, data: Some(data) };
-        if let Err(failure) = source.call(Operation::Delete, &call) {
+    for edit in removal::deletions(name) {
+        if let Err(failure) = source.call(edit.operation, &edit.call()) {
             out.error(format!(
                 "crm_node: Could not remove {name} from the CIB: {}",
                 failure.text()

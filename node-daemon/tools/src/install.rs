@@ -12,9 +12,7 @@ use cluster_configuration::program::{self, LINK};
 use cluster_operations::install::{
     self, Commands, Document, Event, MARK, Options, Outcome, PROGRAM,
 };
-pub(crate) use cluster_operations::systemd::{
-    self, ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT,
-};
+use cluster_operations::systemd::UNIT;
 
 /// The name of a link to the binary, and the options of that command if known.
 pub type Link = (&'static str, Option<Command>);

@@ -52,8 +52,12 @@ pub mod demo;
 pub mod drill;
 mod exit;
 #[doc(hidden)]
+pub mod init;
+#[doc(hidden)]
 pub mod install;
 mod iso8601;
+#[doc(hidden)]
+pub mod join;
 #[doc(hidden)]
 pub mod keygen;
 #[doc(hidden)]
@@ -73,8 +77,6 @@ pub mod ring;
 #[doc(hidden)]
 pub mod roll;
 #[doc(hidden)]
-pub mod setup;
-#[doc(hidden)]
 pub mod simulate;
 mod source;
 mod spellings;
@@ -83,6 +85,8 @@ pub mod status;
 mod stonith_admin;
 #[doc(hidden)]
 pub mod survey;
+#[doc(hidden)]
+pub mod token;
 mod validity;
 mod version;
 mod votes;

@@ -18,7 +18,8 @@ fn total(nodes: &[Node]) -> u64 {
 }
 
 impl Document {
-    fn has_device(&self) -> bool {
+    /// Whether a quorum device is configured.
+    pub fn has_device(&self) -> bool {
         self.map().get("quorum.device.model").is_some()
     }
 

@@ -47,7 +47,7 @@ enum Part {
     /// Shut this node down cleanly
     ShutDown,
     #[command(flatten)]
-    Change(change::commands::Command),
+    Change(change::Command),
 }
 
 /// Options of `ring`.
@@ -76,7 +76,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         Part::Votes { node, votes } => order::set_votes(state, node, *votes),
         Part::CancelWaitForAll => order::cancel_waiting(state),
         Part::ShutDown => order::shut_down(state),
-        Part::Change(command) => change::commands::run(state, command),
+        Part::Change(command) => change::run(state, command),
     };
     ExitCode::from(status)
 }

@@ -31,11 +31,13 @@ fn collect(options: &Options, cib: Option<Document>) -> Facts {
     if !matches!(facts.host, Host::Unconfigured) {
         return facts;
     }
-    let arbiter = status::in_background(options.timeout, || match crate::arbiter::is_running() {
-        None => Probe::Skipped,
-        Some(Ok(true)) => Probe::Known(()),
-        Some(Ok(false)) => Probe::NotRunning,
-        Some(Err(reason)) => Probe::Failed(reason),
+    let arbiter = status::in_background(options.timeout, || {
+        match cluster_operations::arbiter::is_running() {
+            None => Probe::Skipped,
+            Some(Ok(true)) => Probe::Known(()),
+            Some(Ok(false)) => Probe::NotRunning,
+            Some(Err(reason)) => Probe::Failed(reason.to_string()),
+        }
     });
     match arbiter() {
         Probe::Skipped => facts,

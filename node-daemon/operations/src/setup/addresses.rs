@@ -1,42 +1,121 @@
 //! Chooses this host's addresses for the ring. Nothing is sent.
 
-use std::fs;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{Read, Write};
 use std::net::{IpAddr, ToSocketAddrs, UdpSocket};
 
 use cluster_configuration::settings::host_name;
 use nix::net::if_::InterfaceFlags;
+use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+
+use super::Error;
 
 /// Refuses an address that this host does not have.
-pub(super) fn check_own(addresses: &[IpAddr]) -> Result<(), String> {
+pub(crate) fn check_own(addresses: &[IpAddr]) -> Result<(), Error> {
     let own = interfaces();
     let is_own = |ip: &&IpAddr| ip.is_loopback() || own.iter().any(|(_, own)| own == *ip);
     match addresses.iter().find(|ip| !is_own(ip)) {
-        Some(ip) => Err(format!("{ip} is not an address of a running interface of this host")),
+        Some(ip) => Err(Error::ForeignAddress(*ip)),
         None => Ok(()),
     }
 }
 
 /// The address of the first node of a cluster.
-pub(super) fn first() -> Result<IpAddr, String> {
+pub(crate) fn first() -> Result<IpAddr, Error> {
     let named = (host_name(), 0).to_socket_addrs().into_iter().flatten();
     let named: Vec<IpAddr> = named.map(|address| address.ip()).collect();
     let routes = fs::read_to_string("/proc/net/route").unwrap_or_default();
-    choose(&interfaces(), &named, default_interface(&routes))
+    choose(&stable_interfaces(), &named, default_interface(&routes))
 }
 
 /// For each of a member's addresses, the one from which this host reaches it.
-pub(super) fn towards(links: &[IpAddr]) -> Result<Vec<IpAddr>, String> {
-    let advice = "give this host's address on each link with --address";
+pub(crate) fn towards(links: &[IpAddr]) -> Result<Vec<IpAddr>, Error> {
     let mut found = Vec::new();
     for member in links {
-        let source = source(*member)
-            .map_err(|error| format!("no route to the member's {member}: {error}; {advice}"))?;
+        let source = source(*member).map_err(|error| Error::NoRoute(*member, error))?;
+        let source = stable_source(source, *member)?;
         if found.contains(&source) {
-            return Err(format!("this host reaches two links from {source}; {advice}"));
+            return Err(Error::SharedAddress(source));
         }
         found.push(source);
     }
     Ok(found)
+}
+
+/// The kernel prefers temporary addresses. Their substitute is the interface's address that is closest to the member's.
+fn stable_source(source: IpAddr, member: IpAddr) -> Result<IpAddr, Error> {
+    if lifetimes().get(&source) != Some(&Lifetime::Expiring) {
+        return Ok(source);
+    }
+    let all = interfaces();
+    let distance = |ip: IpAddr| match (ip, member) {
+        (IpAddr::V4(a), IpAddr::V4(b)) => Some((a.to_bits() ^ b.to_bits()).checked_ilog2()),
+        // Only the prefix of 64 bits counts.
+        (IpAddr::V6(a), IpAddr::V6(b)) => Some(((a.to_bits() ^ b.to_bits()) >> 64).checked_ilog2()),
+        _ => None,
+    };
+    let mut left = stable_interfaces();
+    left.retain(|(name, ip)| all.contains(&(name.clone(), source)) && distance(*ip).is_some());
+    let least = left.iter().filter_map(|(_, ip)| distance(*ip)).min();
+    left.retain(|(_, ip)| distance(*ip) == least);
+    choose(&left, &[], None)
+}
+
+fn stable_interfaces() -> Vec<(String, IpAddr)> {
+    let (mut all, lifetimes) = (interfaces(), lifetimes());
+    all.retain(|(_, ip)| lifetimes.get(ip) != Some(&Lifetime::Expiring));
+    all
+}
+
+#[derive(PartialEq)]
+pub(crate) enum Lifetime {
+    /// From DHCP or a router advertisement.
+    Leased,
+    /// Temporary or deprecated.
+    Expiring,
+}
+
+/// This host's addresses that are not permanent. `getifaddrs` omits their flags, so this uses rtnetlink(7).
+pub(crate) fn lifetimes() -> BTreeMap<IpAddr, Lifetime> {
+    let mut found = BTreeMap::new();
+    let mut dump = || -> Option<()> {
+        let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
+        let socket = socket(family, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol);
+        let mut socket = File::from(socket.ok()?);
+        let flags = ((libc::NLM_F_REQUEST | libc::NLM_F_DUMP) as u16).to_ne_bytes();
+        let request =
+            [&24u32.to_ne_bytes()[..], &libc::RTM_GETADDR.to_ne_bytes(), &flags, &[0; 16]];
+        socket.write_all(&request.concat()).ok()?;
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let length = socket.read(&mut buffer).ok().filter(|length| *length > 0)?;
+            let mut rest = &buffer[..length];
+            while let Some(length) = rest.first_chunk() {
+                let message;
+                (message, rest) = rest.split_at_checked(u32::from_ne_bytes(*length) as usize)?;
+                // Any other type ends the dump.
+                (message.get(4..6)? == libc::RTM_NEWADDR.to_ne_bytes()).then_some(())?;
+                found.extend(lifetime(message.get(16..)?));
+            }
+        }
+    };
+    dump();
+    found
+}
+
+/// Reads an `ifaddrmsg` of 8 bytes, and the address in its first attribute.
+fn lifetime(message: &[u8]) -> Option<(IpAddr, Lifetime)> {
+    let (address, flags) = (message.get(12..)?, u32::from(message[2]));
+    let (ip, temporary) = match message[0].into() {
+        libc::AF_INET => (IpAddr::from(*address.first_chunk::<4>()?), 0),
+        libc::AF_INET6 => (IpAddr::from(*address.first_chunk::<16>()?), libc::IFA_F_TEMPORARY),
+        _ => return None,
+    };
+    match flags & (temporary | libc::IFA_F_DEPRECATED) {
+        0 => (flags & libc::IFA_F_PERMANENT == 0).then_some((ip, Lifetime::Leased)),
+        _ => Some((ip, Lifetime::Expiring)),
+    }
 }
 
 /// Connecting a datagram socket only looks up the route.
@@ -73,7 +152,7 @@ fn choose(
     interfaces: &[(String, IpAddr)],
     named: &[IpAddr],
     default_interface: Option<&str>,
-) -> Result<IpAddr, String> {
+) -> Result<IpAddr, Error> {
     let is_usable = |ip: &IpAddr| match ip {
         IpAddr::V4(ip) => !ip.is_loopback() && !ip.is_link_local(),
         IpAddr::V6(ip) => !ip.is_loopback() && !ip.is_unicast_link_local(),
@@ -88,13 +167,11 @@ fn choose(
     prefer(&|_, ip| ip.is_ipv4());
     prefer(&|name, _| Some(name) == default_interface);
     match left[..] {
-        [] => Err("this host has no network address; configure one, or use --address".to_owned()),
+        [] => Err(Error::NoAddress),
         [(_, ip)] => Ok(*ip),
-        _ => {
-            let list: Vec<String> =
-                left.iter().map(|(name, ip)| format!("{ip} ({name})")).collect();
-            Err(format!("choose this node's address with --address: {}", list.join(", ")))
-        }
+        _ => Err(Error::AmbiguousAddress(
+            left.iter().map(|(name, ip)| format!("{ip} ({name})")).collect(),
+        )),
     }
 }
 
@@ -119,7 +196,9 @@ mod tests {
                 pairs.map(|(name, ip)| (name.to_owned(), ip.parse().unwrap())).collect();
             match (choose(&interfaces, &[named.parse().unwrap()], route), expected) {
                 (Ok(ip), Ok(expected)) => assert_eq!(ip.to_string(), expected),
-                (Err(error), Err(expected)) => assert!(error.contains(expected), "{error}"),
+                (Err(error), Err(expected)) => {
+                    assert!(error.to_string().contains(expected), "{error}")
+                }
                 other => panic!("{named}: {other:?}"),
             }
         }

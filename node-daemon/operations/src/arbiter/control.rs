@@ -10,6 +10,7 @@ use quorum::device::net::NetAlgorithm;
 use quorum::device::net::server::NodeReport;
 use serde::{Deserialize, Serialize};
 
+use super::Error;
 use super::store::Store;
 use crate::setup::files::at;
 
@@ -26,7 +27,7 @@ pub(super) struct Report {
 
 /// A connected node, also as `status --json` prints it.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Node {
+pub struct Node {
     pub cluster: String,
     pub algorithm: String,
     pub id: u32,
@@ -58,16 +59,16 @@ impl From<NodeReport> for Node {
 }
 
 /// `None` if the server is not running.
-pub(super) fn status(store: &Store) -> Result<Option<Report>, String> {
+pub(super) fn status(store: &Store) -> Result<Option<Report>, Error> {
     ask(store, STATUS)
 }
 
 /// Applies a change of the enrolled clusters; `None` if the server is not running.
-pub(super) fn reload(store: &Store) -> Result<Option<Report>, String> {
+pub(super) fn reload(store: &Store) -> Result<Option<Report>, Error> {
     ask(store, RELOAD)
 }
 
-fn ask(store: &Store, request: &[u8]) -> Result<Option<Report>, String> {
+fn ask(store: &Store, request: &[u8]) -> Result<Option<Report>, Error> {
     use io::ErrorKind::{ConnectionRefused, NotFound};
     let path = store.socket();
     let exchange = || -> io::Result<Result<Report, String>> {
@@ -78,6 +79,6 @@ fn ask(store: &Store, request: &[u8]) -> Result<Option<Report>, String> {
     };
     match exchange() {
         Err(error) if matches!(error.kind(), NotFound | ConnectionRefused) => Ok(None),
-        answer => answer.map_err(at(&path))?.map(Some),
+        answer => answer.map_err(at(&path))?.map(Some).map_err(Error::Refused),
     }
 }

@@ -3,22 +3,26 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use cluster_files::sync_parent;
 use quorum::device::net::der;
 
+use super::Error;
 use super::authority::{self, Authority};
-use crate::setup::files::{at, sync_parent, write};
+use crate::setup::files::{at, write};
 
-pub(super) const DEFAULT: &str = "/var/lib/understudy-arbiter";
+pub const DEFAULT: &str = "/var/lib/understudy-arbiter";
 /// The unit's `RuntimeDirectory`.
 const RUNTIME: &str = "/run/understudy-arbiter";
 const AUTHORITY: &str = "authority.pem";
 const SERVER: &str = "server.pem";
+/// Private, because any user who can open a file can hold its lock.
+const LOCK: &str = "lock";
 const CLUSTERS: &str = "clusters";
 
-pub(super) struct Store {
+pub struct Store {
     directory: PathBuf,
 }
 
@@ -33,25 +37,25 @@ impl Store {
         Store { directory: directory.to_owned() }
     }
 
-    pub fn directory(&self) -> &Path {
+    pub(super) fn directory(&self) -> &Path {
         &self.directory
     }
 
     /// Whether this is the store of the systemd unit.
-    pub fn is_default(&self) -> bool {
+    pub(super) fn is_default(&self) -> bool {
         self.directory == Path::new(DEFAULT)
     }
 
-    pub fn socket(&self) -> PathBuf {
+    pub(super) fn socket(&self) -> PathBuf {
         if self.is_default() { Path::new(RUNTIME) } else { &self.directory }.join("control.sock")
     }
 
     /// The server's key and certificates.
-    pub fn server_file(&self) -> PathBuf {
+    pub(super) fn server_file(&self) -> PathBuf {
         self.directory.join(SERVER)
     }
 
-    pub fn has_authority(&self) -> bool {
+    pub(super) fn has_authority(&self) -> bool {
         [AUTHORITY, SERVER].iter().any(|name| self.directory.join(name).exists())
     }
 
@@ -64,24 +68,21 @@ impl Store {
         self.directory.join(CLUSTERS).join(name + ".crt")
     }
 
-    pub fn is_enrolled(&self, cluster: &str) -> bool {
+    pub(super) fn is_enrolled(&self, cluster: &str) -> bool {
         self.cluster_file(cluster).exists()
     }
 
     /// Whether a cluster of this name can be enrolled.
-    pub fn check_new(&self, cluster: &str) -> Result<(), String> {
+    pub(super) fn check_new(&self, cluster: &str) -> Result<(), Error> {
         authority::check_name(cluster)?;
         if self.is_enrolled(cluster) {
-            return Err(format!(
-                "this arbiter already serves a cluster named {cluster}, and names must be unique. If that \
-                 cluster no longer uses it, first run `understudy arbiter forget {cluster}` on the arbiter"
-            ));
+            return Err(Error::AlreadyEnrolled(cluster.to_owned()));
         }
         Ok(())
     }
 
     /// The DER certificate of each enrolled cluster. A damaged file is reported, and affects only its own cluster.
-    pub fn clusters(&self) -> Result<BTreeMap<String, Vec<u8>>, String> {
+    pub(super) fn clusters(&self, log: fn(&str)) -> Result<BTreeMap<String, Vec<u8>>, Error> {
         let directory = self.directory.join(CLUSTERS);
         let entries = match directory.read_dir() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
@@ -96,34 +97,42 @@ impl Store {
             let certificate = fs::read(&path).map_err(at(&path))?;
             match der::subject_name(&certificate).filter(|name| self.cluster_file(name) == path) {
                 Some(name) => drop(clusters.insert(name, certificate)),
-                None => eprintln!("ignoring {}: not a certificate of that cluster", path.display()),
+                None => {
+                    log(&format!("ignoring {}: not a certificate of that cluster", path.display()))
+                }
             }
         }
         Ok(clusters)
     }
 
     /// Creates the directory if necessary, and excludes other changes.
-    pub fn lock(&self) -> Result<Locked<'_>, String> {
+    pub(super) fn lock(&self) -> Result<Locked<'_>, Error> {
         create_public(&self.directory)?;
-        let lock = File::open(&self.directory).map_err(at(&self.directory))?;
-        lock.try_lock().map_err(|_| "another arbiter command is running on this host")?;
+        let path = self.directory.join(LOCK);
+        let lock =
+            File::options().append(true).create(true).mode(0o600).open(&path).map_err(at(&path))?;
+        lock.try_lock().map_err(|_| Error::Busy)?;
+        // The previous holder may have removed the file, together with the authority.
+        if lock.metadata().map_err(at(&path))?.nlink() == 0 {
+            return Err(Error::Busy);
+        }
         Ok(Locked { store: self, _lock: lock })
     }
 }
 
-fn create_public(directory: &Path) -> Result<(), String> {
+fn create_public(directory: &Path) -> Result<(), Error> {
     if directory.exists() {
         return Ok(());
     }
     fs::create_dir_all(directory)
         .and_then(|()| fs::set_permissions(directory, Permissions::from_mode(0o755)))
         .and_then(|()| sync_parent(&std::path::absolute(directory)?))
-        .map_err(at(directory))
+        .map_err(|error| at(directory)(error).into())
 }
 
 impl Locked<'_> {
     /// The authority. It is created with the server's certificate if this is a new arbiter.
-    pub fn authority(&self) -> Result<Authority, String> {
+    pub(super) fn authority(&self) -> Result<Authority, Error> {
         let [path, server] = [AUTHORITY, SERVER].map(|name| self.store.directory.join(name));
         if !self.store.has_authority() {
             write(&path, Authority::generate()?.to_pem().as_bytes(), 0o600).map_err(at(&path))?;
@@ -138,9 +147,9 @@ impl Locked<'_> {
     }
 
     /// Undoes the creation of a new arbiter that serves no cluster.
-    pub fn remove_authority(&self) -> Result<(), String> {
+    pub(super) fn remove_authority(&self) -> Result<(), Error> {
         let directory = &self.store.directory;
-        let mut files = [SERVER, AUTHORITY].map(|name| directory.join(name)).into_iter();
+        let mut files = [SERVER, AUTHORITY, LOCK].map(|name| directory.join(name)).into_iter();
         files.try_for_each(|path| match path.exists() {
             true => fs::remove_file(&path).map_err(at(&path)),
             false => Ok(()),
@@ -150,15 +159,15 @@ impl Locked<'_> {
         Ok(())
     }
 
-    pub fn enroll(&self, cluster: &str, certificate: &[u8]) -> Result<(), String> {
+    pub(super) fn enroll(&self, cluster: &str, certificate: &[u8]) -> Result<(), Error> {
         create_public(&self.store.directory.join(CLUSTERS))?;
         let path = self.store.cluster_file(cluster);
-        write(&path, certificate, 0o644).map_err(at(&path))
+        Ok(write(&path, certificate, 0o644).map_err(at(&path))?)
     }
 
-    pub fn forget(&self, cluster: &str) -> Result<(), String> {
+    pub(super) fn forget(&self, cluster: &str) -> Result<(), Error> {
         let path = self.store.cluster_file(cluster);
-        fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(at(&path))
+        Ok(fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(at(&path))?)
     }
 }
 
@@ -179,10 +188,10 @@ mod tests {
         locked.enroll(name, certificate.der()).unwrap();
         fs::write(store.cluster_file("damaged"), "").unwrap();
         assert_eq!(
-            store.clusters().unwrap(),
+            store.clusters(|_| ()).unwrap(),
             [(name.to_owned(), certificate.der().to_vec())].into()
         );
-        assert!(store.check_new(name).unwrap_err().contains("already serves"));
+        assert!(store.check_new(name).unwrap_err().to_string().contains("already serves"));
         for invalid in [SERVER_NAME, "", "a\nb", &"x".repeat(65)] {
             assert!(store.check_new(invalid).is_err(), "{invalid}");
         }
@@ -203,6 +212,6 @@ mod tests {
         let locked = store.lock().unwrap();
         locked.authority().unwrap();
         fs::remove_file(scratch.path().join(AUTHORITY)).unwrap();
-        assert!(locked.authority().is_err_and(|error| error.contains(AUTHORITY)));
+        assert!(locked.authority().is_err_and(|error| error.to_string().contains(AUTHORITY)));
     }
 }

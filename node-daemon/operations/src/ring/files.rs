@@ -1,11 +1,10 @@
 //! The calls by which a change reaches the files of each node.
 
-use std::fmt::Display;
-use std::fs;
 use std::path::{Component, Path, PathBuf};
+use std::{fs, io};
 
-use cluster_configuration::edit::{Device, Document, Edit};
-use cluster_configuration::orders::{Order, give};
+use cluster_client::control::{self, Control, Order};
+use cluster_configuration::edit::{Device, Document, Edit, EditError};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::staged::{self, Staged};
 use cluster_configuration::{NodeSettings, SettingsError};
@@ -15,19 +14,38 @@ use serde::{Deserialize, Serialize};
 
 use super::Change;
 use crate::calls::{Call, Here};
+use crate::setup::files::{FileError, at, unless_missing};
 
-fn text(error: impl Display) -> String {
-    error.to_string()
+/// A failure on the addressed node.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{} is not below the directory of corosync.conf", .0.display())]
+    OutsideDirectory(PathBuf),
+    #[error("its key is in totem.key; move it to a key file first")]
+    InlineKey,
+    #[error("its corosync.conf turns encryption off")]
+    NotEncrypted,
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+    #[error(transparent)]
+    Edit(#[from] EditError),
+    #[error(transparent)]
+    Control(#[from] control::Error),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
 }
 
-fn read(here: &Here) -> Result<(Vec<u8>, Document), String> {
+fn read(here: &Here) -> Result<(Vec<u8>, Document), Error> {
     let path = &here.configuration;
-    let content = fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let document = Document::parse(&content).map_err(text)?;
+    let content = fs::read(path).map_err(at(path))?;
+    let document = Document::parse(&content)?;
     Ok((content, document))
 }
 
-fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
+/// The node's configuration as its file has it now.
+pub(crate) fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
     let read = |name| {
         NodeSettings::read(&Places {
             config: here.configuration.clone(),
@@ -47,58 +65,58 @@ fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
 
 /// Answers with the node's `corosync.conf`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Read;
+pub struct Read;
 
 impl Call for Read {
     const NAME: &'static str = "ring-read";
     type Answer = String;
-    type Error = String;
+    type Error = Error;
 
-    fn answer(self, here: &Here) -> Result<String, String> {
+    fn answer(self, here: &Here) -> Result<String, Error> {
         Ok(read(here)?.1.text())
     }
 }
 
 /// Answers with the id of this key or else of the node's, and with `None` if encryption is off. Only for the local node.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct KeyId(pub Option<Vec<u8>>);
+pub struct KeyId(pub Option<Vec<u8>>);
 
 impl Call for KeyId {
     const NAME: &'static str = "ring-key-id";
     type Answer = Option<u8>;
-    type Error = String;
+    type Error = Error;
 
-    fn answer(self, here: &Here) -> Result<Option<u8>, String> {
-        let node = settings(here).map_err(text)?;
+    fn answer(self, here: &Here) -> Result<Option<u8>, Error> {
+        let node = settings(here)?;
         match (&node.cluster().crypto, self.0) {
             (Crypto::On { cipher, .. }, Some(key)) => {
-                Ok(Some(Key::new(&key, *cipher).map_err(text)?.id()))
+                Ok(Some(Key::new(&key, *cipher).map_err(io::Error::other)?.id()))
             }
-            _ => Ok(node.key().map_err(text)?.as_ref().map(Key::id)),
+            _ => Ok(node.key()?.as_ref().map(Key::id)),
         }
     }
 }
 
 /// Stages a change, and answers with the new `corosync.conf`.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Stage {
+pub struct Stage {
     pub id: u64,
     pub version: u64,
-    pub change: Change,
+    pub(super) change: Change,
 }
 
 impl Call for Stage {
     const NAME: &'static str = "ring-stage";
     type Answer = String;
-    type Error = String;
+    type Error = Error;
 
-    fn answer(self, here: &Here) -> Result<String, String> {
+    fn answer(self, here: &Here) -> Result<String, Error> {
         let Change { mut edit, key, mut files } = self.change;
-        let configuration = std::path::absolute(&here.configuration).map_err(text)?;
+        let configuration = std::path::absolute(&here.configuration)?;
         let directory = configuration.parent().unwrap_or(Path::new("/"));
         for (path, _) in &mut files {
             if !path.components().all(|part| matches!(part, Component::Normal(_))) {
-                return Err(format!("{} is not below {}", path.display(), directory.display()));
+                return Err(Error::OutsideDirectory(path.clone()));
             }
             *path = directory.join(&*path);
         }
@@ -110,50 +128,51 @@ impl Call for Stage {
         }
         let (base, old) = read(here)?;
         let version = self.version.to_string();
-        let new =
-            old.edited(&edit).and_then(|new| new.with_key("totem.config_version", Some(&version)));
-        let new = new.map_err(text)?;
-        Staged::create(&configuration, self.id, (&base, &new), &files).map_err(text)?;
+        let new = old.edited(&edit)?.with_key("totem.config_version", Some(&version))?;
+        Staged::create(&configuration, self.id, (&base, &new), &files)?;
         Ok(new.text())
     }
 }
 
-fn key_file(here: &Here) -> Result<PathBuf, String> {
-    match &settings(here).map_err(text)?.cluster().crypto {
+fn key_file(here: &Here) -> Result<PathBuf, Error> {
+    match &settings(here)?.cluster().crypto {
         Crypto::On { key_file, inline_key: None, .. } => Ok(key_file.clone()),
-        Crypto::On { .. } => Err("its key is in totem.key; move it to a key file first".to_owned()),
-        Crypto::Off => Err("its corosync.conf turns encryption off".to_owned()),
+        Crypto::On { .. } => Err(Error::InlineKey),
+        Crypto::Off => Err(Error::NotEncrypted),
     }
 }
 
 /// Removes staged files, unless the node has voted for them and awaits the decision.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Discard {
+pub struct Discard {
     pub id: u64,
 }
 
 impl Call for Discard {
     const NAME: &'static str = "ring-discard";
     type Answer = ();
-    type Error = String;
+    type Error = Error;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
+    fn answer(self, here: &Here) -> Result<(), Error> {
         let staged = Staged::open(&here.configuration, self.id).ok();
-        staged.filter(|it| !it.has_vote()).map_or(Ok(()), |it| it.discard().map_err(text))
+        staged.filter(|it| !it.has_vote()).map_or(Ok(()), |it| Ok(it.discard()?))
     }
 }
 
-/// Keeps the node from starting again, and begins its clean shutdown.
+/// Keeps the node from starting again, deletes its certificate for the arbiter, and begins its clean shutdown.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Retire;
+pub struct Retire;
 
 impl Call for Retire {
     const NAME: &'static str = "ring-retire";
     type Answer = ();
-    type Error = String;
+    type Error = Error;
 
-    fn answer(self, here: &Here) -> Result<(), String> {
-        staged::retire(&here.configuration).map_err(text)?;
-        give(&here.state, &Order::ShutDown).map(drop).map_err(text)
+    fn answer(self, here: &Here) -> Result<(), Error> {
+        staged::retire(&here.configuration)?;
+        let credentials = here.configuration.with_file_name(crate::arbiter::CREDENTIALS);
+        unless_missing(fs::remove_file(&credentials)).map_err(at(&credentials))?;
+        Control::at(&here.state).order(&Order::ShutDown)?;
+        Ok(())
     }
 }

@@ -6,7 +6,9 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use cluster_files::AtomicFile;
-pub(crate) use cluster_files::sync_parent;
+use cluster_files::sync_parent;
+
+use super::{Error, Event};
 
 /// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
 /// written, and of whether a file was in the way.
@@ -15,7 +17,7 @@ const JOURNAL: &str = "setup.journal";
 const REPLACED: &str = ".replaced";
 
 /// An unfinished setup. Its lock excludes a second `init` or `join`.
-pub(super) struct Journal {
+pub(crate) struct Journal {
     path: PathBuf,
     file: File,
     written: Vec<(PathBuf, bool)>,
@@ -23,8 +25,8 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Begins a setup.
-    pub fn create(state: &Path) -> Result<Journal, String> {
-        cluster_transport::make_private(state).map_err(|error| error.to_string())?;
+    pub fn create(state: &Path) -> Result<Journal, Error> {
+        DirBuilder::new().recursive(true).mode(0o750).create(state).map_err(at(state))?;
         let path = state.join(JOURNAL);
         let file = File::options().read(true).append(true).create_new(true).open(&path);
         let file = file.and_then(|file| sync_parent(&path).map(|()| file));
@@ -32,7 +34,7 @@ impl Journal {
     }
 
     /// The setup that an earlier run left unfinished, if any.
-    pub fn resume(state: &Path) -> Result<Option<Journal>, String> {
+    pub fn resume(state: &Path) -> Result<Option<Journal>, Error> {
         let path = state.join(JOURNAL);
         match File::options().read(true).append(true).open(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -40,15 +42,21 @@ impl Journal {
         }
     }
 
-    fn lock(file: File, path: PathBuf) -> Result<Journal, String> {
-        file.try_lock().map_err(|_| "another init or join is running on this host")?;
+    fn lock(file: File, path: PathBuf) -> Result<Journal, Error> {
+        file.try_lock().map_err(|_| Error::Busy)?;
         let lines = BufReader::new(&file).lines().map_while(Result::ok);
         let written = lines.filter_map(|line| serde_json::from_str(&line).ok()).collect();
         Ok(Journal { path, file, written })
     }
 
-    /// Writes a file atomically. An existing one with other content is renamed, with a warning.
-    pub fn put(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), String> {
+    /// Writes a file atomically. An existing one with other content is renamed.
+    pub fn put(
+        &mut self,
+        path: &Path,
+        content: &[u8],
+        mode: u32,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<(), Error> {
         if path.is_file() && fs::read(path).is_ok_and(|old| old == content) {
             return Ok(());
         }
@@ -56,10 +64,10 @@ impl Journal {
         if replaces {
             let aside = with_suffix(path, REPLACED);
             fs::rename(path, &aside).map_err(at(path))?;
-            eprintln!("Warning: renamed the existing {} to {}", path.display(), aside.display());
+            report(Event::MovedAside(aside));
         }
         self.record((path.to_owned(), replaces)).map_err(at(&self.path))?;
-        write(path, content, mode).map_err(at(path))
+        Ok(write(path, content, mode).map_err(at(path))?)
     }
 
     fn record(&mut self, entry: (PathBuf, bool)) -> io::Result<()> {
@@ -69,12 +77,14 @@ impl Journal {
     }
 
     /// Keeps the files.
-    pub fn commit(self) -> Result<(), String> {
-        fs::remove_file(&self.path).and_then(|()| sync_parent(&self.path)).map_err(at(&self.path))
+    pub fn commit(self) -> Result<(), Error> {
+        Ok(fs::remove_file(&self.path)
+            .and_then(|()| sync_parent(&self.path))
+            .map_err(at(&self.path))?)
     }
 
     /// Removes the files, and restores those that they replaced.
-    pub fn undo(self) -> Result<(), String> {
+    pub fn undo(self) -> Result<(), Error> {
         for (path, replaces) in self.written.iter().rev() {
             let removed = [fs::remove_file(path), cluster_files::remove_leftovers(path)];
             let restored = replaces.then(|| fs::rename(with_suffix(path, REPLACED), path));
@@ -84,13 +94,19 @@ impl Journal {
     }
 }
 
-/// Prefixes an error with its path.
-pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> String + use<> {
-    let path = path.display().to_string();
-    move |error| format!("{path}: {error}")
+/// An I/O error with its path.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {source}", path.display())]
+pub struct FileError {
+    pub path: PathBuf,
+    pub source: io::Error,
 }
 
-fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> FileError {
+    move |source| FileError { path: path.to_owned(), source }
+}
+
+pub(crate) fn unless_missing(result: io::Result<()>) -> io::Result<()> {
     use io::ErrorKind::{NotADirectory, NotFound};
     result.or_else(|error| {
         matches!(error.kind(), NotFound | NotADirectory).then_some(()).ok_or(error)
@@ -124,7 +140,9 @@ mod tests {
         fs::write(&same, "key").unwrap();
         fs::write(&other, "old").unwrap();
         let mut journal = Journal::create(&state).unwrap();
-        [&new, &same, &other].iter().for_each(|path| journal.put(path, b"key", 0o400).unwrap());
+        [&new, &same, &other]
+            .iter()
+            .for_each(|path| journal.put(path, b"key", 0o400, &mut drop).unwrap());
         assert_eq!(new.metadata().unwrap().permissions().mode() & 0o777, 0o400);
         assert_eq!(fs::read(&other).unwrap(), b"key");
         assert!(Journal::resume(&state).is_err(), "it is locked");

@@ -1,6 +1,6 @@
 //! The server process.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,11 @@ use quorum::device::net::server::{Identity, Listener, Notice};
 use quorum::mio::{Events, Poll, Token};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use super::Error;
 use super::control::{self, Node, Report};
 use super::store::Store;
-use crate::install::ARBITER_UNIT;
 use crate::setup::files::at;
+use crate::systemd::{self, ARBITER_UNIT};
 
 const CONTROL: Token = Token(0);
 /// Above the tokens of the control socket's connections.
@@ -22,12 +23,12 @@ const NETWORK: Token = Token(64);
 const LOG_BURST: u32 = 10;
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
-pub(super) fn how_to_start(store: &Store) -> String {
+pub fn how_to_start(store: &Store) -> String {
     match store.is_default() {
         true if !store.has_authority() => {
             "Set it up with `understudy arbiter --join HOST TOKEN`.".to_owned()
         }
-        true if crate::install::systemd::is_booted() => {
+        true if systemd::is_booted() => {
             format!("Start it with `systemctl enable --now {ARBITER_UNIT}`.")
         }
         _ => format!("Start it with `understudy arbiter --state {}`.", store.directory().display()),
@@ -35,24 +36,25 @@ pub(super) fn how_to_start(store: &Store) -> String {
 }
 
 /// Runs until the process is killed: there is no state to save.
-pub(super) fn serve(
+pub fn serve(
     store: &Store,
     address: SocketAddr,
     key_from_stdin: bool,
-) -> Result<(), String> {
+    log: fn(&str),
+) -> Result<(), Error> {
     if control::status(store)?.is_some() {
-        return Err("the server is already running; see `understudy arbiter status`".to_owned());
+        return Err(Error::AlreadyRunning);
     }
-    let socket = cluster_join::bind(address)
-        .map_err(|error| format!("cannot listen on TCP port {}: {error}", address.port()))?;
+    let socket =
+        cluster_join::bind(address).map_err(|error| Error::Listen(address.port(), error))?;
     let identity = if key_from_stdin { identity_from_stdin() } else { identity(store) }?;
-    raise_descriptor_limit();
-    let failed = |error: io::Error| format!("the event loop failed: {error}");
+    raise_descriptor_limit(log);
+    let failed = Error::EventLoop;
     let address = socket.local_addr().map_err(failed)?;
     let mut poll = Poll::new().map_err(failed)?;
     let mut listener =
-        Listener::new(socket, identity, poll.registry(), NETWORK, logger()).map_err(failed)?;
-    listener.enroll(store.clusters()?);
+        Listener::new(socket, identity, poll.registry(), NETWORK, logger(log)).map_err(failed)?;
+    listener.enroll(store.clusters(log)?);
     let mut desk = open_control(store, &poll).map_err(at(&store.socket()))?;
     log(&format!("listening on {address}"));
     if let Err(error) = service_manager::notify("READY=1") {
@@ -67,28 +69,30 @@ pub(super) fn serve(
         let ready: Vec<Token> = events.iter().map(|event| event.token()).collect();
         listener.turn(&ready);
         for (caller, request) in desk.take(&ready) {
-            let answer = answer(store, &mut listener, address.port(), &request);
+            let answer = answer(store, &mut listener, address.port(), &request, log)
+                .map_err(|error| error.to_string());
             desk.answer(caller, &serde_json::to_vec(&answer).unwrap_or_default());
         }
     }
 }
 
-fn identity(store: &Store) -> Result<Identity, String> {
+fn identity(store: &Store) -> Result<Identity, Error> {
     let path = store.server_file();
     if !path.exists() {
         store.lock()?.authority()?;
     }
-    std::fs::read(&path).and_then(|text| Identity::from_pem(&text)).map_err(at(&path))
+    Ok(std::fs::read(&path).and_then(|text| Identity::from_pem(&text)).map_err(at(&path))?)
 }
 
-fn identity_from_stdin() -> Result<Identity, String> {
+fn identity_from_stdin() -> Result<Identity, Error> {
     let mut text = Vec::new();
     let read = io::stdin().take(super::MAX_INPUT).read_to_end(&mut text);
-    read.and_then(|_| Identity::from_pem(&text)).map_err(|error| format!("standard input: {error}"))
+    read.and_then(|_| Identity::from_pem(&text))
+        .map_err(|error| at("standard input".as_ref())(error).into())
 }
 
 /// The usual soft limit of 1024 is below the limits on connections.
-fn raise_descriptor_limit() {
+fn raise_descriptor_limit(log: fn(&str)) {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         log(&format!("failed to raise the limit on open files: {error}; fewer nodes can connect"));
@@ -106,21 +110,17 @@ fn answer(
     listener: &mut Listener,
     port: u16,
     request: &[u8],
-) -> Result<Report, String> {
+    log: fn(&str),
+) -> Result<Report, Error> {
     match request {
         control::STATUS => {}
-        control::RELOAD => listener.enroll(store.clusters()?),
-        _ => return Err("the running server does not know this request; restart it".to_owned()),
+        control::RELOAD => listener.enroll(store.clusters(log)?),
+        _ => return Err(Error::UnknownRequest),
     }
     Ok(Report { port, nodes: listener.nodes().into_iter().map(Node::from).collect() })
 }
 
-/// A log that cannot be written must not stop the server.
-fn log(line: &str) {
-    let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
-}
-
-fn logger() -> impl FnMut(Notice) + Send {
+fn logger(log: fn(&str)) -> impl FnMut(Notice) + Send {
     let (mut period, mut count) = (Instant::now(), 0_u32);
     move |notice| {
         if !matches!(notice, Notice::Rejected { .. } | Notice::AcceptFailed(_)) {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 pub(super) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 /// For an answer that needs no more than a few system calls.
-pub(super) const PROMPT: Duration = Duration::from_secs(30);
+pub(crate) const PROMPT: Duration = Duration::from_secs(30);
 /// For an answer that needs changes of the ring.
 pub(super) const SLOW: Duration = Duration::from_secs(600);
 

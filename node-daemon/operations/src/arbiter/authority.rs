@@ -6,18 +6,16 @@ use rcgen::{
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, date_time_ymd,
 };
 
+use super::Error;
+
 const AUTHORITY_NAME: &str = "Understudy arbiter CA";
 /// X.509's limit for a common name.
-const MAX_NAME: usize = 64;
+pub(super) const MAX_NAME: usize = 64;
 
 pub(super) struct Authority {
     key: KeyPair,
     /// In PEM.
     certificate: String,
-}
-
-fn failed(error: rcgen::Error) -> String {
-    format!("failed to create a certificate: {error}")
 }
 
 /// Neither a wrong clock nor age may cost a cluster its quorum, so a certificate is valid until it is revoked.
@@ -38,29 +36,30 @@ fn authority_parameters() -> CertificateParams {
 }
 
 /// Whether a certificate can be issued for a cluster of this name.
-pub(super) fn check_name(cluster: &str) -> Result<(), String> {
+pub(super) fn check_name(cluster: &str) -> Result<(), Error> {
     if [SERVER_NAME, AUTHORITY_NAME].iter().any(|name| name.eq_ignore_ascii_case(cluster)) {
-        return Err(format!("the cluster name {cluster:?} is reserved"));
+        return Err(Error::ReservedName(cluster.to_owned()));
     }
     if !(1..=MAX_NAME).contains(&cluster.len()) || cluster.contains(char::is_control) {
-        let expected = format!("1 to {MAX_NAME} bytes without control characters");
-        return Err(format!("invalid cluster name {cluster:?}: expected {expected}"));
+        return Err(Error::InvalidName(cluster.to_owned()));
     }
     Ok(())
 }
 
 impl Authority {
-    pub fn generate() -> Result<Authority, String> {
-        let key = KeyPair::generate().map_err(failed)?;
-        let certificate = authority_parameters().self_signed(&key).map_err(failed)?.pem();
+    pub fn generate() -> Result<Authority, Error> {
+        let key = KeyPair::generate()?;
+        let certificate = authority_parameters().self_signed(&key)?.pem();
         Ok(Authority { key, certificate })
     }
 
     /// Reads the result of [`to_pem`](Authority::to_pem).
-    pub fn from_pem(text: &str) -> Result<Authority, String> {
-        let start = text.find("-----BEGIN CERTIFICATE-----").ok_or("the certificate is missing")?;
+    pub fn from_pem(text: &str) -> Result<Authority, rcgen::Error> {
+        let start = text
+            .find("-----BEGIN CERTIFICATE-----")
+            .ok_or(rcgen::Error::CouldNotParseCertificate)?;
         let (key, certificate) = text.split_at(start);
-        let key = KeyPair::from_pem(key).map_err(|error| format!("invalid key: {error}"))?;
+        let key = KeyPair::from_pem(key)?;
         Ok(Authority { key, certificate: certificate.to_owned() })
     }
 
@@ -73,22 +72,22 @@ impl Authority {
     }
 
     /// The server's key, its certificate and the authority's, in PEM.
-    pub fn server_credentials(&self) -> Result<String, String> {
-        let key = KeyPair::generate().map_err(failed)?;
+    pub fn server_credentials(&self) -> Result<String, Error> {
+        let key = KeyPair::generate()?;
         let certificate = self.issue(SERVER_NAME, &key, ExtendedKeyUsagePurpose::ServerAuth)?;
         Ok(self.bundle(&key, &certificate))
     }
 
     /// A certificate for a new key of a cluster, and the PEM file for its nodes.
-    pub fn cluster_credentials(&self, cluster: &str) -> Result<(Certificate, String), String> {
-        let key = KeyPair::generate().map_err(failed)?;
+    pub fn cluster_credentials(&self, cluster: &str) -> Result<(Certificate, String), Error> {
+        let key = KeyPair::generate()?;
         let certificate = self.certify(cluster, &key)?;
         let bundle = self.bundle(&key, &certificate);
         Ok((certificate, bundle))
     }
 
     /// A certificate for a cluster's own key.
-    pub fn certify(&self, cluster: &str, key: &impl PublicKeyData) -> Result<Certificate, String> {
+    pub fn certify(&self, cluster: &str, key: &impl PublicKeyData) -> Result<Certificate, Error> {
         check_name(cluster)?;
         self.issue(cluster, key, ExtendedKeyUsagePurpose::ClientAuth)
     }
@@ -99,12 +98,14 @@ impl Authority {
         name: &str,
         key: &impl PublicKeyData,
         purpose: ExtendedKeyUsagePurpose,
-    ) -> Result<Certificate, String> {
+    ) -> Result<Certificate, Error> {
         let mut parameters = parameters(name);
         parameters.is_ca = IsCa::ExplicitNoCa;
         parameters.extended_key_usages = vec![purpose];
         parameters.use_authority_key_identifier_extension = true;
-        parameters.signed_by(key, &Issuer::new(authority_parameters(), &self.key)).map_err(failed)
+        parameters
+            .signed_by(key, &Issuer::new(authority_parameters(), &self.key))
+            .map_err(Error::Certificate)
     }
 
     fn bundle(&self, key: &KeyPair, certificate: &Certificate) -> String {

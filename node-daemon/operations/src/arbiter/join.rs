@@ -3,15 +3,14 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use anstream::println;
-use cluster_join::{Bytes, Channel, Error, Kind};
+use cluster_join::{Bytes, Channel, Kind};
 
-use super::control;
 use super::messages::{Enrollment, Introduction, Outcome};
-use super::serve::how_to_start;
 use super::store::{Locked, Store};
-use crate::install::{ARBITER_UNIT, systemd};
-use crate::setup::{self, addresses};
+use super::{Error, control};
+use crate::join::Contact;
+use crate::setup::{Event, addresses};
+use crate::systemd::{self, ARBITER_UNIT};
 
 /// The member changes the ring, waits for the votes, and may have to undo the change.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -24,18 +23,24 @@ enum Step {
     Enrolled,
 }
 
-pub(super) fn join(
+pub struct Joined {
+    pub cluster: String,
+    pub device_votes: u32,
+    pub expected_votes: u32,
+}
+
+/// Makes this host the arbiter of a cluster. The nodes reach it at `address`, or else at the one that the member sees.
+pub fn join(
     store: &Store,
-    host: &str,
-    token: &str,
+    contact: &Contact,
     address: Option<String>,
-) -> Result<(), String> {
-    let token = setup::read_token(token)?;
-    let mut channel = cluster_join::connect(host, &token, Kind::Arbiter)?;
+    report: &mut dyn FnMut(Event),
+) -> Result<Joined, Error> {
+    let mut channel = contact.connect(Kind::Arbiter, report)?;
     let introduction: Introduction = channel.receive(TIMEOUT)?;
     let cluster = &introduction.cluster;
     let own: Vec<IpAddr> = addresses::interfaces().into_iter().map(|(_, ip)| ip).collect();
-    let checked = check_host(&introduction, &crate::node::host_name(), &own);
+    let checked = check_host(&introduction, &crate::host_name(), &own);
     let locked = checked.and_then(|()| store.lock()).inspect_err(|error| channel.refuse(error))?;
     let mut steps = Vec::new();
     let outcome = match enroll(store, &locked, cluster, &mut steps) {
@@ -49,50 +54,38 @@ pub(super) fn join(
     };
     match outcome {
         Ok(Outcome::Added { device_votes, expected_votes, warnings }) => {
-            setup::warn(&warnings);
-            println!("This host is now the arbiter of cluster {cluster}.");
-            match device_votes {
-                0 => println!("It gets its vote when the cluster has a second node."),
-                _ => println!(
-                    "It has {device_votes} of {expected_votes} votes, and all nodes count it."
-                ),
-            }
-            Ok(())
+            warnings.into_iter().map(Event::Warning).for_each(report);
+            Ok(Joined { cluster: cluster.clone(), device_votes, expected_votes })
         }
-        Ok(Outcome::InDoubt(reason)) => Err(format!(
-            "{reason}. The cluster may use this arbiter, so it stays enrolled; see `understudy arbiter \
-             status`. To start over, run `understudy ring remove-device` on a node and `understudy \
-             arbiter forget {cluster}` here"
-        )),
+        Ok(Outcome::InDoubt(reason)) => Err(Error::InDoubt { cluster: cluster.clone(), reason }),
         Err(error) => match undo(store, &locked, cluster, &steps) {
             Ok(()) => Err(error),
             Err(second) => {
-                Err(format!("{error}. Undoing the changes on this host failed: {second}"))
+                Err(Error::NotRolledBack { cause: error.into(), rollback: second.into() })
             }
         },
     }
 }
 
 /// `Err` only if the cluster is known to be unchanged.
-fn exchange(channel: &mut Channel, enrollment: &Enrollment) -> Result<Outcome, String> {
+fn exchange(channel: &mut Channel, enrollment: &Enrollment) -> Result<Outcome, Error> {
     match channel.send(enrollment).and_then(|()| channel.receive(TIMEOUT)) {
-        Err(Error::Refused(reason)) => Err(reason),
+        Err(error @ cluster_join::Error::Refused(_)) => Err(error.into()),
         outcome => Ok(outcome.unwrap_or_else(|error| Outcome::InDoubt(error.to_string()))),
     }
 }
 
 /// An arbiter on a node would fail together with that node. Loopback addresses identify no host.
-fn check_host(introduction: &Introduction, name: &str, own: &[IpAddr]) -> Result<(), String> {
+fn check_host(introduction: &Introduction, name: &str, own: &[IpAddr]) -> Result<(), Error> {
     let is_own = |address: &IpAddr| !address.is_loopback() && own.contains(address);
     let is_this_host = |(node, addresses): &&(String, Vec<IpAddr>)| {
         node.eq_ignore_ascii_case(name) || addresses.iter().any(is_own)
     };
     match introduction.nodes.iter().find(is_this_host) {
         None => Ok(()),
-        Some((node, _)) => Err(format!(
-            "this host is node {node} of cluster {}; the arbiter must run on a host outside the cluster",
-            introduction.cluster
-        )),
+        Some((node, _)) => {
+            Err(Error::IsNode { node: node.clone(), cluster: introduction.cluster.clone() })
+        }
     }
 }
 
@@ -102,7 +95,7 @@ fn enroll(
     locked: &Locked<'_>,
     cluster: &str,
     steps: &mut Vec<Step>,
-) -> Result<(u16, Bytes), String> {
+) -> Result<(u16, Bytes), Error> {
     if !store.has_authority() {
         steps.push(Step::CreatedAuthority);
     }
@@ -111,32 +104,31 @@ fn enroll(
     if store.is_default() && systemd::is_booted() {
         start_unit(store, steps)?;
     }
+    let port = super::status(store, |_| ())?.port;
     locked.enroll(cluster, certificate.der())?;
     steps.push(Step::Enrolled);
-    let stopped = || format!("the server is not running. {}", how_to_start(store));
-    Ok((control::reload(store)?.ok_or_else(stopped)?.port, Bytes(credentials.into_bytes())))
+    control::reload(store)?;
+    Ok((port, Bytes(credentials.into_bytes())))
 }
 
-fn start_unit(store: &Store, steps: &mut Vec<Step>) -> Result<(), String> {
+fn start_unit(store: &Store, steps: &mut Vec<Step>) -> Result<(), Error> {
     if control::status(store)?.is_none() {
         steps.push(Step::ChangedUnit("stop"));
-        systemd::run(&["start", ARBITER_UNIT]).map_err(|error| {
-            format!("{error}\nAnother server, such as corosync-qnetd, may be using the port")
-        })?;
+        systemd::run(&["start", ARBITER_UNIT]).map_err(Error::NotStarted)?;
     }
     if systemd::run(&["is-enabled", ARBITER_UNIT]).is_err() {
-        systemd::run(&["enable", ARBITER_UNIT]).map_err(|error| error.to_string())?;
+        systemd::run(&["enable", ARBITER_UNIT]).map_err(Error::Systemd)?;
         steps.push(Step::ChangedUnit("disable"));
     }
     Ok(())
 }
 
 /// Attempts every step, and returns the first error.
-fn undo(store: &Store, locked: &Locked<'_>, cluster: &str, steps: &[Step]) -> Result<(), String> {
+fn undo(store: &Store, locked: &Locked<'_>, cluster: &str, steps: &[Step]) -> Result<(), Error> {
     let results = steps.iter().rev().map(|step| match step {
         Step::Enrolled => locked.forget(cluster).and_then(|()| control::reload(store).map(drop)),
         Step::ChangedUnit(command) => {
-            systemd::run(&[command, ARBITER_UNIT]).map_err(|error| error.to_string())
+            systemd::run(&[command, ARBITER_UNIT]).map_err(Error::Systemd)
         }
         Step::CreatedAuthority => locked.remove_authority(),
     });

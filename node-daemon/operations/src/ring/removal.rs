@@ -5,21 +5,21 @@
 //! 3. It is removed from the CIB.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anstream::println;
-use cluster_client::{Cluster, NodeState, Status};
+use cib_model::operation::Operation;
+use cluster_client::attributes::{self, Attributes};
+use cluster_client::cib::Cib;
+use cluster_client::control::{Claims, Control};
+use cluster_client::{ClientError, Cluster, NodeState, Place, Status, edit};
 use cluster_configuration::edit::{Edit, Node};
 use cluster_configuration::program;
-use cluster_messaging::report_socket;
-use policy_engine::forecast::{Assumptions, End, Event, Places, settle};
+use policy_engine::forecast::{self, Assumptions, End, Places, settle};
 
-use super::commands::{Options, report};
 use super::files::Retire;
-use super::{CALL_TIMEOUT, ChangeError, Ring, refused};
+use super::{CALL_TIMEOUT, Cause, Error, Outcome, Ring, refused};
 use crate::calls::{self, CallError};
-use crate::claims;
 
 /// As long as the units allow a node to stop.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -27,40 +27,89 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 
-pub(super) fn run(
-    ring: Ring,
-    labels: &[String],
-    force: bool,
-    options: Options,
-) -> Result<(), ChangeError> {
-    let cluster = crate::node::cluster("ring");
-    let status =
-        cluster.status().map_err(|error| refused(format!("failed to read the CIB: {error}")))?;
-    if status.node(&ring.name(ring.report.node)).is_none() {
-        return Err(refused("the CIB is that of another cluster than --state names"));
-    }
-    if !ring.report.quorate {
-        return Err(refused("this partition has no quorum, so the other nodes may be running"));
-    }
-    let (nodes, mut names) = resolve(&ring, &status, labels)?;
+#[derive(Debug)]
+pub struct Options {
+    pub state: PathBuf,
+    pub place: Place,
+    /// Names or ids.
+    pub nodes: Vec<String>,
+    /// Accepts the risks of [`Cause::NeedsForce`].
+    pub force: bool,
+    pub dry_run: bool,
+}
+
+#[derive(Debug)]
+pub enum Event {
+    ShuttingDown(String),
+    Changed(Outcome),
+    /// The node keeps its `corosync.conf`.
+    WasOffline(String),
+    /// The removed nodes know the ring's key.
+    HasKey,
+    /// The removed nodes know the quorum device's certificate.
+    HasCertificate,
+    RemovedFromCib(String),
+    /// Constraints, fencing levels and fence devices are the administrator's to change.
+    StillNamed {
+        node: String,
+        ids: Vec<String>,
+    },
+}
+
+pub fn remove(options: &Options, report: &mut dyn FnMut(Event)) -> Result<(), Error> {
+    let ring = Ring::open(&options.state)?;
+    let cluster = Cluster::at(options.place.clone()).with_name("ring");
+    let status = quorate_status(&ring, &cluster)?;
+    let (nodes, mut names) = resolve(&ring, &status, &options.nodes)?;
     names.extend(nodes.iter().map(|node| node.name.clone()));
-    check_clean(
-        &status,
-        &names,
-        &nodes.iter().filter(|node| ring.is_member(node.id)).collect::<Vec<_>>(),
-    )?;
+    for name in &names {
+        check_clean(
+            &status,
+            name,
+            nodes.iter().any(|it| it.name == *name && ring.is_member(it.id)),
+        )?;
+    }
     if !nodes.is_empty() {
-        remove_from_ring(ring, &cluster, &nodes, force, options)?;
+        remove_from_ring(ring, &cluster, &nodes, options, report)?;
     }
-    for name in names.iter().filter(|_| !options.dry_run) {
-        if crate::crm_node::run(&["crm_node", "--force", "--remove", name].map(Into::into)) != 0 {
-            let text = format!("failed to remove {name} from the CIB; run this command again");
-            return Err(ChangeError::Unfinished(text));
+    for node in names {
+        if !options.dry_run {
+            remove_from_cib(&options.place, &node).map_err(|it| Error::Unfinished(it.into()))?;
+            report(Event::RemovedFromCib(node.clone()));
         }
-        println!("Removed {name} from the CIB.");
+        let ids = references(&status, &node);
+        if !ids.is_empty() {
+            report(Event::StillNamed { node, ids });
+        }
     }
-    names.iter().for_each(|name| note_references(&status, name));
     Ok(())
+}
+
+pub(crate) fn quorate_status(ring: &Ring, cluster: &Cluster) -> Result<Status, Cause> {
+    let status = cluster.status()?;
+    status.node(&ring.name(ring.report.node)).ok_or(Cause::OtherCluster)?;
+    ring.report.quorate.then_some(status).ok_or(Cause::NoQuorum)
+}
+
+/// Deletes a node's transient attributes.
+pub fn purge_attributes(place: &Place, name: &str) -> Result<(), ClientError> {
+    let fields =
+        [("src", Some("crm_node")), ("task", Some("peer-remove")), ("attr_host", Some(name))];
+    Attributes::connect(place)?.ask(&attributes::request(fields)).map(drop)
+}
+
+/// The edits that delete a node from the CIB.
+pub fn deletions(name: &str) -> [edit::Edit; 2] {
+    [("nodes", "node"), ("status", "node_state")].map(|(section, element)| {
+        let data = cluster_client::fencer::element(element, &[("uname", name)]);
+        edit::Edit::new(Operation::Delete, section, data)
+    })
+}
+
+fn remove_from_cib(place: &Place, name: &str) -> Result<(), cluster_client::Error> {
+    purge_attributes(place, name)?;
+    let mut cib = Cib::connect(place, "crm_node")?;
+    Ok(deletions(name).into_iter().try_for_each(|edit| cib.apply(&[edit]))?)
 }
 
 /// The nodes that are in the ring's configuration, and the names of those that only the CIB still has.
@@ -68,7 +117,7 @@ fn resolve(
     ring: &Ring,
     status: &Status,
     labels: &[String],
-) -> Result<(Vec<Node>, BTreeSet<String>), ChangeError> {
+) -> Result<(Vec<Node>, BTreeSet<String>), Error> {
     let (mut nodes, mut left_over) = (Vec::<Node>::new(), BTreeSet::new());
     for label in labels {
         let known = ring.report.nodes.iter().find(|node| node.name.eq_ignore_ascii_case(label));
@@ -92,9 +141,9 @@ fn remove_from_ring(
     ring: Ring,
     cluster: &Cluster,
     nodes: &[Node],
-    force: bool,
-    options: Options,
-) -> Result<(), ChangeError> {
+    &Options { force, dry_run, .. }: &Options,
+    report: &mut dyn FnMut(Event),
+) -> Result<(), Error> {
     let (online, offline): (Vec<Node>, Vec<Node>) =
         nodes.iter().cloned().partition(|node| ring.is_member(node.id));
     let before = ring.file.clone();
@@ -111,74 +160,51 @@ fn remove_from_ring(
         ));
     }
     for node in &offline {
-        let held = claims::held_by(&staged.ring.state, &staged.ring.name(node.id));
-        let risk = |resource| format!("{resource} may still be running on {}", node.name);
-        risks.extend(held.map_err(refused)?.into_iter().map(risk));
+        let risk = |resource| Cause::Claimed { resource, node: node.name.clone() }.to_string();
+        risks.extend(claims(&staged.ring, node)?.into_iter().map(risk));
     }
     if !force && !risks.is_empty() {
-        return Err(refused(risks.join("\n") + "\nUse --force to go on anyway."));
+        return Err(Cause::NeedsForce(risks).into());
     }
-    if options.dry_run {
-        report(&before, &trial, options);
+    if dry_run {
+        report(Event::Changed(Outcome::new(&before, trial, true)));
         return Ok(());
     }
-    let unfinished = |reason: String| {
-        ChangeError::Unfinished(format!("{reason}\nRun this command again to finish the removal."))
-    };
     for node in &online {
-        shut_down(&staged.ring, cluster, node).map_err(unfinished)?;
+        report(Event::ShuttingDown(node.name.clone()));
+        shut_down(&staged.ring, cluster, node).map_err(Error::Unfinished)?;
     }
     for node in nodes {
-        release_claims(&staged.ring, node, force).map_err(|error| unfinished(error.to_string()))?;
+        release_claims(&staged.ring, node, force).map_err(Error::Unfinished)?;
     }
     let applied = staged.commit().map_err(|error| match error {
-        ChangeError::Refused(reason) if !online.is_empty() => unfinished(reason),
+        Error::Refused(cause) if !online.is_empty() => Error::Unfinished(cause),
         other => other,
     })?;
-    report(&before, &applied, options);
-    for Node { name, .. } in &offline {
-        println!(
-            "{name} was offline: if it still has its corosync.conf, delete that before it starts."
-        );
+    report(Event::Changed(Outcome::new(&before, applied, false)));
+    offline.into_iter().for_each(|node| report(Event::WasOffline(node.name)));
+    report(Event::HasKey);
+    if before.has_device() {
+        report(Event::HasCertificate);
     }
-    println!(
-        "Removed nodes still have the key; `{} ring rotate-key` replaces it.",
-        program::name()
-    );
     Ok(())
 }
 
-/// Once a node is gone from the configuration, nothing fences it or stops its resources.
-fn check_clean(
-    status: &Status,
-    names: &BTreeSet<String>,
-    members: &[&Node],
-) -> Result<(), ChangeError> {
-    let check = |name: &String| check_node(status, name, members.iter().any(|it| it.name == *name));
-    names.iter().try_for_each(check).map_err(refused)
-}
-
-fn check_node(status: &Status, name: &str, is_member: bool) -> Result<(), String> {
+/// Once a host is gone from the configuration, nothing fences it or stops its resources.
+pub(crate) fn check_clean(status: &Status, name: &str, is_member: bool) -> Result<(), Cause> {
     let state = status.node(name).map_or(NodeState::Offline, |node| node.state);
     if state == NodeState::Unclean || (state != NodeState::Offline && !is_member) {
-        return Err(format!(
-            "node {name} is unclean: wait until it is fenced, or power it off and run \
-             `stonith_admin --confirm {name}`"
-        ));
+        return Err(Cause::Unclean(name.to_owned()));
     }
     let mut here = status.resources().iter().filter(|it| it.nodes.iter().any(|node| node == name));
     match here.find(|resource| !resource.managed || resource.blocked || !is_member) {
-        Some(resource) => Err(format!(
-            "{} would keep running on {name}, because it is unmanaged or blocked; end the \
-             maintenance, or stop it and clean it up",
-            resource.id
-        )),
+        Some(it) => Err(Cause::Unmanaged { resource: it.id.clone(), node: name.to_owned() }),
         None => Ok(()),
     }
 }
 
 /// The remaining members must keep quorum by the old configuration, from the shutdown until the change.
-fn check_quorum(ring: &Ring, leaving: &[Node]) -> Result<(), ChangeError> {
+fn check_quorum(ring: &Ring, leaving: &[Node]) -> Result<(), Error> {
     let Some(votes) = &ring.report.quorum else { return Ok(()) };
     let is_leaving = |id: u32| leaving.iter().any(|node| node.id == id);
     let lost = votes.nodes.iter().filter(|node| is_leaving(node.id.get()));
@@ -197,27 +223,26 @@ fn check_quorum(ring: &Ring, leaving: &[Node]) -> Result<(), ChangeError> {
             lost.saturating_add(1)
         ),
     };
-    let needed = votes.quorum;
-    Err(refused(format!(
-        "the shutdown would leave {left} of the {needed} votes for quorum; {advice}"
-    )))
+    Err(Cause::LosesQuorum { left, needed: votes.quorum, advice }.into())
 }
 
 /// The resources that the shutdowns would leave without any instance, or without a promoted one.
-fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, ChangeError> {
+fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, Error> {
     if leaving.is_empty() {
         return Ok(Vec::new());
     }
     let status = cluster.wait_idle(IDLE_TIMEOUT).map_err(refused)?;
     let mut cib = status.cib().clone();
-    cib_model::schema::upgrade(&mut cib).map_err(refused)?;
+    cib_model::schema::upgrade(&mut cib).map_err(|error| Cause::Forecast(error.into()))?;
     let is_online = |node: &&Node| status.node(&node.name).is_some_and(|node| node.is_online());
-    let leaves = leaving.iter().filter(is_online).map(|node| Event::NodeLeaves(node.name.clone()));
-    let mut events: Vec<Event> = leaves.collect();
+    let leaves =
+        leaving.iter().filter(is_online).map(|node| forecast::Event::NodeLeaves(node.name.clone()));
+    let mut events: Vec<_> = leaves.collect();
     // The votes have been checked, and the forecast knows neither two_node nor the device.
-    events.push(Event::Quorum(true));
+    events.push(forecast::Event::Quorum(true));
     let now = settle(&cib, cluster_client::now(), &Assumptions::default());
-    let forecast = now.and_then(|now| now.then(&events)).map_err(refused)?;
+    let forecast =
+        now.and_then(|now| now.then(&events)).map_err(|error| Cause::Forecast(error.into()))?;
     let roles = |places: &Places| -> BTreeSet<(String, bool)> {
         let instances =
             places.running.iter().flat_map(|(id, at)| at.iter().map(move |at| (id, at)));
@@ -234,56 +259,60 @@ fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, Ch
     Ok(lost.into_iter().map(describe).chain(end).collect())
 }
 
-fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Result<(), String> {
-    println!("Shutting down {name}; its resources move away.");
+fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Result<(), Cause> {
+    let control = Control::at(&ring.state);
     let has_answered = match calls::ask(&ring.state, &ring.name(*id), &Retire, CALL_TIMEOUT) {
         Ok(()) => true,
         // Either the shutdown has overtaken the answer, or the node has failed.
         Err(CallError::NotAMember) => false,
-        Err(error) => return Err(format!("node {name}: {error}")),
+        Err(error) => return Err(Cause::Nodes(vec![(name.clone(), error)])),
     };
     let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
     loop {
-        let report = report_socket::look(&ring.state).map_err(|error| error.to_string())?;
+        let report = control.status()?;
         if report.ring.is_some_and(|ring| !ring.members.contains(id)) {
             break;
         }
         if Instant::now() > deadline {
-            return Err(format!("node {name} has not shut down in time"));
+            return Err(Cause::NotStopped(name.clone()));
         }
         std::thread::sleep(POLL);
     }
     if !has_answered
-        && !claims::has_shut_down(&ring.state, &ring.name(*id))
-            .map_err(|error| error.to_string())?
+        && !control.claims()?.holder(&ring.name(*id)).is_some_and(|it| it.has_shut_down())
     {
-        return Err(format!(
-            "node {name} is unclean: it failed, and may still have its corosync.conf"
-        ));
+        return Err(Cause::Lost(name.clone()));
     }
-    let clean = cluster.wait_until(IDLE_TIMEOUT, |status| check_node(status, name, false).is_ok());
-    clean.map(drop).map_err(|error| format!("node {name} has not stopped cleanly: {error}"))
+    let clean = cluster.wait_until(IDLE_TIMEOUT, |status| check_clean(status, name, false).is_ok());
+    clean.map(drop).map_err(|_| Cause::NotStopped(name.clone()))
 }
 
 /// Claims are released by the node's name, so this cannot wait until the node is gone.
-fn release_claims(ring: &Ring, node: &Node, force: bool) -> io::Result<()> {
+fn release_claims(ring: &Ring, node: &Node, force: bool) -> Result<(), Cause> {
     let name = ring.name(node.id);
-    claims::held_by(&ring.state, &name)?.iter().try_for_each(|resource| match force {
-        true => claims::release(&ring.state, resource, &name),
-        false => Err(io::Error::other(format!("{resource} may still be running on {name}"))),
-    })
+    for resource in claims(ring, node)? {
+        let is_held = |claims: Claims| claims.holder(&name).is_some_and(|it| it.holds(&resource));
+        if !force || is_held(Control::at(&ring.state).revoke(&name, &resource)?) {
+            return Err(Cause::Claimed { resource, node: name });
+        }
+    }
+    Ok(())
 }
 
-/// Constraints, fencing levels and fence devices are the administrator's to change.
-fn note_references(status: &Status, name: &str) {
+/// The resources that a node has claimed.
+pub(crate) fn claims(ring: &Ring, node: &Node) -> Result<BTreeSet<String>, Cause> {
+    let claims = Control::at(&ring.state).claims()?;
+    let held = claims.holder(&ring.name(node.id)).into_iter().flat_map(|it| &it.claims);
+    Ok(held.map(|claim| claim.resource.clone()).collect())
+}
+
+/// The ids of the CIB elements that name a node.
+fn references(status: &Status, name: &str) -> Vec<String> {
     let configuration = status.cib().root().child("configuration");
     let elements = configuration.into_iter().flat_map(|section| section.descendants());
     let is_named = |text: &str| text.split([' ', ',', ';', ':']).any(|word| word == name);
     let naming = elements.filter(|element| {
         ["node", "target", "value"].iter().filter_map(|key| element.attribute(key)).any(is_named)
     });
-    let ids: Vec<&str> = naming.filter_map(|element| element.xml_id()).collect();
-    if !ids.is_empty() {
-        println!("These CIB elements still name {name}: {}", ids.join(", "));
-    }
+    naming.filter_map(|element| element.xml_id().map(str::to_owned)).collect()
 }

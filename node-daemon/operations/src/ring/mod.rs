@@ -4,18 +4,18 @@
 //! protocol then validates the staged files, and each node's daemon moves them into place when the decision is
 //! delivered. The command takes no part in that round, so it may be killed at any time.
 
-pub(super) mod commands;
-pub(crate) mod files;
-mod removal;
+mod change;
+pub mod files;
+pub mod removal;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster_configuration::edit::{Document, Edit};
-use cluster_configuration::orders::{Answer, Code, StagedOrder, give_staged};
-use cluster_messaging::{RingReport, report_socket};
+use cluster_client::control::{self, Answer, Code, Control, RingReport, StagedOrder};
+use cluster_configuration::edit::{Document, Edit, EditError};
 use serde::{Deserialize, Serialize};
 
+pub use self::change::{Difference, Event, Options, Outcome, Request, change};
 use self::files::{Discard, KeyId, Read, Stage};
 use crate::calls::{self, Call, CallError};
 
@@ -47,58 +47,116 @@ pub(crate) struct Applied {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ChangeError {
+pub enum Error {
     #[error("{0}\nNothing was changed.")]
-    Refused(String),
+    Refused(#[from] Cause),
     #[error(
         "{0}\nThe change was interrupted. Once all nodes are back in the ring, all have it or none has."
     )]
-    InDoubt(String),
+    InDoubt(Cause),
     #[error(
-        "{0}\nThe other nodes have applied the change. A node that was lost applies it when it is back."
+        "{}\nThe other nodes have applied the change. A node that was lost applies it when it is back.", .0.join("\n")
     )]
-    Incomplete(String),
+    Incomplete(Vec<String>),
     /// A command of several steps has done some of them.
-    #[error("{0}")]
-    Unfinished(String),
+    #[error("{0}\nRun this command again to finish.")]
+    Unfinished(Cause),
 }
 
-impl ChangeError {
-    /// Whether nodes may have applied the change.
-    pub(crate) fn is_in_doubt(&self) -> bool {
-        !matches!(self, ChangeError::Refused(_))
+/// Why a change has stopped. [`Error`] adds how far it had come.
+#[derive(Debug, thiserror::Error)]
+pub enum Cause {
+    #[error("{0}; run this command as root on a running node")]
+    LocalNode(#[from] control::Error),
+    /// Each node whose call has failed.
+    #[error("{}", Vec::from_iter(.0.iter().map(describe)).join("\n"))]
+    Nodes(Vec<(String, CallError)>),
+    /// The reason that the reload protocol gives.
+    #[error("{0}")]
+    Rejected(String),
+    /// The risks.
+    #[error("{}\nUse --force to go on anyway.", .0.join("\n"))]
+    NeedsForce(Vec<String>),
+    #[error("a node is given twice")]
+    DuplicateNode,
+    #[error("the ring is not encrypted, so no key may be sent over it")]
+    NotEncrypted,
+    #[error("failed to generate a key: {0}")]
+    NoKey(std::io::Error),
+    #[error("a node cannot remove itself; run this on a node that remains")]
+    RemovesItself,
+    #[error("the CIB is that of another cluster than --state names")]
+    OtherCluster,
+    #[error("this partition has no quorum, so the other nodes may be running")]
+    NoQuorum,
+    #[error("the shutdown would leave {left} of the {needed} votes for quorum; {advice}")]
+    LosesQuorum { left: u32, needed: u32, advice: String },
+    #[error(
+        "node {0} is unclean: wait until it is fenced, or power it off and run `understudy node confirm-down {0}`"
+    )]
+    Unclean(String),
+    #[error(
+        "{resource} would keep running on {node}, because it is unmanaged or blocked; end the \
+         maintenance, or stop it and clean it up"
+    )]
+    Unmanaged { resource: String, node: String },
+    #[error("{resource} may still be running on {node}")]
+    Claimed { resource: String, node: String },
+    #[error("node {0} has not shut down cleanly in time")]
+    NotStopped(String),
+    #[error("node {0} is unclean: it failed, and may still have its corosync.conf")]
+    Lost(String),
+    #[error("failed to predict the effects: {0}")]
+    Forecast(Box<dyn std::error::Error + Send + Sync>),
+    #[error(transparent)]
+    Cluster(#[from] cluster_client::Error),
+    #[error(transparent)]
+    Edit(#[from] EditError),
+}
+
+fn describe((name, error): &(String, CallError)) -> String {
+    match error {
+        CallError::NotAMember => format!(
+            "node {name} is offline and would miss the change; start it, or remove it with \
+             `understudy ring remove-node {name}`"
+        ),
+        error => format!("node {name}: {error}"),
     }
 }
 
-fn refused(reason: impl ToString) -> ChangeError {
-    ChangeError::Refused(reason.to_string())
+impl Error {
+    /// Whether nodes may have applied the change.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        !matches!(self, Error::Refused(_))
+    }
+}
+
+fn refused(cause: impl Into<Cause>) -> Error {
+    Error::Refused(cause.into())
 }
 
 /// The name under which the cluster knows a node, which the file may lack.
-fn name_of(report: &RingReport, id: u32) -> String {
+pub(crate) fn name_of(report: &RingReport, id: u32) -> String {
     let known = report.nodes.iter().find(|node| node.node == id);
     known.map_or_else(|| id.to_string(), |node| node.name.clone())
 }
 
 /// The ring as the local node sees it.
 #[derive(Clone)]
-struct Ring {
+pub(crate) struct Ring {
     state: PathBuf,
-    report: RingReport,
+    pub report: RingReport,
     /// The local node's `corosync.conf`.
-    file: Document,
+    pub file: Document,
 }
 
 impl Ring {
-    fn open(state: &Path) -> Result<Ring, ChangeError> {
-        let report = report_socket::look(state).map_err(|error| {
-            refused(format!(
-                "failed to connect to the node in {}: {error}; run this command as root on a running node",
-                state.display()
-            ))
-        })?;
-        let text = calls::ask(state, &name_of(&report, report.node), &Read, CALL_TIMEOUT);
-        let file = Document::parse(text.map_err(refused)?.as_bytes()).map_err(refused)?;
+    pub fn open(state: &Path) -> Result<Ring, Cause> {
+        let report = Control::at(state).status()?;
+        let name = name_of(&report, report.node);
+        let text = calls::ask(state, &name, &Read, CALL_TIMEOUT);
+        let file =
+            Document::parse(text.map_err(|error| Cause::Nodes(vec![(name, error)]))?.as_bytes())?;
         Ok(Ring { state: state.to_owned(), report, file })
     }
 
@@ -111,41 +169,36 @@ impl Ring {
     }
 
     /// Asks every node, so that the error names all that fail.
-    fn ask<C: Call>(&self, nodes: &[u32], call: &C) -> Result<Vec<C::Answer>, ChangeError> {
+    fn ask<C: Call>(&self, nodes: &[u32], call: &C) -> Result<Vec<C::Answer>, Cause> {
         let (mut answers, mut errors) = (Vec::new(), Vec::new());
         for name in nodes.iter().map(|id| self.name(*id)) {
             match calls::ask(&self.state, &name, call, CALL_TIMEOUT) {
                 Ok(answer) => answers.push(answer),
-                Err(CallError::NotAMember) => errors.push(format!(
-                    "node {name} is offline and would miss the change; start it, or remove it with \
-                     `{} ring remove-node {name}`",
-                    cluster_configuration::program::name()
-                )),
-                Err(error) => errors.push(format!("node {name}: {error}")),
+                Err(error) => errors.push((name, error)),
             }
         }
-        if errors.is_empty() { Ok(answers) } else { Err(refused(errors.join("\n"))) }
+        if errors.is_empty() { Ok(answers) } else { Err(Cause::Nodes(errors)) }
     }
 
-    fn read(&self, nodes: &[u32]) -> Result<Vec<Document>, ChangeError> {
-        let parse = |text: &String| Document::parse(text.as_bytes()).map_err(refused);
+    fn read(&self, nodes: &[u32]) -> Result<Vec<Document>, Cause> {
+        let parse = |text: &String| Document::parse(text.as_bytes()).map_err(Cause::Edit);
         self.ask(nodes, &Read)?.iter().map(parse).collect()
     }
 
     /// The id of this key or else of the local node's; `None` if its file turns encryption off.
-    fn key_id(&self, key: Option<Vec<u8>>) -> Result<Option<u8>, ChangeError> {
+    fn key_id(&self, key: Option<Vec<u8>>) -> Result<Option<u8>, Cause> {
         Ok(self.ask(&[self.report.node], &KeyId(key))?.pop().flatten())
     }
 
-    fn check_encrypted(&self) -> Result<(), ChangeError> {
+    fn check_encrypted(&self) -> Result<(), Error> {
         if self.key_id(None)?.is_none() {
-            return Err(refused("the ring is not encrypted, so no key may be sent over it"));
+            return Err(Cause::NotEncrypted.into());
         }
         // A trial without secrets proves that the file is the one in effect.
         self.clone().stage(&Edit::Version.into())?.check().map(drop)
     }
 
-    fn stage(self, change: &Change) -> Result<Staged, ChangeError> {
+    fn stage(self, change: &Change) -> Result<Staged, Error> {
         if change.key.is_some() || !change.files.is_empty() {
             self.check_encrypted()?;
         }
@@ -155,7 +208,7 @@ impl Ring {
             is_in(&self.file) && !is_in(&edited)
         };
         if removed(&self.report.node) {
-            return Err(refused("a node cannot remove itself; run this on a node that remains"));
+            return Err(Cause::RemovesItself.into());
         }
         let listed = self.report.nodes.iter().map(|node| node.node);
         let nodes: Vec<u32> = listed.filter(|id| !removed(id)).collect();
@@ -188,31 +241,34 @@ impl Staged {
     }
 
     /// Has every node validate the change, without applying it.
-    pub(crate) fn check(&self) -> Result<Applied, ChangeError> {
-        self.outcome(self.order(true).map_err(refused)?)
+    pub(crate) fn check(&self) -> Result<Applied, Error> {
+        self.outcome(self.order(true)?)
     }
 
     /// Has every node validate and apply the change.
-    pub(crate) fn commit(mut self) -> Result<Applied, ChangeError> {
-        let answer = self.order(false).map_err(ChangeError::InDoubt);
+    pub(crate) fn commit(mut self) -> Result<Applied, Error> {
+        let answer = self.order(false).map_err(Error::InDoubt);
         let outcome = answer.and_then(|answer| self.outcome(answer));
         self.is_discardable = outcome.as_ref().is_err_and(|error| !error.is_in_doubt());
         outcome
     }
 
-    fn order(&self, trial: bool) -> Result<Answer, String> {
+    fn order(&self, trial: bool) -> Result<Answer, Cause> {
         let required = self.nodes.iter().copied().collect();
-        give_staged(&self.ring.state, &StagedOrder { change: self.id, trial, required })
-            .map_err(|error| format!("no answer from the local node: {error}"))
+        Ok(Control::at(&self.ring.state).staged(&StagedOrder {
+            change: self.id,
+            trial,
+            required,
+        })?)
     }
 
-    fn outcome(&self, answer: Answer) -> Result<Applied, ChangeError> {
+    fn outcome(&self, answer: Answer) -> Result<Applied, Error> {
         match answer.refused {
-            Some(it) if it.code == Code::TryAgain => Err(ChangeError::InDoubt(it.reason)),
-            Some(it) => Err(refused(it.reason)),
-            None if !answer.errors.is_empty() => {
-                Err(ChangeError::Incomplete(answer.errors.join("\n")))
+            Some(it) if it.code == Code::TryAgain => {
+                Err(Error::InDoubt(Cause::Rejected(it.reason)))
             }
+            Some(it) => Err(refused(Cause::Rejected(it.reason))),
+            None if !answer.errors.is_empty() => Err(Error::Incomplete(answer.errors)),
             None => Ok(Applied {
                 configuration: self.configuration().to_owned(),
                 warnings: answer.notices,
@@ -231,11 +287,11 @@ impl Drop for Staged {
 }
 
 /// Stages a change on all nodes except those that it adds or removes. They must be members.
-pub(crate) fn stage(state: &Path, change: &Change) -> Result<Staged, ChangeError> {
+pub(crate) fn stage(state: &Path, change: &Change) -> Result<Staged, Error> {
     Ring::open(state)?.stage(change)
 }
 
 /// Stages and commits a change.
-pub(crate) fn apply(state: &Path, change: &Change) -> Result<Applied, ChangeError> {
+pub(crate) fn apply(state: &Path, change: &Change) -> Result<Applied, Error> {
     stage(state, change)?.commit()
 }

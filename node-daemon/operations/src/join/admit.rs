@@ -6,21 +6,21 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster_configuration::NodeSettings;
-use cluster_configuration::edit::{Document, Edit};
+use cluster_client::control::Control;
+use cluster_configuration::edit::{Document, Edit, EditError};
 use cluster_configuration::settings::secrets_of;
+use cluster_configuration::{NodeSettings, SettingsError};
 use cluster_join::{Bytes, Session};
-use cluster_messaging::report_socket::look;
 use cpg::configuration::Crypto;
 use quorum::device::net::{TLS_FILE, TlsMode};
 
-use super::files::at;
 use super::messages::{
     Admitted, Application, Content, Offer, PROMPT, Place, RELEASE, Started, Welcome,
 };
-use super::{host, listener, wait_for};
 use crate::calls::Here;
-use crate::ring::change::{self, Change};
+use crate::ring::{self, Change};
+use crate::setup::files::at;
+use crate::setup::{FileError, InvalidName, host, wait_for};
 
 /// How long a new node may take to enter the ring, besides [`TOKEN_TIMEOUTS`].
 const RING_TIMEOUT: Duration = Duration::from_secs(15);
@@ -33,8 +33,52 @@ const MAX_FILE: u64 = 1 << 20;
 /// Levels of directories that are sent.
 const MAX_DEPTH: usize = 3;
 
-pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, String> {
-    let settings = listener::settings(here)?;
+/// Its text is sent to the new node.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("node {0} has no quorum")]
+    NoQuorum(String),
+    #[error("give one --address for each link, or none; the member has {0:?}")]
+    AddressCount(Vec<IpAddr>),
+    #[error(
+        "{new} is {}, but the member has {} on that link ({own}); choose another with --address",
+        kind(new),
+        kind(own)
+    )]
+    AddressKind { new: IpAddr, own: IpAddr },
+    #[error(
+        "the cluster already has a node {0}. Choose another name with --node; or, if this host \
+         replaces that node, use the token from `understudy node replace {0}`"
+    )]
+    NameTaken(String),
+    #[error("node {node} did not enter the ring; check that it and all members reach each other on UDP port {}", ports.join(" or "))]
+    Unreachable { node: String, ports: Vec<String> },
+    #[error("{0}. The cluster has removed the node again.")]
+    Withdrawn(Box<Error>),
+    #[error(
+        "{cause}. The cluster may still list the node, without a vote: {removal}. Repeat the join, or \
+         run `understudy ring remove-node {node}` on a member."
+    )]
+    StillListed { node: String, cause: Box<Error>, removal: Box<ring::Error> },
+    #[error("{} on the member exceeds {MAX_FILE} bytes", .0.display())]
+    TooLarge(PathBuf),
+    #[error("on the member: {0}")]
+    Settings(#[from] SettingsError),
+    #[error(transparent)]
+    Name(#[from] InvalidName),
+    #[error(transparent)]
+    Edit(#[from] EditError),
+    #[error(transparent)]
+    Ring(#[from] ring::Error),
+    #[error(transparent)]
+    Channel(#[from] cluster_join::Error),
+    #[error(transparent)]
+    File(#[from] FileError),
+}
+
+/// Returns a line for the log.
+pub(crate) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, Error> {
+    let settings = ring::files::settings(here)?;
     let links: Vec<IpAddr> = settings.cluster().local_node().addresses.values().copied().collect();
     session.channel.send(&Welcome { release: RELEASE.to_owned(), links: links.clone() })?;
     let application: Application = session.channel.receive(PROMPT)?;
@@ -42,18 +86,18 @@ pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, St
     check_addresses(&application.addresses, &links)?;
 
     let mut configuration = read(&here.configuration)?;
-    let current = Document::parse(&configuration.bytes.0).map_err(|error| error.to_string())?;
+    let current = Document::parse(&configuration.bytes.0)?;
     let members = members(here)?;
     let staged = addition(&current, &application, &members)?.map(|change| {
-        let staged = change::stage(&here.state, &change)?;
+        let staged = ring::stage(&here.state, &change)?;
         staged.check().map(|_| staged)
     });
-    let staged = staged.transpose().map_err(|error| error.to_string())?;
+    let staged = staged.transpose()?;
     if let Some(staged) = &staged {
         configuration.bytes = Bytes(staged.configuration().into());
     }
-    let document = Document::parse(&configuration.bytes.0).map_err(|error| error.to_string())?;
-    document.edited(&Edit::GiveVote(name.clone())).map_err(|error| error.to_string())?;
+    let document = Document::parse(&configuration.bytes.0)?;
+    document.edited(&Edit::GiveVote(name.clone()))?;
     let offer = offer(here, &settings, configuration)?;
     session.spend()?;
     session.channel.send(&offer)?;
@@ -63,14 +107,14 @@ pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, St
         None => Vec::new(),
         Some(Ok(applied)) => applied.warnings,
         Some(Err(error)) if error.is_in_doubt() => {
-            return Err(withdraw(here, &name, &error.to_string()));
+            return Err(withdraw(here, &name, error.into()));
         }
-        Some(Err(error)) => return Err(error.to_string()),
+        Some(Err(error)) => return Err(error.into()),
     };
     let new = document.nodes().into_iter().filter(|node| node.name == name).map(|node| node.id);
     let wanted: Vec<u32> = members.into_iter().chain(new).collect();
     if !await_ring(&here.state, |members| wanted.iter().all(|id| members.contains(id))) {
-        return Err(withdraw(here, &name, &unreachable(&name, &settings)));
+        return Err(withdraw(here, &name, unreachable(&name, &settings)));
     }
     session.channel.send(&Admitted { warnings })?;
     // Ends when the node has its vote and closes the connection.
@@ -80,36 +124,35 @@ pub(super) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, St
 
 /// Waits as long as a node may take to enter the ring, until the ids of the members satisfy the condition.
 pub(super) fn await_ring(state: &Path, is_complete: impl Fn(&[u32]) -> bool) -> bool {
-    let map = look(state).map(|report| report.map).unwrap_or_default();
+    let map = Control::at(state).status().map(|report| report.map).unwrap_or_default();
     let token = map.iter().find(|(key, ..)| key == "runtime.config.totem.token");
     let token = Duration::from_millis(token.and_then(|(.., ms)| ms.parse().ok()).unwrap_or(0));
-    let complete = || look(state).ok()?.ring.filter(|ring| is_complete(&ring.members));
+    let complete =
+        || Control::at(state).status().ok()?.ring.filter(|ring| is_complete(&ring.members));
     wait_for(RING_TIMEOUT + token * TOKEN_TIMEOUTS, complete).is_some()
 }
 
-fn members(here: &Here) -> Result<Vec<u32>, String> {
-    let quorate = || look(&here.state).ok().filter(|report| report.quorate)?.ring;
+fn members(here: &Here) -> Result<Vec<u32>, Error> {
+    let quorate = || Control::at(&here.state).status().ok().filter(|report| report.quorate)?.ring;
     let ring = wait_for(Duration::from_secs(5), quorate);
-    ring.map(|ring| ring.members).ok_or(format!("node {} has no quorum", here.node))
+    ring.map(|ring| ring.members).ok_or(Error::NoQuorum(here.node.clone()))
 }
 
-fn check_addresses(addresses: &[IpAddr], links: &[IpAddr]) -> Result<(), String> {
-    let kind = |ip: &IpAddr| match ip {
+fn kind(ip: &IpAddr) -> &'static str {
+    match ip {
         _ if ip.is_loopback() && ip.is_ipv4() => "an IPv4 loopback address",
         _ if ip.is_loopback() => "an IPv6 loopback address",
         IpAddr::V4(_) => "an IPv4 address",
         IpAddr::V6(_) => "an IPv6 address",
-    };
+    }
+}
+
+fn check_addresses(addresses: &[IpAddr], links: &[IpAddr]) -> Result<(), Error> {
     if addresses.len() != links.len() {
-        let links = links.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
-        return Err(format!("give one --address for each link, or none; the member has {links}"));
+        return Err(Error::AddressCount(links.to_vec()));
     }
     match addresses.iter().zip(links).find(|(new, own)| kind(new) != kind(own)) {
-        Some((new, own)) => Err(format!(
-            "{new} is {}, but the member has {} on that link ({own}); choose another with --address",
-            kind(new),
-            kind(own)
-        )),
+        Some((&new, &own)) => Err(Error::AddressKind { new, own }),
         None => Ok(()),
     }
 }
@@ -119,7 +162,7 @@ fn addition(
     current: &Document,
     Application { name, addresses }: &Application,
     members: &[u32],
-) -> Result<Option<Change>, String> {
+) -> Result<Option<Change>, Error> {
     let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
     match current.nodes().into_iter().find(|node| node.name.eq_ignore_ascii_case(name)) {
         None => Ok(Some(Edit::AddNonVoter { name: name.clone(), addresses }.into())),
@@ -131,43 +174,35 @@ fn addition(
         {
             Ok(None)
         }
-        Some(node) => Err(format!(
-            "the cluster already has a node {0}. Choose another name with --node; or, if this host \
-             replaces that node, first run `understudy ring remove-node {0}` on a member",
-            node.name
-        )),
+        Some(node) => Err(Error::NameTaken(node.name)),
     }
 }
 
-fn unreachable(name: &str, settings: &NodeSettings) -> String {
+fn unreachable(name: &str, settings: &NodeSettings) -> Error {
     let cluster = settings.cluster();
     let ends = cluster.addresses(cluster.local_node());
     let ports: Vec<String> = ends.iter().map(|end| end.address.port().to_string()).collect();
-    format!(
-        "node {name} did not enter the ring; check that it and all members reach each other on UDP port {}",
-        ports.join(" or ")
-    )
+    Error::Unreachable { node: name.to_owned(), ports }
 }
 
-/// Removes the node's entry again. Returns the message for the administrator.
-fn withdraw(here: &Here, name: &str, reason: &str) -> String {
-    match change::apply(&here.state, &Edit::RemoveNodes(vec![name.to_owned()]).into()) {
-        Ok(_) => format!("{reason}. The cluster has removed the node again."),
-        Err(error) => format!(
-            "{reason}. The cluster may still list the node, without a vote: {error}. Repeat the \
-             join, or run `understudy ring remove-node {name}` on a member."
-        ),
+/// Removes the node's entry again.
+fn withdraw(here: &Here, name: &str, cause: Error) -> Error {
+    match ring::apply(&here.state, &Edit::RemoveNodes(vec![name.to_owned()]).into()) {
+        Ok(_) => Error::Withdrawn(cause.into()),
+        Err(error) => {
+            Error::StillListed { node: name.to_owned(), cause: cause.into(), removal: error.into() }
+        }
     }
 }
 
 /// Collects every file that a node needs besides the CIB, which it receives over the ring.
-fn offer(here: &Here, settings: &NodeSettings, configuration: Content) -> Result<Offer, String> {
+fn offer(here: &Here, settings: &NodeSettings, configuration: Content) -> Result<Offer, Error> {
     let directory = here.configuration.parent().unwrap_or(Path::new("/")).to_owned();
     let mut named = Vec::new();
     if let Crypto::On { key_file, inline_key: None, .. } = &settings.cluster().crypto {
         named.push(("totem.keyfile", key_file.clone()));
     }
-    let device = settings.votes().map_err(|error| error.to_string())?.1;
+    let device = settings.votes()?.1;
     if let Some(device) = device.filter(|device| device.tls != TlsMode::Off) {
         // As when it is read: the default is the NSS database beside the file, and else the file.
         let database = device.tls_file.with_file_name("nssdb");
@@ -195,14 +230,14 @@ fn offer(here: &Here, settings: &NodeSettings, configuration: Content) -> Result
     let relative_paths = paths.filter(|(_, path)| path.is_relative()).collect();
     Ok(Offer {
         configuration,
-        files: files.collect::<Result<_, String>>()?,
+        files: files.collect::<Result<_, Error>>()?,
         relative_paths,
         directory,
     })
 }
 
 /// The regular files at or below a path, which need not exist.
-fn tree(path: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
+fn tree(path: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
     if !path.is_dir() || depth == 0 {
         return Ok(path.is_file().then(|| path.to_owned()).into_iter().collect());
     }
@@ -214,10 +249,10 @@ fn tree(path: &Path, depth: usize) -> Result<Vec<PathBuf>, String> {
 }
 
 /// A group may have another meaning on the new host, so a file is either public or its owner's alone.
-fn read(path: &Path) -> Result<Content, String> {
+fn read(path: &Path) -> Result<Content, Error> {
     let metadata = path.metadata().map_err(at(path))?;
     if metadata.len() > MAX_FILE {
-        return Err(format!("{} on the member exceeds {MAX_FILE} bytes", path.display()));
+        return Err(Error::TooLarge(path.to_owned()));
     }
     let mode = metadata.permissions().mode();
     let mode = if mode & 0o004 != 0 { 0o644 } else { mode & 0o600 };

@@ -1,0 +1,149 @@
+//! `init`: makes this host the first node of a new cluster.
+
+use std::net::IpAddr;
+use std::path::Path;
+
+use cluster_configuration::NodeSettings;
+use cluster_configuration::edit::Document;
+use cluster_join::{Scope, Token};
+
+pub use crate::setup::Event;
+use crate::setup::files::{Journal, at};
+use crate::setup::host::{DEFAULT_DIRECTORY, Host};
+use crate::setup::{self, Node, addresses, runner};
+use crate::{keygen, token};
+
+/// corosync's port for the first link.
+pub const DEFAULT_PORT: u16 = 5405;
+
+#[derive(Debug)]
+pub struct Options {
+    /// The cluster's name.
+    pub name: String,
+    pub port: Option<u16>,
+    /// How many tokens to issue.
+    pub tokens: u16,
+    /// Tokens to accept.
+    pub preshared: Vec<Token>,
+    pub host: setup::Options,
+}
+
+pub struct Outcome {
+    pub node: Node,
+    pub issued: Option<token::Issued>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("a join of this host was interrupted; run `understudy join` again")]
+    UnfinishedJoin,
+    #[error("init needs a token from `understudy token --generate`")]
+    NotPreshared,
+    #[error("the token is for port {0}; give `token --generate` and `init` the same --port")]
+    TokenPort(u16),
+    #[error("the cluster is running, but accepts no joins: {0}")]
+    Listener(#[from] token::Error),
+    #[error(transparent)]
+    Host(#[from] setup::Error),
+}
+
+/// Returns when the node is online. A repeat finishes an interrupted run, and otherwise changes nothing.
+pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome, Error> {
+    let host = Host::new(&options.host)?;
+    let is_requested = |settings: &NodeSettings| {
+        let cluster = settings.cluster();
+        let port = cluster.interfaces.values().next().map(|link| link.port);
+        cluster.cluster_name.as_ref() == Some(&options.name) && options.port.or(port) == port
+    };
+    if let Some(journal) = Journal::resume(&host.state)? {
+        if host.settings().is_ok_and(|settings| settings.cluster().nodes.len() > 1) {
+            return Err(Error::UnfinishedJoin);
+        }
+        if host.stored_cib().is_none() {
+            report(Event::Discarding);
+            runner::stop_messaging(&host)?;
+            journal.undo()?;
+        } else if host.existing_node(true).is_some_and(|it| is_requested(&it)) {
+            check_tokens(options)?;
+            report(Event::Resuming);
+            return finish(options, &host, journal, report);
+        }
+    }
+    if let Some(settings) = host.existing_node(options.host.if_needed).filter(is_requested) {
+        return Ok(Outcome { node: Node::new(&settings, false), issued: None });
+    }
+    host.check_vacant()?;
+    check_tokens(options)?;
+    let addresses = match &host.addresses[..] {
+        [] => vec![addresses::first()?],
+        given => given.to_vec(),
+    };
+    let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+    let configuration = configuration(options, &host, &addresses)?;
+
+    let mut journal = Journal::create(&host.state)?;
+    if let Err(error) = install(&host, &mut journal, &configuration, report) {
+        return Err(host.roll_back(journal, error).into());
+    }
+    report(Event::Installed(host.directory.clone()));
+    finish(options, &host, journal, report)
+}
+
+fn check_tokens(options: &Options) -> Result<(), Error> {
+    options.preshared.iter().try_for_each(|token| match token.time_left() {
+        _ if !token.is_preshared() => Err(Error::NotPreshared),
+        _ if token.port() != options.port.unwrap_or(DEFAULT_PORT) => {
+            Err(Error::TokenPort(token.port()))
+        }
+        None => Err(Error::Host(cluster_join::Error::Expired.into())),
+        Some(_) => Ok(()),
+    })
+}
+
+fn finish(
+    options: &Options,
+    host: &Host,
+    journal: Journal,
+    report: &mut dyn FnMut(Event),
+) -> Result<Outcome, Error> {
+    runner::start_messaging(host)?;
+    runner::enable(host, report)?;
+    runner::start_node(host, &host.node)?;
+    journal.commit()?;
+    let node = Node::new(&host.settings()?, true);
+    let member = token::Member { state: host.state.clone(), has_systemd: host.has_systemd };
+    if !options.preshared.is_empty() {
+        member.accept(&options.preshared)?;
+    }
+    let issue = || member.issue(options.tokens, token::DEFAULT_LIFETIME, Scope::Any);
+    Ok(Outcome { node, issued: (options.tokens > 0).then(issue).transpose()? })
+}
+
+fn configuration(
+    options: &Options,
+    host: &Host,
+    addresses: &[String],
+) -> Result<String, setup::Error> {
+    let key_file = (host.directory != Path::new(DEFAULT_DIRECTORY)).then(|| host.key_file());
+    let mut document =
+        Document::for_one_node(&options.name, &host.node, addresses, key_file.as_deref());
+    let ports = options.port.into_iter().flat_map(|first| first..=u16::MAX);
+    for (link, port) in ports.take(addresses.len()).enumerate() {
+        let key = format!("totem.interface.{link}.mcastport");
+        document = document.and_then(|document| document.with_key(&key, Some(&port.to_string())));
+    }
+    Ok(document?.text())
+}
+
+fn install(
+    host: &Host,
+    journal: &mut Journal,
+    configuration: &str,
+    report: &mut dyn FnMut(Event),
+) -> Result<(), setup::Error> {
+    let key = keygen::generate().map_err(at(&host.key_file()))?;
+    journal.put(&host.key_file(), &key, 0o400, report)?;
+    journal.put(&host.configuration(), configuration.as_bytes(), 0o644, report)?;
+    host.check_start(report)?;
+    runner::start_messaging(host)
+}

@@ -1,0 +1,239 @@
+//! `join`: adds this host to a cluster.
+//!
+//! A join has two steps, so that quorum never depends on a host that has not come up. The member adds the new node
+//! without a vote (`admit`). Once the node is in the ring, it gives itself its vote and starts the resource manager.
+
+pub(crate) mod admit;
+pub(crate) mod messages;
+
+use std::net::{IpAddr, ToSocketAddrs};
+use std::time::{Duration, Instant};
+
+use cluster_client::control::Control;
+use cluster_configuration::NodeSettings;
+use cluster_configuration::edit::{Document, Edit};
+use cluster_configuration::settings::secrets_of;
+use cluster_configuration::staged::Vote;
+use cluster_join::{Channel, Kind, Token};
+
+use self::messages::{
+    Admitted, Application, Offer, PROMPT, Place, RELEASE, SLOW, Started, Welcome, are_compatible,
+};
+use crate::ring;
+pub use crate::setup::Event;
+use crate::setup::files::Journal;
+use crate::setup::host::{self, Host};
+use crate::setup::{self, Node, addresses, runner};
+
+const DEFAULT_WAIT: Duration = Duration::from_secs(600);
+const RETRY: Duration = Duration::from_secs(1);
+
+/// How a new node or arbiter reaches its cluster.
+#[derive(Debug)]
+pub struct Contact {
+    /// A name or address.
+    pub member: String,
+    pub token: Token,
+    /// How long the member may be unreachable; by default 10 minutes with a pre-shared token, and else not at all.
+    pub wait: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub struct Options {
+    pub contact: Contact,
+    pub host: setup::Options,
+}
+
+pub struct Outcome {
+    pub node: Node,
+    /// This and the next are only determined for a change.
+    pub votes: Option<quorum::status::Status>,
+    pub has_fence_device: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("the member runs release {0}, which forms no ring with {RELEASE}")]
+    Release(String),
+    #[error(
+        "{0} This counts as a use of the token; repeat `understudy token` or `node replace` on a member for a new one."
+    )]
+    TokenSpent(setup::Error),
+    #[error(
+        "this node is configured, but reaches no other node; repair that, and run this command again"
+    )]
+    NotInRing,
+    #[error("this node is in the ring, but has no vote yet: {0}\nRun this command again.")]
+    NoVote(ring::Error),
+    #[error(transparent)]
+    Channel(#[from] cluster_join::Error),
+    #[error(transparent)]
+    Host(#[from] setup::Error),
+}
+
+impl Contact {
+    pub(crate) fn connect(
+        &self,
+        kind: Kind,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<Channel, cluster_join::Error> {
+        let wait =
+            self.wait.or(self.token.is_preshared().then_some(DEFAULT_WAIT)).unwrap_or_default();
+        let (start, mut notice) = (Instant::now(), Some(Event::WaitingForMember(wait)));
+        loop {
+            match cluster_join::connect(&self.member, &self.token, kind) {
+                Err(cluster_join::Error::Connect { .. }) if start.elapsed() < wait => {}
+                result => return result,
+            }
+            notice.take().into_iter().for_each(&mut *report);
+            std::thread::sleep(RETRY);
+        }
+    }
+}
+
+/// Returns when the node is online. A repeat finishes an interrupted run, and otherwise changes nothing.
+pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome, Error> {
+    let host = Host::new(&options.host)?;
+    if let Some(journal) = Journal::resume(&host.state)? {
+        if was_admitted(&host) {
+            report(Event::Resuming);
+            return finish(&host, journal, None, report);
+        }
+        report(Event::Discarding);
+        runner::stop_messaging(&host)?;
+        journal.undo()?;
+    }
+    let existing = host.existing_node(options.host.if_needed);
+    if let Some(settings) = existing.filter(|it| has_node(it, &options.contact.member)) {
+        return Ok(Outcome {
+            node: Node::new(&settings, false),
+            votes: None,
+            has_fence_device: false,
+        });
+    }
+    host.check_vacant()?;
+    let mut channel = options.contact.connect(Kind::Node, report)?;
+    let offer = apply(&host, &mut channel)?;
+    let mut journal = Journal::create(&host.state)?;
+    let admitted = install(&host, &mut journal, &offer, report)
+        .and_then(|()| runner::start_messaging(&host))
+        .inspect_err(|error| channel.refuse(error))
+        .and_then(|()| await_admission(&host, &mut channel, report));
+    match admitted {
+        Ok(()) => finish(&host, journal, Some(channel), report),
+        Err(error) => Err(Error::TokenSpent(host.roll_back(journal, error))),
+    }
+}
+
+/// Whether this host name or address is that of a configured node.
+fn has_node(settings: &NodeSettings, host: &str) -> bool {
+    let nodes = &settings.cluster().nodes;
+    let is_listed =
+        |address| nodes.iter().flat_map(|it| it.addresses.values()).any(|it| *it == address);
+    nodes.iter().any(|node| node.name.as_deref() == Some(host))
+        || (host.trim_matches(['[', ']']), 0)
+            .to_socket_addrs()
+            .is_ok_and(|mut all| all.any(|it| is_listed(it.ip())))
+}
+
+/// The part of the exchange that changes nothing on this host.
+fn apply(host: &Host, channel: &mut Channel) -> Result<Offer, Error> {
+    let Welcome { release, links } = channel.receive(PROMPT)?;
+    let application = if are_compatible(&release, RELEASE) {
+        own_addresses(host, &links)
+            .map(|addresses| Application { name: host.node.clone(), addresses })
+            .map_err(Error::Host)
+    } else {
+        Err(Error::Release(release))
+    };
+    let application = application.inspect_err(|error| channel.refuse(error))?;
+    channel.send(&application)?;
+    Ok(channel.receive(SLOW)?)
+}
+
+fn own_addresses(host: &Host, links: &[IpAddr]) -> Result<Vec<IpAddr>, setup::Error> {
+    if host.addresses.is_empty() { addresses::towards(links) } else { Ok(host.addresses.clone()) }
+}
+
+/// Writes `corosync.conf` last: if it exists, so does everything else.
+fn install(
+    host: &Host,
+    journal: &mut Journal,
+    offer: &Offer,
+    report: &mut dyn FnMut(Event),
+) -> Result<(), setup::Error> {
+    for (place, content) in &offer.files {
+        let path = match place {
+            Place::Path(path) => host.directory.join(path),
+            Place::Secret(path) => secrets_of(&host.state).join(path),
+            Place::RemoteKey => host::remote_key(),
+        };
+        journal.put(&path, &content.bytes.0, content.mode, report)?;
+    }
+    let mut document = Document::parse(&offer.configuration.bytes.0);
+    for (key, path) in offer.relative_paths.iter().filter(|_| offer.directory != host.directory) {
+        let path = host.directory.join(path);
+        document = document.and_then(|it| it.with_key(key, Some(&path.to_string_lossy())));
+    }
+    let text = document?.text();
+    journal.put(&host.configuration(), text.as_bytes(), offer.configuration.mode, report)?;
+    host.check_start(report)
+}
+
+fn await_admission(
+    host: &Host,
+    channel: &mut Channel,
+    report: &mut dyn FnMut(Event),
+) -> Result<(), setup::Error> {
+    report(Event::Installed(host.directory.clone()));
+    report(Event::WaitingForRing);
+    match channel.send(&Started {}).and_then(|()| channel.receive(SLOW)) {
+        Ok(Admitted { warnings }) => {
+            warnings.into_iter().map(Event::Warning).for_each(report);
+            Ok(())
+        }
+        Err(error @ cluster_join::Error::Refused(_)) => Err(error.into()),
+        // The member may have added this node before the connection failed.
+        Err(_) if was_admitted(host) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether the cluster may count on this node, so that its files must stay.
+fn was_admitted(host: &Host) -> bool {
+    let has_others = |members: &[u32]| members.len() > 1;
+    let Ok(settings) = host.settings() else { return host.stored_cib().is_some() };
+    let has_vote = settings.cluster().local_node().quorum_votes != Some(0);
+    host.stored_cib().is_some()
+        || Vote::read(&host.configuration()).is_some()
+        || has_vote && settings.cluster().nodes.len() > 1
+        || runner::start_messaging(host).is_ok() && admit::await_ring(&host.state, has_others)
+}
+
+/// Takes the vote and starts the resource manager. The member begins no other join while `session` is open.
+fn finish(
+    host: &Host,
+    journal: Journal,
+    session: Option<Channel>,
+    report: &mut dyn FnMut(Event),
+) -> Result<Outcome, Error> {
+    let settings = host.settings()?;
+    runner::start_messaging(host)?;
+    // A replacement has its vote from the start, and must not become the DC of an empty CIB.
+    if host.stored_cib().is_none() && !admit::await_ring(&host.state, |members| members.len() > 1) {
+        return Err(Error::NotInRing);
+    }
+    runner::enable(host, report)?;
+    if settings.cluster().local_node().quorum_votes == Some(0) {
+        let applied = ring::apply(&host.state, &Edit::GiveVote(settings.name.clone()).into());
+        applied.map_err(Error::NoVote)?.warnings.into_iter().map(Event::Warning).for_each(report);
+    }
+    drop(session);
+    let status = runner::start_node(host, &settings.name)?;
+    journal.commit()?;
+    Ok(Outcome {
+        node: Node::new(&settings, true),
+        votes: Control::at(&host.state).status().ok().and_then(|report| report.quorum),
+        has_fence_device: status.resources().iter().any(|it| it.agent.starts_with("stonith:")),
+    })
+}
