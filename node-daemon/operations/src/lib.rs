@@ -34,6 +34,7 @@ pub mod status;
 pub mod calls;
 pub mod fencing_events;
 pub mod input;
+pub mod installed;
 pub mod shell;
 pub mod systemd;
 pub mod votes;

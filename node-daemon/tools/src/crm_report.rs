@@ -255,8 +255,9 @@ impl Collector<'_> {
         // A node that is down has its last one on disk.
         let last = |_| fs::read_to_string(state.join("cib/cib.xml")).unwrap_or_default();
         let cib = cib.map_or_else(last, |cib| cib.to_xml());
-        self.private =
-            Document::parse(&cib).map(|cib| crate::policy::secrets_in(&cib)).unwrap_or_default();
+        self.private = Document::parse(&cib)
+            .map(|cib| cluster_operations::installed::secrets_in(&cib))
+            .unwrap_or_default();
         self.put("cib.xml", &cib)?;
         // Called by the names of tools, this program is them.
         let tools = self.directory.join(".tools");

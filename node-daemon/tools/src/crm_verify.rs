@@ -1,22 +1,20 @@
 //! `crm_verify`: checks a configuration.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::ffi::OsString;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 use cib_model::{Document, schema, validate};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use cluster_infrastructure::Environment;
-use lrm::agent::{AgentSpec, Standard};
+use cluster_operations::installed::InstalledAgents;
 use policy_engine::explain::advice::Topic;
-use policy_engine::lint::{Agent, AgentLookup, Agents, Code, Suppression, lint_all};
+use policy_engine::lint::{Code, Suppression, lint_all};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
 use policy_engine::{Level, Message, Options, plan};
 
 use super::commands::{flag, given, text, tool, value};
-use super::crm_resource::agents;
 use super::exit;
 use super::output::{Output, escape};
 use super::source::{self, Source, cause};
@@ -215,50 +213,6 @@ fn shortened(finding: &str) -> String {
             format!("{}[{} bytes left out]{}", &finding[..from], to - from, &finding[to..])
         }
         _ => finding.to_owned(),
-    }
-}
-
-/// The agents that are installed on this node. Each is asked for its metadata once.
-#[derive(Debug, Default)]
-pub(crate) struct InstalledAgents(Mutex<HashMap<String, AgentLookup>>);
-
-impl Agents for InstalledAgents {
-    fn lookup(&self, agent: &str) -> AgentLookup {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let ask = || installed(agent).unwrap_or(AgentLookup::Unknown);
-        known.entry(agent.to_owned()).or_insert_with(ask).clone()
-    }
-}
-
-/// Only OCF and fence agents: units and init scripts have no parameters, and come with their services,
-/// which the node that checks a configuration need not have.
-fn installed(agent: &str) -> Option<AgentLookup> {
-    let (spec, paths) = (agent.parse::<AgentSpec>().ok()?, agents::paths());
-    let names = |prefix: String, provider: Option<&str>| {
-        let kinds = agents::installed(spec.standard(), provider, &[]);
-        kinds.into_iter().map(move |kind| format!("{prefix}:{kind}"))
-    };
-    let installed: Vec<String> = match spec.standard() {
-        Standard::Stonith => names("stonith".to_owned(), None).collect(),
-        Standard::Ocf => {
-            paths.providers().iter().flat_map(|p| names(format!("ocf:{p}"), Some(p))).collect()
-        }
-        _ => return None,
-    };
-    if !installed.iter().any(|name| name == agent) {
-        return Some(AgentLookup::Missing { installed });
-    }
-    let metadata = Document::parse(&agents::described(spec).ok()?).ok()?;
-    let is_metadata = metadata.root().name() == "resource-agent";
-    is_metadata.then(|| AgentLookup::Found(Agent::from_metadata(&metadata)))
-}
-
-/// A function of agent and operation that gives the advised timeout in milliseconds.
-pub(crate) fn advised_timeouts() -> impl Fn(&str, &str) -> Option<u64> + Send + Sync {
-    let agents = InstalledAgents::default();
-    move |agent, operation| match agents.lookup(agent) {
-        AgentLookup::Found(agent) => agent.timeout_ms(operation),
-        _ => None,
     }
 }
 

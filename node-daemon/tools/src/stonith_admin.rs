@@ -1,17 +1,16 @@
 //! `stonith_admin`: manual fencing and management of fence devices.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgMatches, Command};
 use cluster_client::controller::{Controller, Request, payload};
 use cluster_client::fencer::{Ended, Fencer, element};
 use cluster_client::{Cause, ClientError, Cluster, Fence, Place};
-use fencing::agent::normalised_xml;
+use cluster_operations::installed::{self, fence_metadata, paths, plugins};
 use fencing::name::AgentName;
 use fencing::outcome::ExecutionStatus;
-use fencing::process::{AGENT_DIRECTORY, ask_agent, installed_agents, installed_plugins};
+use fencing::process::{ask_agent, installed_agents};
 use fencing::secret::Parameters;
 
 use super::commands::{flag, given, long_value, text, tool, value};
@@ -23,9 +22,6 @@ use super::{exit, node};
 const CLEAN_UP: u32 = 1 << 19;
 /// Gather past operations from all.
 const BROADCAST: u32 = 1 << 20;
-
-/// Names the directory of fence agents, if it is not the usual one.
-pub const AGENTS_VARIABLE: &str = "UNDERSTUDY_FENCE_AGENTS";
 
 /// Commands; of several the last in this order counts.
 const COMMANDS: [&str; 17] = [
@@ -479,18 +475,8 @@ fn finished(ended: &Ended, what: &str, out: &mut Output) -> u8 {
     exit::of_fencer(ended)
 }
 
-/// Where fence agents are.
-fn agents() -> PathBuf {
-    std::env::var_os(AGENTS_VARIABLE).map_or_else(|| AGENT_DIRECTORY.into(), PathBuf::from)
-}
-
-/// The names of the installed Linux-HA plugins.
-pub fn plugins() -> Vec<String> {
-    installed_plugins(&agents()).iter().map(ToString::to_string).collect()
-}
-
 fn installed(out: &mut Output) -> u8 {
-    match installed_agents(&agents()) {
+    match installed_agents(&paths().fence) {
         Ok(names) => {
             let names = plugins().into_iter().chain(names.iter().map(ToString::to_string));
             let names: Vec<String> = names.collect();
@@ -517,7 +503,7 @@ fn run_agent(
     }
     parameters.set("action".to_owned(), action.to_owned());
     let timeout = Duration::from_secs(u64::from(seconds(matches, "timeout").unwrap_or(120)));
-    Some(ask_agent(&agents(), &agent, &parameters, timeout))
+    Some(ask_agent(&paths().fence, &agent, &parameters, timeout))
 }
 
 fn metadata(matches: &ArgMatches, out: &mut Output) -> u8 {
@@ -525,40 +511,20 @@ fn metadata(matches: &ArgMatches, out: &mut Output) -> u8 {
         return agent_missing(out);
     }
     let agent = text(matches, "agent").unwrap_or_default();
-    match describe(agent) {
+    match fence_metadata(agent) {
         Ok(text) => {
             out.document(&text);
             exit::OK
         }
         Err(error) => {
             out.error(format!("Can't get fence agent meta-data: {error}"));
-            match error.as_str() {
-                "No such device" => exit::NO_SUCH,
-                "Timer expired" => exit::TIMEOUT,
-                "No data available" => exit::ERROR,
+            match error {
+                installed::Error::NoFenceAgent => exit::NO_SUCH,
+                installed::Error::Timeout => exit::TIMEOUT,
+                installed::Error::Empty => exit::ERROR,
                 _ => exit::CONFIGURATION,
             }
         }
-    }
-}
-
-/// A fence agent's metadata.
-///
-/// # Errors
-/// When the agent does not exist or its metadata is invalid.
-pub fn describe(agent: &str) -> Result<String, String> {
-    // `stonith` invents metadata for a plugin that does not exist.
-    let may_exist = |name: &AgentName| !name.is_plugin() || plugins().iter().any(|p| p == agent);
-    let agent = AgentName::new(agent).ok().filter(may_exist).ok_or("No such device")?;
-    let mut parameters = Parameters::new();
-    parameters.set("action".to_owned(), "metadata".to_owned());
-    let outcome = ask_agent(&agents(), &agent, &parameters, Duration::from_secs(10)).outcome;
-    match outcome.status {
-        ExecutionStatus::NotInstalled => Err("No such device".to_owned()),
-        ExecutionStatus::Timeout => Err("Timer expired".to_owned()),
-        _ if outcome.output.trim().is_empty() => Err("No data available".to_owned()),
-        _ if agent.is_plugin() => Ok(outcome.output),
-        _ => normalised_xml(&outcome.output).map_err(|error| error.to_string()),
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
+use std::sync::LazyLock;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -25,6 +26,7 @@ use policy_engine::lint::Agents;
 
 use crate::fencing_events::{self, State};
 use crate::input;
+use crate::installed::InstalledAgents;
 
 /// The client name in the daemons' logs.
 const CLIENT: &str = "status";
@@ -60,11 +62,8 @@ pub fn live_facts(state: &Path, config: &Path) -> Facts {
 }
 
 /// All facts of the running node. The CIB is queried unless the caller has a current one.
-pub fn collect(
-    options: &Options,
-    cib: Option<Document>,
-    installed: &'static (dyn Agents + Sync),
-) -> Facts {
+pub fn collect(options: &Options, cib: Option<Document>) -> Facts {
+    static INSTALLED: LazyLock<InstalledAgents> = LazyLock::new(InstalledAgents::default);
     let began = Instant::now();
     let facts = of_node(options, cib);
     let timeout = options.timeout.saturating_sub(began.elapsed());
@@ -79,7 +78,7 @@ pub fn collect(
         Vec::from_iter(parts).join(":")
     }));
     let agents = in_background(timeout.min(METADATA_TIMEOUT), move || {
-        Probe::Known(names.iter().map(|name| (name.clone(), installed.lookup(name))).collect())
+        Probe::Known(names.iter().map(|name| (name.clone(), INSTALLED.lookup(name))).collect())
     });
     Facts { agents: agents(), ..facts }
 }

@@ -14,7 +14,7 @@ use policy_engine::report::digests::digests;
 use policy_engine::report::inventory::meta_attributes;
 use policy_engine::transition::FEATURE_SET;
 
-use super::{Work, agents, failed};
+use super::{Work, failed};
 use crate::commands::{given, text};
 use crate::output::{Output, escape};
 use crate::{exit, node, source};
@@ -63,7 +63,9 @@ pub fn agent(matches: &ArgMatches, option: &str, out: &mut Output) -> u8 {
         false => format!("{class}:{kind}"),
     };
     let agent = AgentSpec::new(class, provider, kind).ok();
-    let Some(agent) = agent.filter(|agent| agents::paths().find(agent).is_some()) else {
+    let Some(agent) =
+        agent.filter(|agent| cluster_operations::installed::paths().find(agent).is_some())
+    else {
         return usage(out, format!("{named} is not a known resource"));
     };
     let options = matches.get_many::<String>("option").into_iter().flatten();
@@ -222,8 +224,11 @@ impl Job {
     ) -> Result<OperationResult, String> {
         let words = |error: &dyn std::fmt::Display| error.to_string();
         let environment = environment(matches.get_count("verbose"));
-        let config =
-            DriverConfig { paths: agents::paths(), environment, ..DriverConfig::default() };
+        let config = DriverConfig {
+            paths: cluster_operations::installed::paths(),
+            environment,
+            ..DriverConfig::default()
+        };
         let mut driver = Driver::new(config).map_err(|error| words(&error))?;
         let id =
             ResourceId::new(self.resource.as_deref().unwrap_or("test")).map_err(|e| words(&e))?;

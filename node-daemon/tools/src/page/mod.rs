@@ -15,6 +15,7 @@ use cluster_client::{Event, Status, Watch};
 use cluster_health::assess;
 use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
+use cluster_operations::installed::advised_timeouts;
 use cluster_operations::report::{self, Report};
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
@@ -22,7 +23,6 @@ use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Contact, Server};
 
 use crate::arguments::StateDirectory;
-use crate::crm_verify::advised_timeouts;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
 use crate::status::live_facts_with;

@@ -14,20 +14,20 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
-use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions, Secrets};
+use arguments::PolicyArguments;
+use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
 use cluster_client::cib::CibError;
 use cluster_configuration::directories::local_state;
 use cluster_infrastructure::{Environment, Votes};
+use cluster_operations::installed::{InstalledAgents, secrets_in};
 use cluster_policy::{Context, Error, Plan, Policy, Store, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
 
-use crate::crm_verify::InstalledAgents;
 use crate::source::{self, Call, Failure, Source};
-use arguments::PolicyArguments;
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
@@ -198,11 +198,6 @@ fn with_advice(error: &Error) -> String {
 fn show(plan: &Plan) {
     print!("{}", text::plan(plan));
     plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
-}
-
-/// Recognises the secrets of a CIB with the metadata of the installed agents.
-pub(crate) fn secrets_in(cib: &Document) -> Secrets {
-    Context::at(source::now()).agents(&InstalledAgents::default()).secrets_in(cib)
 }
 
 /// Prints a configuration as TOML.

@@ -1,7 +1,6 @@
 //! Chooses the source of the facts.
 
 use std::path::Path;
-use std::sync::LazyLock;
 
 use cib_model::Document;
 use cluster_health::{Facts, Host, Probe};
@@ -9,7 +8,6 @@ pub(crate) use cluster_operations::status::local_ring_addresses;
 use cluster_operations::status::{self, Options};
 
 use super::Arguments;
-use crate::crm_verify::InstalledAgents;
 use crate::source;
 
 pub(super) fn facts(arguments: &Arguments) -> Facts {
@@ -26,8 +24,7 @@ pub(crate) fn live_facts_with(state: &Path, config: &Path, cib: Option<Document>
 }
 
 fn collect(options: &Options, cib: Option<Document>) -> Facts {
-    static INSTALLED: LazyLock<InstalledAgents> = LazyLock::new(InstalledAgents::default);
-    let facts = status::collect(options, cib, &*INSTALLED);
+    let facts = status::collect(options, cib);
     if !matches!(facts.host, Host::Unconfigured) {
         return facts;
     }
