@@ -15,6 +15,7 @@ use cluster_client::{Event, Status, Watch};
 use cluster_health::assess;
 use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
+use cluster_operations::input::FileError;
 use cluster_operations::installed::advised_timeouts;
 use cluster_operations::report::{self, Report};
 use cluster_page::access::AccessError;
@@ -43,7 +44,7 @@ const SILENCE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// A CIB file (reloaded when it changes), a crm_report archive or a directory of scheduler inputs; without
+    /// A CIB file (reloaded when it changes), an archive of `report` or a directory of scheduler inputs; without
     /// one, the running cluster
     #[arg(value_name = "CIB|REPORT|FOLDER")]
     cib: Option<PathBuf>,
@@ -74,6 +75,26 @@ pub struct Arguments {
     votes: VotesArguments,
 }
 
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("--corosync-conf does not apply to a report")]
+    VotesOfReport,
+    #[error(transparent)]
+    Votes(#[from] cluster_operations::votes::Error),
+    #[error("{}", reason(.0))]
+    Input(#[from] input::InputError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("{}: {error}", path.display())]
+    Token { path: PathBuf, error: AccessError },
+    #[error(transparent)]
+    Tls(#[from] AccessError),
+    #[error(transparent)]
+    Watch(#[from] cluster_client::Error),
+    #[error(transparent)]
+    Bind(#[from] cluster_page::ServeError),
+}
+
 /// Serves the web UI until the process is terminated.
 pub fn run(arguments: &Arguments) -> ExitCode {
     match serve(arguments) {
@@ -85,32 +106,25 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn serve(arguments: &Arguments) -> Result<(), String> {
+fn serve(arguments: &Arguments) -> Result<(), Error> {
     let mut access = access(arguments)?;
     let board = match &arguments.cib {
         Some(path) => open(path, &arguments.votes)?,
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(
-                Board::new("").with_health_check(
-                    serving::follow(arguments.state.to_path_buf())
-                        .map_err(|error| error.to_string())?,
-                ),
+                Board::new("").with_health_check(serving::follow(arguments.state.to_path_buf())?),
             )
         }
         None => {
             let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
-            let board = board.with_health_check(
-                serving::follow(arguments.state.to_path_buf())
-                    .map_err(|error| error.to_string())?,
-            );
+            let board = board.with_health_check(serving::follow(arguments.state.to_path_buf())?);
             let board = board.with_drill(cluster_operations::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
-            let watch =
-                crate::node::cluster(voice().tool).watch().map_err(|error| error.to_string())?;
+            let watch = crate::node::cluster(voice().tool).watch()?;
             let (given, state) = (arguments.votes.given()?, arguments.state.to_path_buf());
             let environment =
                 move || Environment::of(given.clone().or_else(|| votes::of_node(&state)));
@@ -119,8 +133,7 @@ fn serve(arguments: &Arguments) -> Result<(), String> {
             board
         }
     };
-    let server =
-        Server::bind(arguments.listen, access, board).map_err(|error| error.to_string())?;
+    let server = Server::bind(arguments.listen, access, board)?;
     let scheme = if arguments.certificate.is_some() { "https" } else { "http" };
     anstream::println!("{scheme}://{}/", server.address());
     server.run();
@@ -135,13 +148,11 @@ fn with_node(board: Board, arguments: &Arguments) -> Board {
     board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
 }
 
-fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, String> {
+fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, Error> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
-    let report =
-        report::open(path).map_err(|error| format!("{}: {}", path.display(), input::cause(&error)));
-    if let Some(report) = report? {
+    if let Some(report) = report::open(path).map_err(FileError::at(path))? {
         if votes.given()?.is_some() {
-            return Err("--corosync-conf does not apply to a report".to_owned());
+            return Err(Error::VotesOfReport);
         }
         return Ok(Arc::new(with_report(board, report)));
     }
@@ -161,12 +172,13 @@ fn with_report(board: Board, Report { inputs, records, warnings }: Report) -> Bo
         .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
     let incident = Incident::new(listed.collect(), move |index| {
         prepare(inputs[index].content().map_err(|error| input::cause(&error))?)
+            .map_err(|error| error.to_string())
     });
     let none = "this report has no records of events, which only `understudy report` collects";
     board.with_incident(incident).with_records(move || records.clone().ok_or(none.to_owned()))
 }
 
-fn access(arguments: &Arguments) -> Result<Access, String> {
+fn access(arguments: &Arguments) -> Result<Access, Error> {
     let mut access = Access::default();
     if let Some(path) = &arguments.token_file {
         access = with_token_of(path, |token| access.with_token(token))?;
@@ -175,7 +187,7 @@ fn access(arguments: &Arguments) -> Result<Access, String> {
         access = with_token_of(path, |token| access.with_metrics_token(token))?;
     }
     if let (Some(certificate), Some(key)) = (&arguments.certificate, &arguments.key) {
-        access = access.with_tls(certificate, key).map_err(|error| error.to_string())?;
+        access = access.with_tls(certificate, key)?;
     }
     Ok(access)
 }
@@ -183,9 +195,9 @@ fn access(arguments: &Arguments) -> Result<Access, String> {
 fn with_token_of(
     path: &Path,
     add: impl FnOnce(&str) -> Result<Access, AccessError>,
-) -> Result<Access, String> {
-    let token = read_token(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    add(&token).map_err(|error| format!("{}: {error}", path.display()))
+) -> Result<Access, Error> {
+    let token = read_token(path).map_err(FileError::at(path))?;
+    add(&token).map_err(|error| Error::Token { path: path.to_owned(), error })
 }
 
 /// Who could read the whole CIB with `cibadmin`: the cluster's user, and its group while access control is off.
@@ -203,8 +215,8 @@ fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
     }
 }
 
-fn show_file(board: &Board, path: &Path, votes: &VotesArguments) -> Result<(), String> {
-    let (bytes, assumed) = input::read_with_environment(voice(), Some(path)).map_err(reason)?;
+fn show_file(board: &Board, path: &Path, votes: &VotesArguments) -> Result<(), Error> {
+    let (bytes, assumed) = input::read_with_environment(voice(), Some(path))?;
     let cib = prepare(bytes)?;
     let environment = votes.complete(assumed, &cib)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
@@ -212,11 +224,11 @@ fn show_file(board: &Board, path: &Path, votes: &VotesArguments) -> Result<(), S
     Ok(())
 }
 
-fn prepare(bytes: Vec<u8>) -> Result<Document, String> {
-    input::prepare(voice(), bytes, &mut |line| eprintln!("{line}")).map_err(reason)
+fn prepare(bytes: Vec<u8>) -> Result<Document, Error> {
+    input::prepare(voice(), bytes, &mut |line| eprintln!("{line}")).map_err(Error::Input)
 }
 
-fn reason(error: input::InputError) -> String {
+fn reason(error: &input::InputError) -> String {
     let text = error.text(voice()).unwrap_or_default();
     text.trim_start_matches(voice().tool).trim_start_matches(": ").to_owned()
 }
@@ -237,7 +249,7 @@ fn follow_file(board: &Board, path: &Path, votes: &VotesArguments, mut shown: Op
         if time != shown {
             shown = time;
             if let Err(reason) = show_file(board, path, votes) {
-                board.lose(&reason);
+                board.lose(&reason.to_string());
             }
         }
     }

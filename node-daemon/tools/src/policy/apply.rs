@@ -13,7 +13,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
-use super::{connect, finish, show, text, with_advice};
+use super::{CommandError, connect, finish, show, text};
 use crate::source::{self, Source};
 
 /// Shows the plan, asks, commits it and reports the outcome.
@@ -30,22 +30,19 @@ pub(super) fn run(
     on_conflict: OnConflict,
     arguments: &CommitArguments,
     resume: &[String],
-) -> Result<ExitCode, String> {
+) -> Result<ExitCode, CommandError> {
     let (mut source, current) = connect()?;
     if arguments.trial.is_some() && !source.is_live() {
-        return Err("--try needs a running cluster, but CIB_file or CIB_shadow is set".to_owned());
+        return Err(CommandError::TrialOnFile);
     }
     let plan = input.plan(policy, &current, source.is_live(), on_conflict)?;
     show(&plan);
-    plan.check_applicable(arguments.trial.is_some()).map_err(|error| with_advice(&error))?;
+    plan.check_applicable(arguments.trial.is_some())?;
     if !plan.verification.passes() && !arguments.force {
-        return Err("there is an error or an unmet expectation; nothing was applied (--force overrides this)".to_owned());
+        return Err(CommandError::Verification);
     }
     if !plan.unstoppable.is_empty() && source.is_live() && !arguments.force {
-        return Err(format!(
-            "{} cannot be stopped first; end its maintenance or stop it, or pass --force",
-            text::listed(&plan.unstoppable)
-        ));
+        return Err(CommandError::Unstoppable(text::listed(&plan.unstoppable)));
     }
     if !plan.has_changes() {
         return Ok(ExitCode::SUCCESS);
@@ -62,7 +59,7 @@ pub(super) fn run(
         );
     }
     if !arguments.yes && !confirm() {
-        return Err("not confirmed; nothing was applied (--yes skips the question)".to_owned());
+        return Err(CommandError::NotConfirmed);
     }
     let applied = commit(&plan, &mut source, arguments, resume)?;
     match arguments.trial {
@@ -75,23 +72,14 @@ pub(super) fn run(
         return source
             .close()
             .map(|()| ExitCode::SUCCESS)
-            .map_err(|error| format!("failed to save the CIB: {error}"));
+            .map_err(|error| CommandError::Io("save the CIB", error));
     }
-    match applied
-        .wait(&mut source, arguments.timeout)
-        .map_err(|error| format!("applied, but the outcome is unknown: {error}"))?
-    {
+    match applied.wait(&mut source, arguments.timeout).map_err(CommandError::UnknownOutcome)? {
         Outcome::Running => {
             println!("The cluster is idle, and all resources run as planned.");
             Ok(ExitCode::SUCCESS)
         }
-        Outcome::Degraded(cause) => Err(format!("applied, but {cause}; see `crm_mon -1`")),
-        Outcome::Reverted(cause) => Err(format!("the change was reverted: {cause}")),
-        Outcome::RevertFailed(cause) => {
-            Err(format!("the trial failed, and the change could not be reverted: {cause}"))
-        }
-        Outcome::TimedOut(cause) => Err(format!("applied, but timed out waiting: {cause}")),
-        outcome => Err(format!("applied, with the outcome {outcome:?}")),
+        outcome => Err(CommandError::Outcome(outcome)),
     }
 }
 
@@ -108,12 +96,12 @@ fn commit(
     source: &mut Source,
     arguments: &CommitArguments,
     resume: &[String],
-) -> Result<Applied, String> {
+) -> Result<Applied, CommandError> {
     let signalled = Arc::new(AtomicBool::new(false));
     for signal in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|signal| !is_ignored(*signal)) {
         flag::register_conditional_default(signal, Arc::clone(&signalled))
             .and_then(|_| flag::register(signal, Arc::clone(&signalled)))
-            .map_err(|error| format!("failed to handle signals: {error}"))?;
+            .map_err(|error| CommandError::Io("handle signals", error))?;
     }
     let is_cancelled = || signalled.load(Ordering::Relaxed);
     let mut options = ApplyOptions::default();
@@ -126,7 +114,7 @@ fn commit(
     }
     let result = plan.apply_with(source, &options);
     signalled.store(true, Ordering::Relaxed);
-    result.map_err(|error| with_advice(&error))
+    Ok(result?)
 }
 
 /// Whether this is the hangup signal under `nohup`.

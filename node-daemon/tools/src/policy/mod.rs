@@ -2,6 +2,7 @@
 
 mod apply;
 mod arguments;
+mod error;
 mod rollback;
 mod text;
 
@@ -14,7 +15,6 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
-use arguments::PolicyArguments;
 use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
 use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
@@ -27,44 +27,39 @@ use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
 
+use self::arguments::PolicyArguments;
+use self::error::{CommandError, about, with_advice};
 use crate::source::{self, Call, Failure, Source};
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
 
-fn finish(command: &str, result: Result<ExitCode, String>) -> ExitCode {
+fn finish(command: &str, result: Result<ExitCode, CommandError>) -> ExitCode {
     result.unwrap_or_else(|error| {
         eprintln!("{} {command}: {error}", cluster_configuration::program::name());
         ExitCode::FAILURE
     })
 }
 
-fn about(path: &Path, error: impl ToString) -> String {
-    format!("{}: {}", path.display(), error.to_string())
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, String> {
+fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
     source::read(path).map_err(|error| about(path, source::cause(&error)))
 }
 
-fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, String> {
+fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, CommandError> {
     let cib = Document::parse_bytes(bytes).map_err(|error| about(path, error))?;
     Policy::from_cib(cib).and_then(|policy| policy.to_cib()).map_err(|error| about(path, error))
 }
 
-fn print_json(value: &impl serde::Serialize) -> Result<(), String> {
-    println!("{}", serde_json::to_string_pretty(value).map_err(|error| error.to_string())?);
+fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
+    println!("{}", serde_json::to_string_pretty(value)?);
     Ok(())
 }
 
-fn connect() -> Result<(Source, Document), String> {
-    let failed = |failure: Failure| {
-        format!("failed to query the CIB: {}; is the cluster running on this node?", failure.text())
-    };
-    let mut source = Source::open("apply").map_err(failed)?;
-    let cib = source.whole().map_err(failed)?;
+fn connect() -> Result<(Source, Document), CommandError> {
+    let mut source = Source::open("apply").map_err(CommandError::Query)?;
+    let cib = source.whole().map_err(CommandError::Query)?;
     if cib.root().attribute("epoch").is_none() {
-        return Err("ACLs hide part of the CIB from this user".to_owned());
+        return Err(CommandError::HiddenByAcls);
     }
     Ok((source, cib))
 }
@@ -113,7 +108,7 @@ impl PolicyArguments {
         Ok(self.checks.suppress.iter().fold(Policy::parse(bytes)?, suppress))
     }
 
-    fn load(&self) -> Result<Policy, String> {
+    fn load(&self) -> Result<Policy, CommandError> {
         self.parse(&read(&self.file)?).map_err(|error| about(&self.file, error))
     }
 
@@ -132,7 +127,7 @@ impl PolicyArguments {
     }
 
     /// A saved CIB, or the cluster of an earlier version of the policy, with the same secrets.
-    fn saved_cluster(&self, path: &Path) -> Result<Document, String> {
+    fn saved_cluster(&self, path: &Path) -> Result<Document, CommandError> {
         let bytes = read(path)?;
         if !is_toml(path, &bytes) {
             return parse_cib(path, &bytes);
@@ -144,12 +139,16 @@ impl PolicyArguments {
     }
 
     /// A mistake in the policy's assumptions is left for the check itself to report.
-    fn offline_votes(&self, policy: &Policy, cib: &Document) -> Result<Option<Votes>, String> {
+    fn offline_votes(
+        &self,
+        policy: &Policy,
+        cib: &Document,
+    ) -> Result<Option<Votes>, CommandError> {
         match policy.environment(cib) {
             Ok(assumed) if assumed.votes.is_none() => {
                 Ok(self.checks.votes.complete(assumed, cib)?.votes)
             }
-            _ => self.checks.votes.given(),
+            _ => Ok(self.checks.votes.given()?),
         }
     }
 
@@ -159,14 +158,14 @@ impl PolicyArguments {
         current: &Document,
         is_live: bool,
         on_conflict: OnConflict,
-    ) -> Result<Plan, String> {
+    ) -> Result<Plan, CommandError> {
         let votes = if is_live {
-            self.checks.votes.of_cluster()
+            self.checks.votes.of_cluster()?
         } else {
-            self.offline_votes(policy, current)
+            self.offline_votes(policy, current)?
         };
         let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
-        let plan = self.with_context(time_of(current), votes?, |context| {
+        let plan = self.with_context(time_of(current), votes, |context| {
             cluster_policy::plan(
                 policy,
                 current,
@@ -180,18 +179,6 @@ impl PolicyArguments {
             });
         }
         Ok(plan)
-    }
-}
-
-fn with_advice(error: &Error) -> String {
-    match error {
-        Error::Conflict(_) => format!(
-            "{error}; remove that from the file, or pass --on-conflict keep or --on-conflict overwrite"
-        ),
-        Error::OtherCluster(_) => {
-            format!("{error} (to rename the cluster, pass --suppress other-cluster:cluster-name)")
-        }
-        _ => error.to_string(),
     }
 }
 
@@ -210,14 +197,13 @@ pub fn export(arguments: &ExportArguments) -> ExitCode {
         let mut options = ExportOptions::default();
         options.hide_secrets = !arguments.show_secrets;
         options.omit_run_time_state = arguments.no_run_time_state;
-        let export = Configuration::export_with(&cib, options, &secrets_in(&cib))
-            .map_err(|error| error.to_string())?;
+        let export = Configuration::export_with(&cib, options, &secrets_in(&cib))?;
         export.notes.iter().for_each(|note| eprintln!("note: {note}"));
         io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
             .or_else(
                 |error| if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error) },
             )
-            .map_err(|error| format!("failed to write the configuration: {error}"))?;
+            .map_err(|error| CommandError::Io("write the configuration", error))?;
         Ok(ExitCode::SUCCESS)
     };
     finish("export", run())
@@ -289,7 +275,7 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
                 .map_err(|error| about(path, source::cause(&error)))?;
         }
         if on_conflict == OnConflict::Refuse && !plan.conflicts.is_empty() {
-            return Err(with_advice(&Error::Conflict(plan.conflicts)));
+            return Err(Error::Conflict(plan.conflicts).into());
         }
         Ok(match plan.verification.passes() {
             false => ExitCode::FAILURE,

@@ -14,7 +14,7 @@ use cluster_configuration::{directories, program};
 use cluster_policy::history::{History, Revision, Version};
 
 use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
-use super::{apply, connect, finish, print_json, show, text};
+use super::{CommandError, about, apply, connect, finish, print_json, show, text};
 use crate::arguments::StateDirectory;
 use crate::source::Source;
 
@@ -57,10 +57,14 @@ enum Target {
     Version(Version),
 }
 
-fn target(text: &str) -> Result<Target, String> {
+#[derive(Debug, thiserror::Error)]
+#[error("{0}, or `previous`")]
+struct InvalidTarget(&'static str);
+
+fn target(text: &str) -> Result<Target, InvalidTarget> {
     match text {
         "previous" => Ok(Target::Previous),
-        _ => text.parse().map(Target::Version).map_err(|hint| format!("{hint}, or `previous`")),
+        _ => text.parse().map(Target::Version).map_err(InvalidTarget),
     }
 }
 
@@ -91,15 +95,11 @@ impl RollbackArguments {
         &self,
         current: &Document,
         read: ReadVersions<impl Display>,
-    ) -> Result<History, String> {
+    ) -> Result<History, CommandError> {
         let path = directories::existing(&self.state, "cib");
-        let (saved, damaged) = read(&path).map_err(|error| {
-            format!(
-                "failed to read {}: {error}; run this command as root on a cluster node",
-                path.display()
-            )
-        })?;
-        let mut history = History::new(current, saved).map_err(|error| error.to_string())?;
+        let (saved, damaged) =
+            read(&path).map_err(|error| CommandError::History { path, error })?;
+        let mut history = History::new(current, saved)?;
         history.notes.extend(damaged.iter().map(|error| format!("skipped {error}")));
         Ok(history)
     }
@@ -110,20 +110,17 @@ impl RollbackArguments {
         target: Target,
         current: &Document,
         is_live: bool,
-    ) -> Result<ExitCode, String> {
+    ) -> Result<ExitCode, CommandError> {
         let revision = match target {
-            Target::Previous => history.previous().map_err(|error| error.to_string())?,
+            Target::Previous => history.previous()?,
             Target::Version(version) => history.find(version),
         };
-        let revision =
-            revision.ok_or("this node retains no such version; see `rollback --list`")?;
+        let revision = revision.ok_or(CommandError::NoSuchVersion)?;
         let name = format!("version {}", revision.version);
         if revision.only_on_trial && matches!(target, Target::Previous) {
-            return Err(format!(
-                "the previous configuration, {name}, did not pass its trial; name the version that you want"
-            ));
+            return Err(CommandError::FailedTrial(revision.version));
         }
-        let mut policy = history.policy(revision).map_err(|error| format!("{name}: {error}"))?;
+        let mut policy = history.policy(revision).map_err(|error| about(name.as_ref(), error))?;
         for (code, subject) in &self.checks.suppress {
             policy = policy.suppress(code, subject);
         }
@@ -154,17 +151,16 @@ fn repeated(revision: &Revision) -> Vec<String> {
     [program::name().to_owned()].into_iter().chain(words).collect()
 }
 
-fn undo(mut source: Source, current: &Document, is_dry_run: bool) -> Result<(), String> {
+fn undo(mut source: Source, current: &Document, is_dry_run: bool) -> Result<(), CommandError> {
     let mut resources = Stage::read(current).map(|stage| stage.resources).unwrap_or_default();
     if !resources.is_empty()
         && current.root().child("configuration").and_then(trial::deadline).is_some()
     {
-        return Err("the DC is reverting a change on trial, and finishes that itself".to_owned());
+        return Err(CommandError::Reverting);
     }
     if !is_dry_run && Stage::read(current).is_some() {
-        resources =
-            cluster_policy::undo_stop_stage(&mut source).map_err(|error| error.to_string())?;
-        source.close().map_err(|error| format!("failed to save the CIB: {error}"))?;
+        resources = cluster_policy::undo_stop_stage(&mut source)?;
+        source.close().map_err(|error| CommandError::Io("save the CIB", error))?;
     }
     match text::listed(&resources) {
         names if names.is_empty() => println!("No change is unfinished."),

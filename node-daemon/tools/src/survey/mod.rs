@@ -37,7 +37,7 @@ enum SurveyError {
     #[error("{tool}: nothing to survey: no {0} is up or active", tool = voice().tool)]
     Nothing(&'static str),
     #[error("{tool}: {0}", tool = voice().tool)]
-    Votes(String),
+    Votes(cluster_operations::votes::Error),
     #[error("{tool}: could not write '{path}': {reason}", tool = voice().tool)]
     Output { path: String, reason: std::io::Error },
     #[error("{tool}: could not write JSON: {0}", tool = voice().tool)]

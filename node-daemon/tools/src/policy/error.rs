@@ -1,0 +1,82 @@
+//! Why a policy command fails.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use cluster_policy::history::Version;
+use cluster_policy::{Error, Outcome};
+
+use crate::source::Failure;
+
+#[derive(Debug, thiserror::Error)]
+pub enum CommandError {
+    #[error("{}: {error}", path.display())]
+    File { path: PathBuf, error: Box<dyn std::error::Error> },
+    #[error("failed to query the CIB: {}; is the cluster running on this node?", .0.text())]
+    Query(Failure),
+    #[error("ACLs hide part of the CIB from this user")]
+    HiddenByAcls,
+    #[error("{}", with_advice(.0))]
+    Policy(#[from] Error),
+    #[error(transparent)]
+    Export(#[from] cib_model::configuration::Error),
+    #[error(transparent)]
+    Votes(#[from] cluster_operations::votes::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("failed to {0}: {1}")]
+    Io(&'static str, io::Error),
+    #[error("--try needs a running cluster, but CIB_file or CIB_shadow is set")]
+    TrialOnFile,
+    #[error(
+        "there is an error or an unmet expectation; nothing was applied (--force overrides this)"
+    )]
+    Verification,
+    #[error("{0} cannot be stopped first; end its maintenance or stop it, or pass --force")]
+    Unstoppable(String),
+    #[error("not confirmed; nothing was applied (--yes skips the question)")]
+    NotConfirmed,
+    #[error("applied, but the outcome is unknown: {0}")]
+    UnknownOutcome(Error),
+    #[error("{}", describe(.0))]
+    Outcome(Outcome),
+    #[error("failed to read {}: {error}; run this command as root on a cluster node", path.display())]
+    History { path: PathBuf, error: io::Error },
+    #[error("this node retains no such version; see `rollback --list`")]
+    NoSuchVersion,
+    #[error(
+        "the previous configuration, version {0}, did not pass its trial; name the version that you want"
+    )]
+    FailedTrial(Version),
+    #[error("the DC is reverting a change on trial, and finishes that itself")]
+    Reverting,
+}
+
+pub fn about(path: &Path, error: impl Into<Box<dyn std::error::Error>>) -> CommandError {
+    CommandError::File { path: path.to_owned(), error: error.into() }
+}
+
+pub fn with_advice(error: &Error) -> String {
+    match error {
+        Error::Conflict(_) => format!(
+            "{error}; remove that from the file, or pass --on-conflict keep or --on-conflict overwrite"
+        ),
+        Error::OtherCluster(_) => {
+            format!("{error} (to rename the cluster, pass --suppress other-cluster:cluster-name)")
+        }
+        _ => error.to_string(),
+    }
+}
+
+fn describe(outcome: &Outcome) -> String {
+    let program = cluster_configuration::program::name();
+    match outcome {
+        Outcome::Degraded(cause) => format!("applied, but {cause}; see `{program} status`"),
+        Outcome::Reverted(cause) => format!("the change was reverted: {cause}"),
+        Outcome::RevertFailed(cause) => {
+            format!("the trial failed, and the change could not be reverted: {cause}")
+        }
+        Outcome::TimedOut(cause) => format!("applied, but timed out waiting: {cause}"),
+        outcome => format!("applied, with the outcome {outcome:?}"),
+    }
+}
