@@ -7,6 +7,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
@@ -28,6 +29,12 @@ struct Cli {
 enum Command {
     /// Show the health of the cluster, what needs attention, and how to fix it
     Status(status::Arguments),
+    /// Start, stop, restart or move a resource, or clear its constraints or failures
+    Resource(cluster_tools::resource::Arguments),
+    /// Put a node in standby or back online, fence it, or confirm that it is down
+    Node(cluster_tools::node::Arguments),
+    /// Suspend or resume monitoring and recovery for the cluster, a node or a resource
+    Maintenance(cluster_tools::maintenance::Arguments),
     /// Plan and simulate a cluster offline (options of crm_simulate)
     Simulate(Box<simulate::Arguments>),
     /// Predict the outcome of every single and double failure
@@ -113,8 +120,19 @@ fn parse(args: &[OsString]) -> Cli {
             let _ = error.print();
             std::process::exit(status::USAGE.into());
         }
-        error.exit()
+        with_nested_command(error, args).exit()
     })
+}
+
+/// Suggests `resource move` for `move`.
+fn with_nested_command(mut error: clap::Error, args: &[OsString]) -> clap::Error {
+    let (cli, word) = (Cli::command(), args.get(1).cloned().unwrap_or_default());
+    let parent = cli.get_subcommands().find(|it| it.find_subcommand(&word).is_some());
+    if let Some(parent) = parent.filter(|_| cli.find_subcommand(&word).is_none()) {
+        let command = format!("{} {}", parent.get_name(), word.display());
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(command));
+    }
+    error
 }
 
 fn main() -> ExitCode {
@@ -140,6 +158,9 @@ fn main() -> ExitCode {
         }
         _ => match parse(&args).command {
             Command::Status(arguments) => status::run(&arguments),
+            Command::Resource(arguments) => cluster_tools::resource::run(&arguments),
+            Command::Node(arguments) => cluster_tools::node::run(&arguments),
+            Command::Maintenance(arguments) => cluster_tools::maintenance::run(&arguments),
             Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
                 .unwrap_or_else(|| simulate::run(command_name!("simulate"), *arguments)),
             Command::Survey(arguments) => survey::invoke(&arguments),

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cib_model::{Document, Element};
+
 use crate::controller::{Controller, Request};
 use crate::fencer::element;
-use crate::history::{FailureAttribute, History, failure_attributes, histories};
+use crate::history::{FailureAttribute, History, failure_attributes, failure_pairs, histories};
 use crate::wait::Waiter;
 use crate::without_number;
 use crate::{Cluster, Error, ErrorKind, Node, Result, Status, TIMEOUT, edit};
@@ -64,11 +66,7 @@ impl Cleanup {
         let before = waiter.status().clone();
         let node = self.node.as_deref().map(|node| before.known_node(node)).transpose()?;
         let node = node.map(|node| node.name.as_str());
-        let primitives = self.primitives(&before)?;
-        let covers = |resource: &str, on: &str| {
-            node.is_none_or(|node| node.eq_ignore_ascii_case(on))
-                && primitives.as_ref().is_none_or(|ids| ids.contains(&without_number(resource)))
-        };
+        let covers = self.scope(&before)?;
         // As in Pacemaker, only a request that names the node lifts a shutdown lock.
         let keeps_lock =
             |h: History<'_>| node.is_none() && h.has_shutdown_lock() && !is_online(&before, h.node);
@@ -96,6 +94,29 @@ impl Cleanup {
             erased: self.erases(history),
         });
         Ok(cleaned.collect())
+    }
+
+    /// The CIB without the failures that this request clears. Other history stays, in place of the probes' results.
+    #[doc(hidden)]
+    pub fn preview(&self, status: &Status) -> Result<Document> {
+        let (covers, mut cib) = (self.scope(status)?, status.cib().clone());
+        let entries = histories(status.cib())
+            .filter(|it| covers(it.resource, it.node))
+            .flat_map(History::failed_entries);
+        let counts = failure_pairs(status.cib())
+            .filter(|(it, _)| covers(it.resource, it.node) && self.resets(it));
+        entries.map(Element::id).chain(counts.map(|(_, pair)| pair)).for_each(|it| cib.remove(it));
+        Ok(cib)
+    }
+
+    /// Tests whether the request covers a primitive on a node.
+    fn scope(&self, status: &Status) -> Result<impl Fn(&str, &str) -> bool> {
+        let node = self.node.as_deref().map(|node| status.known_node(node)).transpose()?;
+        let primitives = self.primitives(status)?;
+        Ok(move |resource: &str, on: &str| {
+            node.is_none_or(|node| node.name.eq_ignore_ascii_case(on))
+                && primitives.as_ref().is_none_or(|ids| ids.contains(&without_number(resource)))
+        })
     }
 
     /// The ids of the primitives that are meant; `None` for all.

@@ -114,10 +114,7 @@ impl Cluster {
         let mut cib = self.connect_cib()?;
         let document = cib.query()?;
         check_resource(&document, resource)?;
-        let edits = resource::target_role(&document, resource, role).map_err(|found| {
-            let ids = found.0.into_iter().filter_map(Element::xml_id);
-            ambiguous(&format!("target-role of resource '{resource}'"), ids)
-        })?;
+        let edits = resource::set_meta(&document, resource, "target-role", role)?;
         Ok(cib.apply(&edits)?)
     }
 
@@ -354,7 +351,7 @@ fn permanent(cib: &mut Cib, node: &Node, name: &str) -> Result<Option<Setting>> 
     Ok(found.pop())
 }
 
-fn ambiguous<'a>(subject: &str, ids: impl Iterator<Item = &'a str>) -> Error {
+pub(crate) fn ambiguous<'a>(subject: &str, ids: impl Iterator<Item = &'a str>) -> Error {
     let ids = ids.collect::<Vec<_>>().join(", ");
     Error::new(ErrorKind::Ambiguous, format!("{subject} is set more than once: {ids}"))
 }

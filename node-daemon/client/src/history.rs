@@ -1,6 +1,6 @@
 //! The operation history and the fail counts in the CIB's status section.
 
-use cib_model::{Document, Element};
+use cib_model::{Document, Element, ElementId};
 use policy_engine::transition::FEATURE_SET;
 
 use crate::controller::{Controller, Request};
@@ -54,12 +54,21 @@ pub(crate) fn histories(cib: &Document) -> impl Iterator<Item = History<'_>> {
 }
 
 pub(crate) fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribute<'_>> {
+    failure_pairs(cib).map(|(attribute, _)| attribute)
+}
+
+pub(crate) fn failure_pairs(
+    cib: &Document,
+) -> impl Iterator<Item = (FailureAttribute<'_>, ElementId)> {
     per_node(cib, "transient_attributes").filter_map(|(node, pair)| {
         let name = pair.attribute("name")?;
         let rest =
             name.strip_prefix("fail-count-").or_else(|| name.strip_prefix("last-failure-"))?;
         let (resource, operation) = rest.split_once('#')?;
-        Some(FailureAttribute { node, resource, operation, name, value: text(pair, "value") })
+        Some((
+            FailureAttribute { node, resource, operation, name, value: text(pair, "value") },
+            pair.id(),
+        ))
     })
 }
 
@@ -69,7 +78,11 @@ impl<'d> History<'d> {
     }
 
     pub fn failed_runs(self) -> impl Iterator<Item = Run<'d>> {
-        self.element.children_named("lrm_rsc_op").filter(|entry| has_failed(*entry)).map(run)
+        self.failed_entries().map(run)
+    }
+
+    pub fn failed_entries(self) -> impl Iterator<Item = Element<'d>> {
+        self.element.children_named("lrm_rsc_op").filter(|entry| has_failed(*entry))
     }
 
     /// Whether the resource is the connection to a Pacemaker Remote node.

@@ -9,6 +9,10 @@
 #![deny(unsafe_code)]
 
 // Daily work.
+pub mod maintenance;
+pub mod node;
+pub mod pipeline;
+pub mod resource;
 
 // Building a cluster.
 pub mod arbiter;

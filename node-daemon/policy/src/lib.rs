@@ -30,6 +30,8 @@ pub use policy::{Policy, is_xml};
 pub use stop::undo_stop_stage;
 pub use store::Store;
 pub use verify::{Finding, Verification, verify};
+#[doc(hidden)]
+pub use wait::poll;
 
 // Crates whose types appear in public signatures.
 pub use {cib_model, cluster_client, policy_engine};

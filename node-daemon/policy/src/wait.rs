@@ -16,17 +16,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the first observation that is final, or the last one at the `limit`. `prompts` is the number of transitions
 /// that are predicted after the first.
-pub(crate) fn poll<T>(
+pub fn poll<T, E: From<Error>>(
     store: &mut dyn Store,
     limit: Duration,
     mut prompts: usize,
     utc_offset: i32,
-    observe: impl Fn(&Document) -> Result<(T, bool), Error>,
-) -> Result<T, Error> {
+    mut observe: impl FnMut(&Document) -> Result<(T, bool), E>,
+) -> Result<T, E> {
     let started = Instant::now();
     let (mut version, mut changed) = (None, started);
     loop {
-        let cib = store.query()?;
+        let cib = store.query().map_err(Error::from)?;
         let (observed, is_final) = observe(&cib)?;
         if is_final || started.elapsed() >= limit {
             return Ok(observed);

@@ -9,7 +9,7 @@ use cluster_client::attributes::{Task, Update};
 
 use super::commands::{flag, given, last_given, long_value, text, tool, value};
 use super::output::Output;
-use super::{exit, node, source};
+use super::{exit, local_node, source};
 
 const COMMANDS: [&str; 6] = ["update", "update-both", "update-delay", "query", "delete", "refresh"];
 
@@ -78,9 +78,9 @@ fn execute(matches: &ArgMatches, command: &str, out: &mut Output) -> u8 {
     if let Err(code) = source::require_local("attrd_updater") {
         return code;
     }
-    let cluster = node::cluster("attrd_updater");
+    let cluster = local_node::cluster("attrd_updater");
     let node = text(matches, "node").filter(|node| !matches!(*node, "auto" | "localhost"));
-    let node = node.map(str::to_owned).or_else(node::of_agent);
+    let node = node.map(str::to_owned).or_else(local_node::of_agent);
     let name = text(matches, "name").or_else(|| text(matches, "pattern")).unwrap_or_default();
     let has_value = matches!(command, "update" | "update-both");
     let value = has_value.then(|| text(matches, command)).flatten();

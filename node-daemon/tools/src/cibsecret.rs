@@ -18,7 +18,7 @@ use cluster_configuration::directories::local_state;
 use cluster_configuration::settings::secrets_of;
 
 use super::commands::{flag, given, long_value, text, tool};
-use super::node;
+use super::local_node;
 use super::source::{self, Source};
 use super::{commands, crm_resource, exit};
 
@@ -254,13 +254,13 @@ fn other_nodes() -> Result<Vec<String>, (u8, String)> {
     if source::file().is_some() {
         return Ok(Vec::new());
     }
-    let asked = node::controller("cibsecret").and_then(|mut controller| {
+    let asked = local_node::controller("cibsecret").and_then(|mut controller| {
         let ask = Request { system: "crmd", ..Request::default() };
         let own = controller.ask("node-info", &ask)?;
         Ok((own, controller.ask("list-nodes", &ask)?))
     });
     let (own, all) = asked.map_err(|error| {
-        (node::exit_of(&error), format!("failed to list the other nodes: {error}"))
+        (local_node::exit_of(&error), format!("failed to list the other nodes: {error}"))
     })?;
     let names = |document: &cib_model::Document| -> Vec<String> {
         let nodes = document.root().descendants().filter(|e| e.name() == "node");

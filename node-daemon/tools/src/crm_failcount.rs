@@ -10,7 +10,7 @@ use regex::Regex;
 use super::commands::{self, flag, given, last_given, text, tool, value};
 use super::output::Output;
 use super::source::Source;
-use super::{crm_attribute, crm_resource, exit, node};
+use super::{crm_attribute, crm_resource, exit, local_node};
 
 pub fn command() -> Command {
     tool("crm_failcount", "Query or delete the fail counts of a resource")
@@ -51,12 +51,14 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let node = match commands::text(&matches, "node") {
         Some(node) => node.to_owned(),
-        None if super::source::file().is_some() => node::of_agent().unwrap_or_else(node::host_name),
-        None => match node::local("crm_failcount") {
+        None if super::source::file().is_some() => {
+            local_node::of_agent().unwrap_or_else(local_node::host_name)
+        }
+        None => match local_node::name("crm_failcount") {
             Ok(node) => node,
             Err(error) => {
                 eprintln!("crm_failcount: {error}");
-                return node::exit_of(&error);
+                return local_node::exit_of(&error);
             }
         },
     };

@@ -11,7 +11,7 @@ use cluster_operations::ring::removal;
 
 use super::commands::{flag, given, last_given, text, tool, value};
 use super::exit;
-use super::node;
+use super::local_node;
 use super::output::Output;
 use super::source::Source;
 
@@ -43,14 +43,14 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let code = execute(command, &matches, &mut out).unwrap_or_else(|error| {
         out.error(format!("crm_node: Could not connect to controller: {error}"));
-        node::exit_of(&error)
+        local_node::exit_of(&error)
     });
     out.finish(code)
 }
 
 fn execute(command: &str, matches: &ArgMatches, out: &mut Output) -> Result<u8, ClientError> {
     if command == "name"
-        && let Some(name) = node::of_agent()
+        && let Some(name) = local_node::of_agent()
     {
         out.line(name);
         return Ok(exit::OK);
@@ -62,7 +62,7 @@ fn execute(command: &str, matches: &ArgMatches, out: &mut Output) -> Result<u8, 
     if let Err(code) = super::source::require_local("crm_node") {
         return Ok(code);
     }
-    let mut controller = node::controller("crm_node")?;
+    let mut controller = local_node::controller("crm_node")?;
     let ask = Request { system: "crmd", ..Request::default() };
     match command {
         "list" | "partition" => {
@@ -133,7 +133,7 @@ fn info(command: &str, answer: &Document, out: &mut Output) -> u8 {
 fn remove(name: &str, out: &mut Output) -> u8 {
     if let Err(error) = removal::purge_attributes(&Place::from_environment(), name) {
         out.error(format!("crm_node: Could not remove {name} from the attribute manager: {error}"));
-        return node::exit_of(&error);
+        return local_node::exit_of(&error);
     }
     let mut source = match Source::open("crm_node") {
         Ok(source) => source,

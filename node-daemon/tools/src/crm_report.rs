@@ -21,7 +21,7 @@ use cluster_configuration::directories::local_state;
 use regex::bytes::Regex;
 
 use super::commands::{self, flag, given, long_value, text, tool, value};
-use super::node;
+use super::local_node;
 use super::{exit, source};
 
 /// Most of a log that is taken, from its end.
@@ -144,7 +144,7 @@ fn pack(root: &Path, file: File) -> io::Result<()> {
 
 /// This node, and those to collect from besides.
 fn nodes(matches: &ArgMatches) -> (String, Vec<String>) {
-    let asked = node::controller("crm_report").and_then(|mut controller| {
+    let asked = local_node::controller("crm_report").and_then(|mut controller| {
         let ask = Request { system: "crmd", ..Request::default() };
         let own = controller.ask("node-info", &ask)?;
         Ok((own, controller.ask("list-nodes", &ask)?))
@@ -157,7 +157,7 @@ fn nodes(matches: &ArgMatches) -> (String, Vec<String>) {
         Ok((own, all)) => (names(&own).pop(), names(&all)),
         Err(_) => (None, Vec::new()),
     };
-    let own = own.unwrap_or_else(node::host_name);
+    let own = own.unwrap_or_else(local_node::host_name);
     let wanted: Vec<String> = match matches.get_many::<String>("nodes") {
         Some(lists) => lists.flat_map(|list| list.split_whitespace()).map(str::to_owned).collect(),
         None => known,

@@ -11,7 +11,7 @@ use cluster_client::{ClientError, Place};
 
 use super::commands::{self, flag, last_given, text, tool, value};
 use super::exit;
-use super::node;
+use super::local_node;
 use super::output::Output;
 use super::source::Source;
 
@@ -67,13 +67,13 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let code = done.unwrap_or_else(|error| {
         out.error(format!("error: Could not connect: {error}"));
-        node::exit_of(&error)
+        local_node::exit_of(&error)
     });
     out.finish(code)
 }
 
 fn dc(patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
-    let mut controller = node::controller("crmadmin")?.with_patience(patience);
+    let mut controller = local_node::controller("crmadmin")?.with_patience(patience);
     let Some(dc) = controller.dc()? else {
         out.line("Designated Controller is: not yet elected");
         return Ok(NO_DC);
@@ -88,7 +88,7 @@ fn dc(patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
 }
 
 fn status(host: &str, patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
-    let mut controller = node::controller("crmadmin")?.with_patience(patience);
+    let mut controller = local_node::controller("crmadmin")?.with_patience(patience);
     let request = Request { system: "crmd", host: Some(host), ..Request::default() };
     let answer = controller.ask("ping", &request)?;
     let payload = payload(&answer);

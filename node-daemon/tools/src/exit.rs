@@ -138,7 +138,7 @@ pub fn text_of_cib(code: i32) -> &'static str {
 /// The exit code for the error of a typed call.
 pub fn of_error(error: &Error) -> u8 {
     match (error.details(), error.kind()) {
-        (Some(Cause::Connection(error)), _) => crate::node::exit_of(error),
+        (Some(Cause::Connection(error)), _) => crate::local_node::exit_of(error),
         (Some(Cause::Cib(CibError::Refused { code, .. })), _) => of_cib(*code),
         (Some(Cause::Fencer(ended)), _) => of_fencer(ended),
         (_, ErrorKind::Timeout) => TIMEOUT,

@@ -55,23 +55,31 @@ mod exit;
 pub mod init;
 #[doc(hidden)]
 pub mod install;
+mod interrupt;
 mod iso8601;
 #[doc(hidden)]
 pub mod join;
 #[doc(hidden)]
 pub mod keygen;
+mod local_node;
+#[doc(hidden)]
+pub mod maintenance;
 #[doc(hidden)]
 pub mod manual;
-mod node;
+#[doc(hidden)]
+pub mod node;
 mod options;
 mod output;
 mod pacemakerd;
 #[doc(hidden)]
 pub mod page;
 mod patch_text;
+mod pipeline;
 #[doc(hidden)]
 pub mod policy;
 mod progress;
+#[doc(hidden)]
+pub mod resource;
 #[doc(hidden)]
 pub mod ring;
 #[doc(hidden)]

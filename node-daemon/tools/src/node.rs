@@ -1,57 +1,83 @@
-//! Resolves node names and ids.
+//! `node`: commands that act on one node of the cluster.
 
-use cluster_client::controller::Controller;
-use cluster_client::{ClientError, Cluster, Place};
-pub use cluster_operations::host_name;
+use std::process::ExitCode;
 
-use super::exit;
+use clap::{Args, Subcommand};
+use cluster_client::control::Control;
+use cluster_configuration::directories::local_state;
+use cluster_operations::node::{confirm_down, fence, online, standby};
 
-/// The exit code for a failed request to a daemon.
-pub fn exit_of(error: &ClientError) -> u8 {
-    match error {
-        ClientError::Timeout(_) => exit::TIMEOUT,
-        ClientError::Message(_) | ClientError::Handshake(_) => exit::PROTOCOL,
-        _ => exit::DISCONNECTED,
+use crate::pipeline::Common;
+
+/// The command line of `node`.
+#[derive(Debug, Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Args)]
+struct Target {
+    /// A cluster, remote or guest node
+    node: String,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Move all resources off a node, and keep them off, also after a reboot
+    Standby(Target),
+    /// Take a node out of standby
+    Online(Target),
+    /// Reboot another node with its fence device
+    Fence {
+        #[command(flatten)]
+        target: Target,
+        /// Power it off instead
+        #[arg(long)]
+        off: bool,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Declare that nodes are powered off, and go on without them, even without quorum
+    ConfirmDown {
+        /// The nodes that you know to be off; without quorum, all absent ones
+        #[arg(value_name = "NODE", required = true)]
+        nodes: Vec<String>,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+/// Runs a subcommand.
+pub fn run(arguments: &Arguments) -> ExitCode {
+    match &arguments.command {
+        Command::Standby(Target { node, common }) => {
+            common.run("node standby", None, |options, events| standby(node, options, events))
+        }
+        Command::Online(Target { node, common }) => {
+            common.run("node online", None, |options, events| online(node, options, events))
+        }
+        Command::Fence { target: Target { node, common }, off, yes } => {
+            let action = if *off { "Power off" } else { "Reboot" };
+            let question = (!yes).then(|| format!("{action} {node} without a clean shutdown?"));
+            common.run("node fence", question, |options, events| fence(node, *off, options, events))
+        }
+        Command::ConfirmDown { nodes, yes, common } => {
+            let question = (!yes).then(|| {
+                format!(
+                    "Confirming a running node can corrupt data. Is the power of {} off?",
+                    nodes.join(", ")
+                )
+            });
+            common.run("node confirm-down", question, |options, events| {
+                confirm_down(nodes, &Control::at(&local_state()), options, events)
+            })
+        }
     }
-}
-
-/// The node for which an agent acts, as its environment says.
-pub fn of_agent() -> Option<String> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let host =
-        variable("OCF_RESKEY_CRM_meta_container_attribute_target").as_deref() == Some("host");
-    let physical = variable("OCF_RESKEY_CRM_meta_physical_host").filter(|_| host);
-    physical.or_else(|| variable("OCF_RESKEY_CRM_meta_on_node"))
-}
-
-/// The cluster of this node, under the name of a tool.
-pub fn cluster(program: &str) -> Cluster {
-    Cluster::local().with_name(program)
-}
-
-/// A connection to the controller of this node.
-///
-/// # Errors
-/// When it does not answer.
-pub fn controller(program: &str) -> Result<Controller, ClientError> {
-    Controller::connect(&Place::from_environment(), program)
-}
-
-/// The name of the local node: as the agent's environment says, or the controller.
-///
-/// # Errors
-/// When the controller does not answer.
-pub fn local(program: &str) -> Result<String, ClientError> {
-    if let Some(node) = of_agent() {
-        return Ok(node);
-    }
-    Ok(controller(program)?.name_of(None)?.unwrap_or_else(host_name))
-}
-
-/// The name of the node with this id in the cluster, if there is one.
-///
-/// # Errors
-/// When the controller does not answer.
-pub fn name_of_id(program: &str, id: &str) -> Result<Option<String>, ClientError> {
-    controller(program)?.name_of(Some(id))
 }

@@ -8,7 +8,7 @@ use cluster_client::supervisor::Supervisor;
 
 use super::commands::{flag, given, tool};
 use super::output::Output;
-use super::{exit, node, version};
+use super::{exit, local_node, version};
 
 /// How long all services of a node may take to stop.
 const PATIENCE: Duration = Duration::from_secs(30 * 60);
@@ -34,7 +34,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
             eprintln!(
                 "pacemakerd: Could not request shutdown of existing Pacemaker instance: {error}"
             );
-            return node::exit_of(&error);
+            return local_node::exit_of(&error);
         }
     } else {
         eprintln!(

@@ -16,7 +16,7 @@ use fencing::secret::Parameters;
 use super::commands::{flag, given, long_value, text, tool, value};
 use super::fencing_events::{self, Detail, FencingEvent, State};
 use super::output::{Output, escape};
-use super::{exit, node};
+use super::{exit, local_node};
 
 /// Forget past operations.
 const CLEAN_UP: u32 = 1 << 19;
@@ -128,7 +128,7 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     };
     let subject = text(matches, command).unwrap_or_default();
     if matches!(command, "fence" | "unfence" | "reboot" | "confirm") {
-        return fence(&node::cluster(&name), command, subject, matches, out);
+        return fence(&local_node::cluster(&name), command, subject, matches, out);
     }
     let connected = Fencer::connect(
         &Place::from_environment(),
@@ -141,7 +141,7 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     };
     execute(&mut fencer, command, subject, matches, out).unwrap_or_else(|error| {
         out.error(format!("stonith_admin: {error}"));
-        node::exit_of(&error)
+        local_node::exit_of(&error)
     })
 }
 
@@ -424,7 +424,7 @@ fn last(
     out: &mut Output,
 ) -> Result<u8, ClientError> {
     let name = match given(matches, "as-node-id") {
-        true => node::name_of_id("stonith_admin", target)?,
+        true => local_node::name_of_id("stonith_admin", target)?,
         false => Some(target.to_owned()),
     };
     let events = match &name {

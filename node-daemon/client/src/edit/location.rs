@@ -2,12 +2,15 @@
 
 use std::time::SystemTime;
 
-use cib_model::Document;
 use cib_model::operation::Operation;
+use cib_model::{Document, Element};
 pub use policy_engine::report::moves::{Existing, select};
 
 use super::Edit;
 use crate::fencer::element;
+
+/// Ends the id of a constraint that lasts for one `resource restart` or `resource move`.
+const TEMPORARY: &str = ".temporary";
 
 /// A move or a ban, for [`Cluster::constrain`](crate::Cluster::constrain).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +21,7 @@ pub struct Constraint {
     is_ban: bool,
     pub(crate) promoted_only: bool,
     end: Option<SystemTime>,
+    is_temporary: bool,
 }
 
 impl Constraint {
@@ -25,7 +29,14 @@ impl Constraint {
     /// resource, and any ban from that node.
     pub fn move_to(resource: &str, node: &str) -> Constraint {
         let (resource, node) = (resource.to_owned(), node.to_owned());
-        Constraint { resource, node, is_ban: false, promoted_only: false, end: None }
+        Constraint {
+            resource,
+            node,
+            is_ban: false,
+            promoted_only: false,
+            end: None,
+            is_temporary: false,
+        }
     }
 
     /// Creates a constraint that keeps a resource off `node`, even if no other node is left. It replaces any earlier
@@ -45,9 +56,23 @@ impl Constraint {
         Constraint { end: Some(end), ..self }
     }
 
+    /// A ban from all nodes, which must be made [`temporary`](Constraint::temporary).
+    #[doc(hidden)]
+    pub fn ban_everywhere(resource: &str) -> Constraint {
+        Constraint::ban(resource, "")
+    }
+
+    /// Like [`until`](Constraint::until), with an id that differs from those of the administrator's moves and bans.
+    #[doc(hidden)]
+    pub fn temporary(self, end: SystemTime) -> Constraint {
+        Constraint { is_temporary: true, ..self.until(end) }
+    }
+
     #[doc(hidden)]
     pub fn id(&self) -> String {
         match self.is_ban {
+            true if self.is_temporary => format!("cli-ban-{}{TEMPORARY}", self.resource),
+            false if self.is_temporary => format!("cli-prefer-{}{TEMPORARY}", self.resource),
             true => format!("cli-ban-{}-on-{}", self.resource, self.node),
             false => format!("cli-prefer-{}", self.resource),
         }
@@ -65,10 +90,15 @@ impl Constraint {
             (true, false) => false,
         };
         let replaced = select(cib, Some(&self.resource), None).into_iter().filter(replaces);
+        replaced.map(|old| deletion(&old)).chain([self.creation()]).collect()
+    }
+
+    /// The edit that adds the constraint, and removes no other.
+    #[doc(hidden)]
+    pub fn creation(&self) -> Edit {
         let mut constraints = Document::new("constraints");
         constraints.copy_subtree(constraints.root_id(), self.element().root());
-        let create = Edit::new(Operation::Modify, "constraints", constraints);
-        replaced.map(|old| deletion(&old)).chain([create]).collect()
+        Edit::new(Operation::Modify, "constraints", constraints)
     }
 
     fn element(&self) -> Document {
@@ -83,7 +113,7 @@ impl Constraint {
                 &[&head[..], &[("node", node), ("score", score)]].concat(),
             );
         };
-        let [rule, expression, lifetime] = match self.is_ban {
+        let [rule, expression, lifetime] = match self.is_ban || self.is_temporary {
             true => ["rule", "expr", "lifetime"].map(|part| format!("{id}-{part}")),
             false => {
                 ["rule", "expr", "lifetime-end"].map(|part| format!("cli-prefer-{part}-{resource}"))
@@ -99,7 +129,9 @@ impl Constraint {
             ("value", node),
             ("type", "string"),
         ];
-        location.copy_subtree(rule, element("expression", &on_node).root());
+        if !(self.is_temporary && node.is_empty()) {
+            location.copy_subtree(rule, element("expression", &on_node).root());
+        }
         let before_end = [("id", lifetime.as_str()), ("operation", "lt"), ("end", &date(end))];
         location.copy_subtree(rule, element("date_expression", &before_end).root());
         location
@@ -113,5 +145,32 @@ pub fn date(time: SystemTime) -> String {
 }
 
 pub fn deletion(constraint: &Existing<'_>) -> Edit {
-    Edit::new(Operation::Delete, "constraints", element("rsc_location", &[("id", constraint.id)]))
+    deletion_by_id(constraint.id)
+}
+
+pub fn deletion_by_id(id: &str) -> Edit {
+    Edit::new(Operation::Delete, "constraints", element("rsc_location", &[("id", id)]))
+}
+
+/// The ids of a resource, of its parts, and of the resources that contain it.
+fn related<'d>(cib: &'d Document, resource: &str) -> Vec<&'d str> {
+    let all = super::resource::find(cib, resource)
+        .into_iter()
+        .flat_map(|it| it.descendants().chain(it.ancestors()));
+    all.filter_map(Element::xml_id).collect()
+}
+
+/// Like [`select`], with the constraints of the resource's members and of the resources that contain it.
+pub fn affecting<'d>(cib: &'d Document, resource: &str, node: Option<&str>) -> Vec<Existing<'d>> {
+    let ids = related(cib, resource);
+    select(cib, None, node).into_iter().filter(|it| ids.contains(&it.resource)).collect()
+}
+
+/// The ids of the [temporary](Constraint::temporary) constraints that affect a resource.
+pub fn temporary<'d>(cib: &'d Document, resource: &str) -> Vec<&'d str> {
+    let ids = related(cib, resource);
+    let own = cib.elements().filter(|it| it.attribute("rsc").is_some_and(|id| ids.contains(&id)));
+    own.filter_map(Element::xml_id)
+        .filter(|id| id.starts_with("cli-") && id.ends_with(TEMPORARY))
+        .collect()
 }

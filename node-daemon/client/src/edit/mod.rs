@@ -8,9 +8,9 @@ pub mod location;
 pub mod resource;
 
 use cib_model::Document;
-use cib_model::operation::Operation;
+use cib_model::operation::{CallOptions, Context, Operation, Request, process};
 
-use crate::cib::Call;
+use crate::cib::{Call, CibError};
 
 /// One change to the CIB, in the form of a request to the CIB manager.
 #[derive(Debug, Clone)]
@@ -29,6 +29,30 @@ impl Edit {
 
     pub fn call(&self) -> Call<'_> {
         Call { section: Some(&self.section), options: self.options, data: Some(self.data.clone()) }
+    }
+}
+
+/// A copy of `cib` with the edits, as the CIB manager would apply them for root.
+pub fn applied(cib: &Document, edits: &[Edit]) -> Result<Document, CibError> {
+    edits.iter().try_fold(cib.clone(), |cib, edit| {
+        let outcome = process(&cib, &request(edit.operation, edit.call()), &Context::default());
+        match outcome.result {
+            Ok(()) => Ok(outcome.document.unwrap_or(cib)),
+            Err(error) => Err(CibError::Refused {
+                code: error.code(),
+                reason: None,
+                output: outcome.output.map(Box::new),
+            }),
+        }
+    })
+}
+
+fn request(operation: Operation, Call { section, options, data }: Call<'_>) -> Request {
+    Request {
+        section: section.map(str::to_owned),
+        options: CallOptions(options),
+        data,
+        ..Request::new(operation)
     }
 }
 

@@ -4,6 +4,7 @@ use cib_model::operation::Operation;
 use cib_model::{Document, Element};
 
 use super::{Edit, pair};
+use crate::cluster::ambiguous;
 use crate::fencer::element;
 use crate::without_number;
 
@@ -170,19 +171,25 @@ impl Settings<'_> {
     }
 }
 
-/// Sets `target-role` where `crm_resource` does, and wherever a resource inside overrides it.
-pub(crate) fn target_role<'d>(
-    cib: &'d Document,
+/// Sets a meta-attribute where `crm_resource` does, and wherever a resource inside overrides it.
+pub fn set_meta(
+    cib: &Document,
     resource: &str,
-    role: &str,
-) -> Result<Vec<Edit>, Ambiguous<'d>> {
-    const NAME: &str = "target-role";
+    name: &str,
+    value: &str,
+) -> crate::Result<Vec<Edit>> {
     let settings = Settings::META;
     let inside = find(cib, resource).into_iter().flat_map(Element::descendants).filter(is_resource);
     let mut targets: Vec<String> =
-        inside.filter(|part| !settings.within(*part, NAME).is_empty()).map(id).collect();
-    targets.extend(settings.targets(cib, resource, NAME, true).into_ids());
+        inside.filter(|part| !settings.within(*part, name).is_empty()).map(id).collect();
+    targets.extend(settings.targets(cib, resource, name, true).into_ids());
     targets.sort();
     targets.dedup();
-    targets.iter().map(|target| Ok(settings.assign(cib, target, NAME, role)?.edit)).collect()
+    let edits = targets.iter().map(|target| Ok(settings.assign(cib, target, name, value)?.edit));
+    edits.collect::<Result<_, _>>().map_err(|Ambiguous(found)| {
+        ambiguous(
+            &format!("{name} of resource '{resource}'"),
+            found.into_iter().filter_map(Element::xml_id),
+        )
+    })
 }

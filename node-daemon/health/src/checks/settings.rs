@@ -104,6 +104,9 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
         |title: &str, reason: &str| Finding::new(severity, Code::of(*code), subject, title, reason);
     match (Code::of(*code), moves.iter().find(|it| it.id == subject)) {
         (Code::LeftoverConstraint, Some(constraint)) => leftover(cluster, constraint),
+        (Code::LeftoverConstraint, None) if subject.ends_with(".temporary") => {
+            temporary(cluster, subject)
+        }
         (Code::FencingDisabled, _) => fencing::disabled(cluster),
         (Code::NoFencing, _) => new("No fence device is configured", message)
             .fix("Add one. List the agents", &["stonith_admin", "--list-installed"]),
@@ -111,6 +114,22 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
             .fix("Enable or correct a device, then verify", &["stonith_admin", "--list", subject]),
         _ => new(message, &format!("{remedy} If this is intended, suppress `{code}:{subject}`.")),
     }
+}
+
+/// The constraint of a `resource restart` or `resource move`.
+fn temporary(cluster: &Cluster<'_>, id: &str) -> Finding {
+    let attribute =
+        |name| cluster.cib.get_by_id(id)?.descendants().find_map(|it| it.attribute(name));
+    let [resource, end] = ["rsc", "end"].map(|name| attribute(name).unwrap_or_default());
+    let title = format!("A restart or move of {resource} is running, or was killed");
+    Finding::new(
+        Warning,
+        Code::LeftoverConstraint,
+        id,
+        title,
+        format!("Its constraint has effect until {end}."),
+    )
+    .fix("If it was killed", &[cluster.facts.program, "resource", "clear", resource])
 }
 
 fn leftover(cluster: &Cluster<'_>, constraint: &Existing<'_>) -> Finding {

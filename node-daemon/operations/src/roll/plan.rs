@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
 use cluster_health::Membership;
-use policy_engine::forecast::{
-    Assumptions, Change, ChangeKind, End, Event, Forecast, Places, settle,
-};
+use policy_engine::forecast::{Assumptions, Change, End, Event, Forecast, Places, settle};
 use policy_engine::status::{Instance, InstanceKind, Status};
 
 use super::Refusal;
 use super::record::{Instances, Options};
 use super::view::{Kind, View};
+use crate::resource::swapped_scores;
 
 /// Every order of the last four nodes is simulated, which takes 64 steps, unless the cluster has more resources than this.
 const SEARCHED: (usize, usize) = (4, 200);
@@ -130,10 +129,7 @@ impl<'v> Planner<'v> {
         }
         // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
         let stays = super::view::standby(&self.view.cib, node).is_some_and(|it| is_on(&it.value));
-        let back = then(
-            &drained,
-            &[&standby(stays), &swapped_scores(&self.status, &drained, node)[..]].concat(),
-        )?;
+        let back = then(&drained, &[&standby(stays), &swapped_scores(&drained)[..]].concat())?;
         let (on_drain, on_return) = (drained.changes, back.changes.clone());
         Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))
     }
@@ -201,30 +197,6 @@ impl<'v> Planner<'v> {
             Some((id.clone(), state))
         })
     }
-}
-
-/// Agents give the promoted instance the highest score. Without this, the role would seem to return with the node.
-fn swapped_scores(status: &Status, drained: &Forecast, node: &str) -> Vec<Event> {
-    let promotions = drained.changes.iter().filter(|change| change.kind == ChangeKind::Promote);
-    let swaps = promotions.filter_map(|change| {
-        let name =
-            format!("master-{}", status.resource(&change.resource)?.instances().next()?.primitive);
-        let score = |node: &str| {
-            let mut states = drained.cib().root().child("status")?.children();
-            let state = states.find(|state| state.attribute("uname") == Some(node))?;
-            let mut pairs = state.child("transient_attributes")?.descendants();
-            pairs.find(|pair| pair.attribute("name") == Some(&name))?.attribute("value")
-        };
-        let successor = change.to.as_deref()?;
-        Some([(node, score(successor)?), (successor, score(node)?)].map(|(node, value)| {
-            Event::Attribute {
-                node: node.to_owned(),
-                name: name.clone(),
-                value: Some(value.to_owned()),
-            }
-        }))
-    });
-    swaps.flatten().collect()
 }
 
 pub fn is_on(value: &str) -> bool {

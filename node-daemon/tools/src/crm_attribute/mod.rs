@@ -20,7 +20,7 @@ use super::commands::{
 use super::options::{self, Listing};
 use super::output::Output;
 use super::source::{Failure, Source};
-use super::{exit, node};
+use super::{exit, local_node};
 
 pub fn command() -> Command {
     tool("crm_attribute", "Query and update node attributes and cluster options")
@@ -316,7 +316,7 @@ fn tell_attribute_manager(
         sync_point: text(matches, "wait").filter(|wait| matches!(*wait, "local" | "cluster")),
         ..Update::default()
     };
-    match node::cluster("crm_attribute").update_transient(&update) {
+    match local_node::cluster("crm_attribute").update_transient(&update) {
         Ok(()) => exit::OK,
         Err(error) => {
             out.error(format!(
@@ -346,12 +346,14 @@ pub fn run_as_standby(arguments: &[OsString]) -> u8 {
     };
     let node = match text(&matches, "node") {
         Some(node) => node.to_owned(),
-        None if super::source::file().is_some() => node::of_agent().unwrap_or_else(node::host_name),
-        None => match node::local("crm_standby") {
+        None if super::source::file().is_some() => {
+            local_node::of_agent().unwrap_or_else(local_node::host_name)
+        }
+        None => match local_node::name("crm_standby") {
             Ok(node) => node,
             Err(error) => {
                 eprintln!("crm_standby: {error}");
-                return node::exit_of(&error);
+                return local_node::exit_of(&error);
             }
         },
     };

@@ -6,7 +6,7 @@ use regex::Regex;
 
 use crate::output::Output;
 use crate::source::{Failure, Source};
-use crate::{exit, node};
+use crate::{exit, local_node};
 
 /// The settings that a command line selects.
 pub struct Subject {
@@ -74,13 +74,13 @@ impl Subject {
             return Ok(());
         }
         let wanted = name.filter(|node| !matches!(*node, "auto" | "localhost"));
-        let node = match wanted.map(str::to_owned).or_else(node::of_agent) {
+        let node = match wanted.map(str::to_owned).or_else(local_node::of_agent) {
             Some(node) => node,
-            None if source.is_live() => node::local("crm_attribute").map_err(|error| {
+            None if source.is_live() => local_node::name("crm_attribute").map_err(|error| {
                 out.error(format!("crm_attribute: Could not determine the local node: {error}"));
-                node::exit_of(&error)
+                local_node::exit_of(&error)
             })?,
-            None => node::host_name(),
+            None => local_node::host_name(),
         };
         let found = node_id(source, &node).map_err(|failure| {
             out.error(format!("crm_attribute: {}", failure.text()));

@@ -12,7 +12,7 @@ use crossterm::{cursor, execute, queue, style};
 
 use super::external::Agent;
 use super::{Look, View, listing};
-use crate::{exit, node};
+use crate::{exit, local_node};
 
 /// Changes within this time are shown together.
 const TOGETHER: Duration = Duration::from_millis(50);
@@ -155,7 +155,7 @@ fn listen_to_signals(news: Sender<News>) -> io::Result<()> {
 /// Sends signals and the changes of the cluster, and runs the external agent for these.
 pub(super) fn listen(view: &View, matches: &ArgMatches, news: Sender<News>) -> io::Result<()> {
     listen_to_signals(news.clone())?;
-    let mut watch = node::cluster("crm_mon").watch().map_err(io::Error::other)?;
+    let mut watch = local_node::cluster("crm_mon").watch().map_err(io::Error::other)?;
     let agent = Agent::start(matches, view.interval);
     thread::spawn(move || {
         watch.try_for_each(|event| {

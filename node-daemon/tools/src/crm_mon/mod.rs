@@ -24,7 +24,7 @@ use self::sections::{Section, Sections};
 use super::commands::{self, flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::output::{Format, Output};
 use super::source::{self, Source};
-use super::{crmadmin, exit, node};
+use super::{crmadmin, exit, local_node};
 
 /// Title of the section with negative location constraints.
 const BANS: &str = "Negative Location Constraints";
@@ -229,7 +229,7 @@ impl Look {
             let lost =
                 || ("Error: cluster is not available on this node".to_owned(), exit::DISCONNECTED);
             let (state, _) = crmadmin::ping_supervisor("crm_mon").map_err(|_| lost())?;
-            local = node::local("crm_mon").ok();
+            local = local_node::name("crm_mon").ok();
             supervisor = Some(state);
             if Fencing::is_shown(&view.sections) {
                 fencing = Fencing::ask();

@@ -11,7 +11,7 @@ use super::changes::known_node;
 use super::{Work, failed, queries, why};
 use crate::commands::{given, text};
 use crate::output::Output;
-use crate::{exit, node};
+use crate::{exit, local_node};
 
 /// The default timeout of `--wait`.
 const WAIT: Duration = Duration::from_secs(60);
@@ -50,7 +50,7 @@ pub fn run(
     if is_refresh {
         cleanup = cleanup.refresh();
     }
-    let cleaned = match node::cluster("crm_resource").cleanup(cleanup) {
+    let cleaned = match local_node::cluster("crm_resource").cleanup(cleanup) {
         Ok(cleaned) => cleaned,
         Err(error) => return report(&error, out),
     };
@@ -99,7 +99,7 @@ pub fn fail(work: &Work, matches: &ArgMatches, resource: &str, out: &mut Output)
         }
         Err(code) => return code,
     };
-    let inject = || node::cluster("crm_resource").inject_failure(resource, &node);
+    let inject = || local_node::cluster("crm_resource").inject_failure(resource, &node);
     match work.source.is_live().then(inject) {
         Some(Ok(())) => {
             print_replies(1, out);
@@ -118,7 +118,7 @@ pub fn wait(work: &Work, matches: &ArgMatches, out: &mut Output) -> u8 {
         return if pending.is_empty() { exit::OK } else { timed_out(&pending, out) };
     }
     let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
-    match node::cluster("crm_resource").wait_idle(seconds.map_or(WAIT, Duration::from_secs)) {
+    match local_node::cluster("crm_resource").wait_idle(seconds.map_or(WAIT, Duration::from_secs)) {
         Ok(_) => exit::OK,
         Err(error) => match error.details() {
             Some(Cause::NotIdle(pending)) => timed_out(pending, out),

@@ -17,7 +17,7 @@ use policy_engine::transition::FEATURE_SET;
 use super::{Work, failed};
 use crate::commands::{given, text};
 use crate::output::{Output, escape};
-use crate::{exit, node, source};
+use crate::{exit, local_node, source};
 
 /// How long an agent may take if nothing else is said.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -134,7 +134,7 @@ fn template<'w>(
 
 /// The local node, or some node if that is not known.
 fn local(work: &Work) -> Option<String> {
-    let known = work.source.is_live().then(|| node::local("crm_resource").ok()).flatten();
+    let known = work.source.is_live().then(|| local_node::name("crm_resource").ok()).flatten();
     let nodes = &work.seen.snapshot.nodes;
     known.or_else(|| nodes.first().map(|node| node.name.clone()))
 }

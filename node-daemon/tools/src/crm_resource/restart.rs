@@ -1,12 +1,15 @@
 //! `--restart`: stops a resource with all that depends on it, and lets it start again.
+//!
+//! Without `--node`, it sets `target-role`, unlike `resource restart`: Pacemaker's output shows that, and ACLs rely on it.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use cib_model::configuration::TimeSpan;
 use clap::ArgMatches;
-use cluster_client::Constraint;
-use cluster_client::edit::location;
+use cluster_client::Place;
 use cluster_client::edit::resource::Settings;
+use cluster_operations::pipeline::{self, Error};
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::transition::ActionKind;
 use policy_engine::{Options, plan};
@@ -14,6 +17,7 @@ use policy_engine::{Options, plan};
 use super::parameters::{assign, clone_of, unset};
 use super::{Work, failed, leaves, queries};
 use crate::commands::{given, text};
+use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::source::Failure;
 use crate::{exit, source};
@@ -92,10 +96,11 @@ fn staying(work: &Work) -> (BTreeSet<String>, Duration) {
     (names(&units(work), stays).into_iter().collect(), longest)
 }
 
-/// Looks until something holds of the cluster, or time is over.
+/// Polls until the condition holds. Returns false after the deadline or a signal.
 fn wait_until(
     work: &mut Work,
     end: Instant,
+    interrupt: &Interrupt,
     holds: impl Fn(&Work) -> bool,
 ) -> Result<bool, Failure> {
     loop {
@@ -103,7 +108,7 @@ fn wait_until(
         if holds(work) {
             return Ok(true);
         }
-        if Instant::now() > end {
+        if Instant::now() > end || interrupt.has_arrived() {
             return Ok(false);
         }
         std::thread::sleep(PAUSE);
@@ -150,9 +155,10 @@ pub fn run(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
     }
 }
 
-fn deadline(matches: &ArgMatches, longest: Duration) -> Instant {
-    let seconds = text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse().ok());
-    Instant::now() + seconds.map_or(PATIENCE + 2 * longest, Duration::from_secs)
+fn timeout(matches: &ArgMatches, longest: Duration) -> Duration {
+    let seconds =
+        text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse::<u32>().ok());
+    seconds.map_or(PATIENCE + 2 * longest, |seconds| Duration::from_secs(seconds.into()))
 }
 
 fn instances_on<'w>(work: &'w Work, resource: &str, node: &str) -> Vec<&'w PrimitiveStatus> {
@@ -169,35 +175,36 @@ fn restart_instance(
     node: &str,
     out: &mut Output,
 ) -> Result<(), u8> {
-    let running = |work: &Work| {
-        queries::primitives(work, clone)
-            .iter()
-            .filter(|it| it.active && it.pending.is_none())
-            .count()
-    };
-    if location::select(&work.cib, Some(clone), Some(node)).iter().any(|it| it.is_ban) {
-        out.error(format!(
-            "{clone} has a ban on {node}, which a restart would remove; clear it first"
-        ));
-        return Err(failed(out, exit::text(exit::EXISTS), exit::EXISTS));
+    if !work.source.is_live() {
+        out.error("A restart needs a running cluster");
+        return Err(failed(out, exit::text(exit::DISCONNECTED), exit::DISCONNECTED));
     }
-    let before = running(work);
-    work.apply(&Constraint::ban(clone, node).edits(&work.cib), out)?;
-    let refreshed = work.refresh();
-    let end = deadline(matches, staying(work).1);
-    let stopped = refreshed
-        .and_then(|()| wait_until(work, end, |work| instances_on(work, clone, node).is_empty()));
-    let bans = location::select(&work.cib, Some(clone), Some(node));
-    let deletions: Vec<_> = bans.iter().filter(|it| it.is_ban).map(location::deletion).collect();
-    work.apply(&deletions, out)?;
-    let code = match stopped
-        .and_then(|stopped| Ok(stopped && wait_until(work, end, |work| running(work) >= before)?))
-    {
-        Ok(true) => return Ok(()),
-        Ok(false) => exit::TIMEOUT,
-        Err(failure) => failure.exit(),
+    let timeouts = work.cib.elements().filter_map(|it| {
+        let default = it.attribute("value").filter(|_| it.attribute("name") == Some("timeout"));
+        TimeSpan::from(it.attribute("timeout").or(default)?).duration()
+    });
+    let interrupt = Interrupt::default();
+    interrupt.catch();
+    let options = pipeline::Options {
+        place: Place::from_environment(),
+        environment: Default::default(),
+        dry_run: false,
+        timeout: timeout(matches, timeouts.max().unwrap_or(PATIENCE)),
+        confirm: &|| true,
+        is_cancelled: &|| interrupt.has_arrived(),
     };
-    out.error(format!("Could not complete restart of {clone} on {node}"));
+    let Err(error) =
+        cluster_operations::resource::restart(clone, Some(node), &options, &mut |_| {})
+    else {
+        return Ok(());
+    };
+    let code = match error.cause() {
+        Error::Client(error) => exit::of_error(error),
+        Error::Hidden => exit::PERMISSION,
+        Error::Interrupted => exit::ERROR,
+        _ => exit::TIMEOUT,
+    };
+    out.error(format!("Could not complete restart of {clone} on {node}: {error}"));
     Err(failed(out, exit::text(code), code))
 }
 
@@ -212,6 +219,8 @@ impl Restart {
     fn run(&self, work: &mut Work, matches: &ArgMatches, out: &mut Output) -> Result<u8, Failure> {
         let before = names(&units(work), Unit::is_active);
         let role = Settings::META.value(&work.cib, &self.owner, ROLE).map(str::to_owned);
+        let interrupt = Interrupt::default();
+        interrupt.catch();
         self.announce("update", out);
         let code = quietly(out, |out| {
             assign(work, Settings::META, &self.owner, (ROLE, "stopped"), out).map(drop)
@@ -223,7 +232,7 @@ impl Restart {
         let (staying, longest) = staying(work);
         let stopped: Vec<String> =
             before.into_iter().filter(|unit| !staying.contains(unit)).collect();
-        let end = deadline(matches, longest);
+        let end = Instant::now() + timeout(matches, longest);
         tell("stop", &stopped, out);
         let left = |work: &Work| {
             let active = |unit: &Unit<'_>| {
@@ -231,7 +240,7 @@ impl Restart {
             };
             names(&units(work), active).len()
         };
-        let ended = wait_until(work, end, |work| left(work) == 0);
+        let ended = wait_until(work, end, &interrupt, |work| left(work) == 0);
         let remaining = left(work);
         // Whatever became of it, it is to run again.
         self.announce("delete", out);
@@ -239,6 +248,9 @@ impl Restart {
             Some(role) => assign(work, Settings::META, &self.owner, (ROLE, role), out).map(drop),
             None => unset(work, Settings::META, &self.owner, ROLE, out),
         });
+        if code == exit::OK && interrupt.has_arrived() {
+            return Ok(self.interrupted(out));
+        }
         if code != exit::OK || !ended? {
             let owner = &self.owner;
             out.error(format!(
@@ -252,7 +264,10 @@ impl Restart {
             let settled = names(&units(work), Unit::is_settled);
             stopped.iter().filter(|unit| !settled.contains(unit)).count()
         };
-        if !wait_until(work, end, |work| missing(work) == 0)? {
+        if !wait_until(work, end, &interrupt, |work| missing(work) == 0)? {
+            if interrupt.has_arrived() {
+                return Ok(self.interrupted(out));
+            }
             let (owner, remaining) = (&self.owner, missing(work));
             out.error(format!(
                 "Could not complete restart of {owner}, {remaining} resources remaining"
@@ -260,6 +275,14 @@ impl Restart {
             return Ok(failed(out, exit::text(exit::TIMEOUT), exit::TIMEOUT));
         }
         Ok(exit::OK)
+    }
+
+    fn interrupted(&self, out: &mut Output) -> u8 {
+        out.error(format!(
+            "Interrupted; the {ROLE} of {} is restored, so it starts again",
+            self.owner
+        ));
+        failed(out, exit::text(exit::ERROR), exit::ERROR)
     }
 
     fn announce(&self, what: &str, out: &mut Output) {

@@ -62,6 +62,24 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Follow a failover", "status --watch"),
             ("Assess a saved CIB, for a script", "status cib.xml --json"),
         ]),
+        "resource" => (USUAL, &[STATE], &[
+            ("Show what would stop with web", "resource stop web --dry-run"),
+            ("Start it again", "resource start web"),
+            ("Restart one instance of a clone", "resource restart db --node bert"),
+            ("Move a resource, or switch its primary", "resource move db bert"),
+            ("Undo a move with --pin", "resource clear db"),
+            ("Try again after a repair", "resource cleanup web"),
+        ]),
+        "node" => (USUAL, &[STATE], &[
+            ("Empty a node", "node standby bert"),
+            ("Let it run resources again", "node online bert"),
+            ("Test its fence device", "node fence bert"),
+            ("Go on without a node that is powered off", "node confirm-down bert"),
+        ]),
+        "maintenance" => (USUAL, &[STATE], &[
+            ("Work on a resource by hand", "maintenance on web"),
+            ("Show what ending the cluster's maintenance would do", "maintenance off --dry-run"),
+        ]),
         "arbiter" => (USUAL, &[
             ("/var/lib/understudy-arbiter/", "The certificate authority, the server's key, and the enrolled clusters."),
             ("/etc/default/understudy-arbiter", "ARBITER_OPTIONS, for understudy-arbiter.service."),

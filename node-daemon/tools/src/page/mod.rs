@@ -124,7 +124,7 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
             let shown = Arc::clone(&board);
-            let watch = crate::node::cluster(voice().tool).watch()?;
+            let watch = crate::local_node::cluster(voice().tool).watch()?;
             let (given, state) = (arguments.votes.given()?, arguments.state.to_path_buf());
             let environment =
                 move || Environment::of(given.clone().or_else(|| votes::of_node(&state)));

@@ -90,7 +90,7 @@ pub(super) fn follow(
     state: PathBuf,
 ) -> cluster_client::Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static> {
     let shared = Arc::new(Shared::default());
-    let watch = crate::node::cluster(voice().tool).watch()?;
+    let watch = crate::local_node::cluster(voice().tool).watch()?;
     let [watcher, reviewer, sampler] = [(); 3].map(|()| Arc::clone(&shared));
     // Interpreting a large CIB is slow. The reviewer skips versions, so that the watch never falls behind.
     let (notify, changes) = sync_channel(1);
@@ -162,7 +162,7 @@ fn grace_period(ring: &RingReport) -> Duration {
 /// A remote node has no ring. The controller of the cluster node that it is connected to answers for it.
 fn remote_name() -> Result<String, Fault> {
     let request = Request { system: "crmd", ..Request::default() };
-    let controller = crate::node::controller(voice().tool);
+    let controller = crate::local_node::controller(voice().tool);
     let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request))?;
     let node = payload(&answer).ok_or(Fault::UnknownNode)?;
     let is = |name| node.attribute(name) == Some("true");

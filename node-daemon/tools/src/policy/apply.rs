@@ -1,19 +1,18 @@
 //! `apply`, and the steps that it shares with `rollback`.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufRead, Read};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use anstream::{eprint, eprintln, println};
+use anstream::{eprintln, println};
 use cib_model::configuration::OnConflict;
 use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Store};
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
 use super::{CommandError, connect, finish, show, text};
+use crate::interrupt;
 use crate::source::{self, Source};
 
 /// Shows the plan, asks, commits it and reports the outcome.
@@ -58,7 +57,7 @@ pub(super) fn run(
             "note: the trial ends before the second monitor of {unmonitored}, and may miss a failure"
         );
     }
-    if !arguments.yes && !confirm() {
+    if !arguments.yes && !interrupt::confirm("Apply this plan?") {
         return Err(CommandError::NotConfirmed);
     }
     let applied = commit(&plan, &mut source, arguments, resume)?;
@@ -83,13 +82,6 @@ pub(super) fn run(
     }
 }
 
-fn confirm() -> bool {
-    eprint!("\nApply this plan? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().lock().take(16).read_line(&mut answer).is_ok()
-        && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
-}
-
 /// A signal undoes the stop stage. A second one, or one after the commit, ends the process.
 fn commit(
     plan: &Plan,
@@ -98,7 +90,7 @@ fn commit(
     resume: &[String],
 ) -> Result<Applied, CommandError> {
     let signalled = Arc::new(AtomicBool::new(false));
-    for signal in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|signal| !is_ignored(*signal)) {
+    for signal in interrupt::signals() {
         flag::register_conditional_default(signal, Arc::clone(&signalled))
             .and_then(|_| flag::register(signal, Arc::clone(&signalled)))
             .map_err(|error| CommandError::Io("handle signals", error))?;
@@ -115,15 +107,6 @@ fn commit(
     let result = plan.apply_with(source, &options);
     signalled.store(true, Ordering::Relaxed);
     Ok(result?)
-}
-
-/// Whether this is the hangup signal under `nohup`.
-fn is_ignored(signal: i32) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status
-        .lines()
-        .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    signal == SIGHUP && mask.is_some_and(|mask| mask >> (SIGHUP - 1) & 1 == 1)
 }
 
 /// This command line, valid in any directory; empty if the policy came from a pipe.

@@ -9,6 +9,7 @@ mod text;
 pub use apply::apply;
 pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
 pub use rollback::{RollbackArguments, rollback};
+pub(crate) use text::effects;
 
 use std::io;
 use std::path::Path;
@@ -293,7 +294,7 @@ impl Store for Source {
 
     fn author(&self) -> (Option<String>, Option<String>) {
         let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).ok().flatten();
-        let node = self.is_live().then(|| crate::node::local("apply").ok()).flatten();
+        let node = self.is_live().then(|| crate::local_node::name("apply").ok()).flatten();
         (user.map(|user| user.name), node)
     }
 

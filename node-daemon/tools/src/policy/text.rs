@@ -2,7 +2,7 @@
 
 use cluster_policy::{Finding, Plan, Verification};
 use policy_engine::expect::{Checked, Status};
-use policy_engine::forecast::{Change, End};
+use policy_engine::forecast::{Change, End, Forecast};
 use policy_engine::lint::Severity;
 
 /// Existing findings that a plan lists, so that they do not bury the change.
@@ -74,6 +74,29 @@ fn with_reason(change: &Change) -> String {
     }
 }
 
+fn concluded(mut effects: Vec<String>, forecast: &Forecast) -> Vec<String> {
+    if forecast.end != End::Stable {
+        effects.push(forecast.end.to_string());
+    }
+    if effects.is_empty() {
+        effects.push("nothing starts, stops or moves".to_owned());
+    }
+    effects
+}
+
+/// The effects of a command. Only a resource that stays down gets a reason: the command is the reason for the rest.
+pub fn effects(forecast: &Forecast) -> String {
+    let fenced = forecast.fenced.iter().map(|node| format!("fence {node}"));
+    let changes =
+        forecast.changes.iter().map(|it| match forecast.after.nodes_of(&it.resource)[..] {
+            [] => with_reason(it),
+            _ => it.to_string(),
+        });
+    let mut out = String::new();
+    section(&mut out, "Effects", concluded(fenced.chain(changes).collect(), forecast));
+    out
+}
+
 pub fn plan(plan: &Plan) -> String {
     let mut out = if plan.has_changes() { String::new() } else { "No changes\n".to_owned() };
     section(&mut out, "Configuration", &plan.differences);
@@ -91,14 +114,8 @@ pub fn plan(plan: &Plan) -> String {
             );
         }
         effects.extend(changes.map(with_reason));
-        if forecast.end != End::Stable {
-            effects.push(forecast.end.to_string());
-        }
-        if effects.is_empty() {
-            effects.push("nothing starts, stops or moves".to_owned());
-        }
         let heading = if plan.stop_stage.is_some() { "Effects, stage 2" } else { "Effects" };
-        section(&mut out, heading, effects);
+        section(&mut out, heading, concluded(effects, forecast));
         section(&mut out, "When maintenance ends", plan.after_maintenance.iter().map(with_reason));
         section(
             &mut out,

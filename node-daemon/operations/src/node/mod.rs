@@ -1,0 +1,45 @@
+//! The subcommands of `node`.
+
+mod confirm_down;
+mod fence;
+
+pub use confirm_down::confirm_down;
+pub use fence::fence;
+
+use policy_engine::status::{Instance, NodeState};
+
+use crate::pipeline::goal::Goal;
+use crate::pipeline::settings::Change;
+use crate::pipeline::{self, Error, Events, Options, Outcome};
+
+const STANDBY: &str = "standby";
+
+/// Puts a node in standby permanently, and waits until its resources have moved or stopped.
+pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
+    pipeline::run(options, events, |pipeline| {
+        let (node, status) = (pipeline.node(name)?, pipeline.status.clone());
+        let name = &node.name;
+        pipeline.affects(
+            status.typed().instances().filter(|it| it.nodes.contains(name)).map(Instance::name),
+        );
+        let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);
+        let change = Change::of_node(status.cib(), &node, STANDBY, true);
+        pipeline.change(&change, &goal, |_| format!("{name} is in standby, and runs no resources"))
+    })
+}
+
+/// Takes a node out of permanent and transient standby, and waits for the resources that start on it.
+pub fn online(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
+    pipeline::run(options, events, |pipeline| {
+        let node = pipeline.node(name)?;
+        let change = Change::of_node(pipeline.status.cib(), &node, STANDBY, false);
+        pipeline.change(&change, &Goal::Standby(node.name.clone(), false), |status| {
+            let caveat = match status.node(name) {
+                Some(it) if it.state != NodeState::Online => ", but has not joined the cluster",
+                Some(it) if it.maintenance => ", but in maintenance",
+                _ => "",
+            };
+            format!("{} is out of standby{caveat}", node.name)
+        })
+    })
+}

@@ -1,0 +1,263 @@
+//! The steps that `resource`, `node` and `maintenance` share: check the names, forecast the change on a copy of the CIB,
+//! announce it, commit it, and wait for its goal.
+
+mod error;
+pub(crate) mod goal;
+pub(crate) mod settings;
+mod wait;
+
+pub use error::Error;
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use cib_model::{Document, schema};
+use cluster_client::cib::Cib;
+use cluster_client::edit::{self, Edit};
+use cluster_client::{Cluster, Place, Status, now, without_number};
+use cluster_infrastructure::Environment;
+use policy_engine::forecast::{self, Forecast, settle};
+use policy_engine::nearest;
+use policy_engine::status::{self, Node, Resource};
+
+use goal::Goal;
+
+/// The client name in logs, the CIB and the fencing history.
+pub(crate) const CLIENT: &str = "understudy";
+/// How often a change is planned if the configuration keeps changing meanwhile.
+const ATTEMPTS: usize = 10;
+
+/// The options of every operation.
+pub struct Options<'o> {
+    /// The local node's sockets.
+    pub place: Place,
+    /// The votes, for forecasts.
+    pub environment: Environment,
+    /// Return after [`Event::Forecast`].
+    pub dry_run: bool,
+    /// The limit for all waiting after the confirmation.
+    pub timeout: Duration,
+    /// Called between the forecast and the first change.
+    pub confirm: &'o dyn Fn() -> bool,
+    /// Polled while waiting.
+    pub is_cancelled: &'o dyn Fn() -> bool,
+}
+
+/// The progress of an operation.
+#[derive(Debug)]
+pub enum Event<'e> {
+    /// The predicted effects, before any change. It replaces an earlier forecast.
+    Forecast(&'e Forecast),
+    /// Something that the forecast does not show.
+    Note(String),
+    /// The cluster has changed.
+    Observed(&'e cluster_client::Change),
+    /// Nothing has changed for a while, and this is outstanding.
+    Waiting(&'e str),
+}
+
+/// The receiver of an operation's events.
+pub type Events<'e> = &'e mut dyn FnMut(Event<'_>);
+
+/// The success of an operation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Outcome {
+    /// Nothing was changed.
+    DryRun,
+    /// The goal holds, as the text describes.
+    Reached(String),
+}
+
+/// One operation in progress.
+pub(crate) struct Pipeline<'p> {
+    pub options: &'p Options<'p>,
+    events: Events<'p>,
+    pub cluster: Cluster,
+    /// The latest status that was read.
+    pub status: Status,
+    started: Instant,
+    /// The primitives that the operation names or is predicted to affect.
+    affected: BTreeSet<String>,
+    /// The primitives that had operations due before. Unless they are affected, they are not waited for.
+    busy: BTreeSet<String>,
+    /// The failures of affected primitives since the start.
+    failures: Vec<cluster_client::Failure>,
+    /// Whether a change is in effect.
+    pub has_changed: bool,
+}
+
+/// Runs `operation` once the cluster has a DC, and again if its plan becomes outdated before its first change.
+pub(crate) fn run(
+    options: &Options<'_>,
+    events: Events<'_>,
+    operation: impl Fn(&mut Pipeline<'_>) -> Result<Outcome, Error>,
+) -> Result<Outcome, Error> {
+    for _ in 0..ATTEMPTS {
+        let cluster = Cluster::at(options.place.clone()).with_name(CLIENT);
+        let status = cluster.status()?;
+        // ACLs hide all attributes of the root, or none.
+        if status.cib().root().attribute("epoch").is_none() {
+            return Err(Error::Hidden);
+        }
+        let mut pipeline = Pipeline {
+            options,
+            events,
+            cluster,
+            status,
+            started: Instant::now(),
+            affected: BTreeSet::new(),
+            busy: BTreeSet::new(),
+            failures: Vec::new(),
+            has_changed: false,
+        };
+        pipeline.wait_for_dc()?;
+        match operation(&mut pipeline) {
+            Err(error) if pipeline.has_changed => return Err(Error::InEffect(Box::new(error))),
+            Err(Error::Outdated) => {}
+            result => return result,
+        }
+    }
+    Err(Error::Outdated)
+}
+
+impl Pipeline<'_> {
+    /// A configured resource.
+    pub fn resource(&self, name: &str) -> Result<Resource, Error> {
+        let id = edit::resource::find(self.status.cib(), name).and_then(|it| it.xml_id());
+        let name = name.to_owned();
+        match (id, self.status.typed().resource(&name)) {
+            (Some(id), _) if id != name => Err(Error::Part { name, whole: id.to_owned() }),
+            (Some(_), Some(resource)) => Ok(resource.clone()),
+            (Some(_), None) => Err(Error::Empty(name)),
+            _ if self.status.node(&name).is_some() => Err(Error::IsNode(name)),
+            _ => Err(self.unknown("resource", &name)),
+        }
+    }
+
+    /// A node of any kind, by name or id.
+    pub fn node(&self, name: &str) -> Result<Node, Error> {
+        let status = self.status.typed();
+        status.node(name).cloned().ok_or_else(|| match status.resource(name) {
+            Some(_) => Error::IsResource(name.to_owned()),
+            None => self.unknown("node", name),
+        })
+    }
+
+    /// `kind` is `node`, `resource` or `node or resource`.
+    pub fn unknown(&self, kind: &'static str, name: &str) -> Error {
+        let nodes = self.status.nodes().iter().map(|it| &it.name).filter(|_| kind != "resource");
+        let resources = self.status.resources().iter().filter(|_| kind != "node");
+        let resources = resources.flat_map(|it| it.parents.iter().chain([&it.id]));
+        let names = nodes.chain(resources).map(|name| without_number(name));
+        Error::Unknown {
+            kind,
+            name: name.to_owned(),
+            nearest: nearest(name, names).map(str::to_owned),
+        }
+    }
+
+    /// Makes the operation wait for these primitives, even if their actions were already due.
+    pub fn affects<'n>(&mut self, primitives: impl IntoIterator<Item = &'n str>) {
+        self.affected.extend(primitives.into_iter().map(|id| without_number(id).to_owned()));
+    }
+
+    pub fn note(&mut self, text: impl Into<String>) {
+        (self.events)(Event::Note(text.into()));
+    }
+
+    /// What the cluster would do with this CIB.
+    pub fn settle(&self, cib: Document) -> Result<Forecast, Error> {
+        let mut cib = upgraded(cib)?;
+        complete_pending(&mut cib);
+        Ok(settle(&cib, now(), &self.options.environment.clone().assumptions())?)
+    }
+
+    /// What the cluster would do after these edits.
+    pub fn forecast(&self, edits: &[Edit]) -> Result<Forecast, Error> {
+        self.settle(edit::applied(self.status.cib(), edits)?)
+    }
+
+    /// The event that replaces a forecast's configuration with the current one and these edits.
+    pub fn configuration(&self, edits: &[Edit]) -> Result<forecast::Event, Error> {
+        Ok(forecast::Event::Configuration(
+            upgraded(edit::applied(self.status.cib(), edits)?)?.into(),
+        ))
+    }
+
+    /// Reports the forecast, and returns whether to carry the change out.
+    pub fn announce(&mut self, forecast: &Forecast) -> Result<bool, Error> {
+        let due = self.forecast(&[])?;
+        let is_due = BTreeSet::from_iter(due.operations.iter().map(ToString::to_string));
+        let caused = forecast.operations.iter().filter(|it| !is_due.contains(&it.to_string()));
+        self.affects(caused.map(|it| &*it.resource));
+        self.busy =
+            self.pending()?.iter().filter_map(wait::primitive_of).map(str::to_owned).collect();
+        self.busy.extend(due.operations.iter().map(|it| without_number(&it.resource).to_owned()));
+        (self.events)(Event::Forecast(forecast));
+        if self.options.dry_run {
+            return Ok(false);
+        } else if !(self.options.confirm)() {
+            return Err(Error::NotConfirmed);
+        } else if (self.options.is_cancelled)() {
+            return Err(Error::Interrupted);
+        } else if self.cluster.status()?.version().fields()[..2]
+            != self.status.version().fields()[..2]
+        {
+            return Err(Error::Outdated);
+        }
+        self.started = Instant::now();
+        Ok(true)
+    }
+
+    pub fn time_left(&self) -> Duration {
+        self.options.timeout.saturating_sub(self.started.elapsed())
+    }
+
+    fn connect(&self) -> Result<Cib, Error> {
+        Ok(Cib::connect(&self.options.place, CLIENT)?)
+    }
+
+    /// Applies all edits or none.
+    pub fn commit(&mut self, edits: &[Edit]) -> Result<(), Error> {
+        self.connect()?.apply(edits)?;
+        self.has_changed |= !edits.is_empty();
+        Ok(())
+    }
+
+    /// The whole pipeline for a change of one step. `describe` words the result.
+    pub fn change(
+        &mut self,
+        change: &settings::Change,
+        goal: &Goal,
+        describe: impl FnOnce(&status::Status) -> String,
+    ) -> Result<Outcome, Error> {
+        let forecast = self.forecast(&change.preview())?;
+        goal.require(&forecast)?;
+        if !self.announce(&forecast)? {
+            return Ok(Outcome::DryRun);
+        }
+        change.commit(self)?;
+        self.finish(goal, &forecast)?;
+        Ok(Outcome::Reached(describe(self.status.typed())))
+    }
+}
+
+fn upgraded(mut cib: Document) -> Result<Document, Error> {
+    schema::upgrade(&mut cib).map_err(cluster_policy::Error::from)?;
+    Ok(cib)
+}
+
+/// Records the expected result for each operation in flight. A forecast would otherwise wait for it for ever.
+fn complete_pending(cib: &mut Document) {
+    let calls = cib.elements().filter_map(|it| it.attribute("call-id")?.parse::<i32>().ok());
+    let call = calls.max().unwrap_or(0).saturating_add(1).to_string();
+    let pending = cib.elements().filter(|it| it.attribute("op-status") == Some("-1"));
+    let pending = pending.filter_map(|it| {
+        Some((it.id(), it.attribute("transition-key")?.split(':').nth(2)?.to_owned()))
+    });
+    for (entry, expected) in Vec::from_iter(pending) {
+        for (name, value) in [("op-status", "0"), ("rc-code", &expected), ("call-id", &call)] {
+            cib.set_attribute(entry, name, value);
+        }
+    }
+}

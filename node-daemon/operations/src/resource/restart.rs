@@ -1,0 +1,90 @@
+//! `resource restart`: bans a resource until it has stopped.
+
+use cluster_client::{Constraint, edit};
+use policy_engine::status::Instance;
+
+use super::relocate::{running_on, swapped_scores};
+use super::{describe, primitives, subject, temporary};
+use crate::pipeline::goal::{Goal, final_status, hosts, instances, is_promotable, places};
+use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
+
+/// Stops a resource with all that depends on it, and starts them again. Of a clone or bundle, `node` selects the
+/// instances on that node.
+pub fn restart(
+    name: &str,
+    node: Option<&str>,
+    options: &Options<'_>,
+    events: Events<'_>,
+) -> Result<Outcome, Error> {
+    pipeline::run(options, events, |pipeline| {
+        let (id, is_replicated) = unit(pipeline, name)?;
+        let resource = subject(pipeline, &id)?;
+        let node = node.map(|node| pipeline.node(node)).transpose()?.map(|node| node.name);
+        let before = pipeline.status.clone();
+        let (cib, status) = (before.cib(), before.typed());
+        let lift = temporary::replace(cib, &id, &[]);
+        let mut active = resource.instances().flat_map(|it| hosts(status, it));
+        // A constraint that is left means that an earlier restart was killed, and this one completes it.
+        if !active.any(|host| node.as_ref().is_none_or(|node| node == host)) && lift.is_empty() {
+            return Err(Error::NotRunning { resource: id, node });
+        }
+        let (ban, down) = match node.filter(|_| is_replicated) {
+            Some(node) => (Constraint::ban(&id, &node), Goal::StoppedOn(id.clone(), node)),
+            None => (Constraint::ban_everywhere(&id), Goal::Stopped(id.clone())),
+        };
+        let end = temporary::end(pipeline);
+        let ban = temporary::replace(cib, &id, &[ban.temporary(end)]);
+        let stopped = pipeline.forecast(&ban)?;
+        down.require(&stopped)?;
+
+        let up = Goal::as_in(status, &primitives(&resource, Instance::is_running));
+        let up = Goal::All(vec![up, Goal::Running(id.clone(), 1)]);
+        let lifted = [vec![pipeline.configuration(&lift)?], swapped_scores(&stopped)].concat();
+        let mut started = stopped.then(&lifted)?;
+        // A stopped resource has no stickiness, so it needs a constraint to return to its node.
+        let mut homing = None;
+        if let [home] = places(status, &id, false)[..]
+            && !is_replicated
+            && places(&final_status(&started), &id, false) != [home]
+        {
+            let prefer = [Constraint::move_to(&id, home).temporary(end)];
+            let returned =
+                stopped.then(&[pipeline.configuration(&temporary::replace(cib, &id, &prefer))?])?;
+            let released = returned.then(&lifted)?;
+            if running_on(&resource, home).require(&released).is_ok() {
+                (started, homing) = (returned.followed_by(released), Some(prefer));
+            }
+        }
+        up.require(&started)?;
+        if instances(status, &id).any(is_promotable) && matches!(down, Goal::Stopped(_)) {
+            pipeline.note(format!("the agent of {id} may choose another primary"));
+        }
+        let forecast = stopped.followed_by(started);
+        if !pipeline.announce(&forecast)? {
+            return Ok(Outcome::DryRun);
+        }
+        temporary::scope(pipeline, &id, end, |pipeline| {
+            pipeline.commit(&ban)?;
+            pipeline.reach(&down)?;
+            let Some(prefer) = homing else { return Ok(()) };
+            pipeline.commit(&temporary::replace(pipeline.status.cib(), &id, &prefer))?;
+            pipeline.reach(&up)
+        })?;
+        pipeline.finish(&up, &forecast)?;
+        Ok(Outcome::Reached(format!("Restarted; {}", describe(pipeline.status.typed(), name))))
+    })
+}
+
+/// The resource to ban, and whether it is a clone or bundle. Constraints cannot name their parts.
+fn unit(pipeline: &Pipeline<'_>, name: &str) -> Result<(String, bool), Error> {
+    pipeline.resource(name)?;
+    let top = edit::resource::top(pipeline.status.cib(), name);
+    let Some(top) = top.filter(|it| !matches!(it.name(), "primitive" | "group")) else {
+        return Ok((name.to_owned(), false));
+    };
+    let whole = top.xml_id().unwrap_or(name).to_owned();
+    match top.children().chain([top]).any(|it| it.xml_id() == Some(name)) {
+        true => Ok((whole, true)),
+        false => Err(Error::Part { name: name.to_owned(), whole }),
+    }
+}

@@ -1,0 +1,54 @@
+//! The constraints that last for one restart or move. They expire by themselves if the process dies.
+
+use std::time::{Duration, SystemTime};
+
+use cib_model::Document;
+use cluster_client::Constraint;
+use cluster_client::edit::{Edit, location};
+
+use crate::pipeline::{Error, Pipeline};
+
+/// How long a constraint outlasts the operation's timeout.
+const MARGIN: Duration = Duration::from_secs(5);
+/// The removal is tried this often, a second apart, because the CIB manager may be restarting.
+const REMOVAL_ATTEMPTS: usize = 10;
+
+/// When a constraint that is made now should expire.
+pub(super) fn end(pipeline: &Pipeline<'_>) -> SystemTime {
+    SystemTime::now() + pipeline.options.timeout + MARGIN
+}
+
+/// The edits that replace all temporary constraints on a resource.
+pub(super) fn replace(cib: &Document, resource: &str, new: &[Constraint]) -> Vec<Edit> {
+    let old = location::temporary(cib, resource).into_iter();
+    old.map(location::deletion_by_id).chain(new.iter().map(Constraint::creation)).collect()
+}
+
+/// Runs `work`, and then removes the temporary constraints on a resource, whatever the result.
+pub(super) fn scope<T>(
+    pipeline: &mut Pipeline<'_>,
+    resource: &str,
+    end: SystemTime,
+    work: impl FnOnce(&mut Pipeline<'_>) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let result = work(pipeline);
+    let mut remove = || pipeline.commit(&replace(pipeline.cluster.status()?.cib(), resource, &[]));
+    let removed = (1..REMOVAL_ATTEMPTS).fold(remove(), |removed, _| {
+        removed.or_else(|_| {
+            std::thread::sleep(Duration::from_secs(1));
+            remove()
+        })
+    });
+    let resource = resource.to_owned();
+    let error = match (result, removed) {
+        (_, Err(cause)) => {
+            Error::NotUndone { cause: Box::new(cause), resource, end: location::date(end) }
+        }
+        (Err(cause), _) if pipeline.has_changed => {
+            Error::Undone { cause: Box::new(cause), resource }
+        }
+        (result, _) => return result,
+    };
+    pipeline.has_changed = false;
+    Err(error)
+}
