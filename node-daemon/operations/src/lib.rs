@@ -9,6 +9,7 @@
 #![deny(unsafe_code)]
 
 // Daily work.
+pub mod cibsecret;
 pub mod maintenance;
 pub mod node;
 pub mod pipeline;
@@ -39,6 +40,7 @@ pub mod calls;
 pub mod fencing_events;
 pub mod input;
 pub mod installed;
+pub mod peers;
 pub mod shell;
 pub mod systemd;
 pub mod votes;

@@ -9,7 +9,9 @@ const MAX_OUTPUT: u64 = 512 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{program}: {error}")]
+    #[error("--rsh is empty, or the name of the node starts with a hyphen")]
+    InvalidRemote,
+    #[error("{program} could not be run: {error}")]
     Run { program: String, error: io::Error },
     #[error("{program} failed ({status}): {output}")]
     Failed { program: String, status: ExitStatus, output: String },

@@ -34,6 +34,10 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         ("drill-resources", run::<cluster_operations::drill::inspect::InspectResources>),
         ("drill-device", run::<cluster_operations::drill::inspect::InspectDevice>),
         entry::<cluster_operations::drill::store::StorePiece>(),
+        entry::<cluster_operations::report::calls::Collect>(),
+        entry::<cluster_operations::report::calls::NextPiece>(),
+        entry::<cluster_operations::cibsecret::List>(),
+        entry::<cluster_operations::cibsecret::Store>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -1,21 +1,17 @@
 //! `cibsecret`: stores secret parameters in files instead of the CIB.
 //!
 //! The CIB contains [`PLACEHOLDER`] instead of the value, and the node that runs an agent substitutes the value from
-//! its local file. The files must therefore match on all nodes, so every change is copied to the other nodes by `ssh`.
+//! its local file.
 
 use std::ffi::OsString;
-use std::io::Write;
-use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
-use std::process::{self, Stdio};
+use std::io::ErrorKind;
+use std::path::Path;
 
-use agent_process::secrets::{self, PLACEHOLDER, SecretError};
+use agent_process::secrets::PLACEHOLDER;
 use anstream::println;
-use cib_model::digest;
 use clap::{Arg, ArgMatches, Command};
-use cluster_client::controller::Request;
 use cluster_configuration::directories::local_state;
-use cluster_configuration::settings::secrets_of;
+use cluster_operations::cibsecret::{self, Error, Event, Name, Options, Store};
 
 use super::commands::{flag, given, long_value, text, tool};
 use super::local_node;
@@ -38,15 +34,11 @@ pub fn command() -> Command {
     tool("cibsecret", ABOUT)
         .arg(flag("local", 'C', "Do not change the CIB or the other nodes"))
         .arg(long_value("state", "State directory of the node, if not the default"))
-        .arg(long_value("rsh", "Remote shell command for reaching other nodes (default: ssh -T)"))
+        .arg(long_value(
+            "rsh",
+            "Remote shell for nodes that an encrypted ring does not reach (default: ssh -T)",
+        ))
         .arg(Arg::new("words").num_args(0..).value_name("COMMAND").allow_hyphen_values(true))
-}
-
-/// A secret parameter and where it is.
-struct Secret<'a> {
-    root: PathBuf,
-    resource: &'a str,
-    parameter: &'a str,
 }
 
 type Done = Result<(), (u8, String)>;
@@ -60,7 +52,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     let words: Vec<&str> =
         matches.get_many::<String>("words").into_iter().flatten().map(String::as_str).collect();
     let state = &text(&matches, "state").map_or_else(local_state, Into::into);
-    let done = execute(&matches, &words, secrets_of(state));
+    let done = execute(&matches, &words, state);
     match done {
         Ok(()) => exit::OK,
         Err((code, text)) => {
@@ -74,64 +66,90 @@ fn usage(text: &str) -> (u8, String) {
     (exit::USAGE, format!("{text}; see --help"))
 }
 
-fn execute(matches: &ArgMatches, words: &[&str], root: PathBuf) -> Done {
+fn execute(matches: &ArgMatches, words: &[&str], state: &Path) -> Done {
+    let sync = |local, change| {
+        let options =
+            Options { state, local: local || source::file().is_some(), rsh: text(matches, "rsh") };
+        cibsecret::sync(&options, change, &mut |Event::NotCopied { node, error }| {
+            eprintln!("cibsecret: {node}: {error}")
+        })
+    };
     let local = given(matches, "local");
     let (command, resource, parameter, value) = match *words {
         [] => return Err(usage("no command specified")),
-        ["sync"] => return distribute(matches, &root),
+        ["sync"] => return sync(false, None).map_err(failure),
         ["set", resource, parameter, value] => ("set", resource, parameter, Some(value)),
         [command, resource, parameter] => (command, resource, parameter, None),
         [command, ..] => {
             return Err(usage(&format!("'{command}' needs a resource and a parameter")));
         }
     };
-    let plain = |name: &str| !name.is_empty() && !name.starts_with('.') && !name.contains('/');
-    if !plain(resource) || !plain(parameter) {
-        return Err(usage("invalid resource or parameter name"));
+    let name = Name { resource: resource.to_owned(), parameter: parameter.to_owned() };
+    if !name.is_valid() {
+        return Err(failure(Error::InvalidName));
     }
-    let secret = Secret { root, resource, parameter };
+    let get = || cibsecret::get(state, &name).map_err(failure);
+    let store = |value| sync(local, Some(Store { name: name.clone(), value }));
+    let set_in_cib = |value: &str| change_cib(resource, &["-p", parameter, "-v", value]);
+    // The CIB refers to a secret only while every node that can run the resource has it.
+    let set = |value| match store(Some(value)) {
+        copied @ (Ok(()) | Err(Error::NotCopied { are_offline: true, .. })) if !local => {
+            set_in_cib(PLACEHOLDER).and(copied.map_err(failure))
+        }
+        Err(Error::NotCopied { nodes, .. }) => {
+            let advice = "the CIB was not changed; repeat this command when they are reachable";
+            let nodes = nodes.join(" ");
+            Err((exit::ERROR, format!("failed to copy secrets to these nodes: {nodes}; {advice}")))
+        }
+        result => result.map_err(failure),
+    };
     match command {
-        "get" => println!("{}", secret.read()?),
-        "check" => drop(secret.read()?),
+        "get" => get().map(|value| println!("{value}")),
+        "check" => get().map(drop),
         "set" => {
-            let value = match value {
-                Some(value) => value.to_owned(),
-                None => from_standard_input()?,
-            };
-            secret.write(&value)?;
             if !local {
-                secret.set_in_cib(PLACEHOLDER)?;
+                in_cib(&name)?;
             }
+            set(value.map_or_else(from_standard_input, |value| Ok(value.to_owned()))?)
         }
-        "stash" | "unstash" if local => return Err(usage("this command changes the CIB")),
-        "stash" => {
-            let value = secret.in_cib()?.ok_or_else(|| {
-                let text = format!("the CIB has no parameter {parameter} of {resource}");
-                (exit::NO_SUCH, text)
-            })?;
-            if value == PLACEHOLDER {
-                return Err((
-                    exit::EXISTS,
-                    format!("{parameter} of {resource} is already a secret"),
-                ));
+        "stash" | "unstash" if local => Err(usage("this command changes the CIB")),
+        "stash" => match in_cib(&name)? {
+            Some(value) if value != PLACEHOLDER => set(value),
+            Some(_) => {
+                Err((exit::EXISTS, format!("{parameter} of {resource} is already a secret")))
             }
-            secret.write(&value)?;
-            secret.set_in_cib(PLACEHOLDER)?;
-        }
-        "unstash" => {
-            secret.set_in_cib(&secret.read()?)?;
-            secret.remove()?;
-        }
+            None => {
+                Err((exit::NO_SUCH, format!("the CIB has no parameter {parameter} of {resource}")))
+            }
+        },
+        "unstash" => set_in_cib(&get()?).and_then(|()| store(None).map_err(failure)),
         "delete" => {
-            secret.remove()?;
-            if !local && secret.in_cib()?.as_deref() == Some(PLACEHOLDER) {
-                secret.change_cib(&["-d", parameter])?;
+            let current = if local { Ok(None) } else { in_cib(&name) };
+            match &current {
+                Ok(Some(value)) if value == PLACEHOLDER => {
+                    change_cib(resource, &["-d", parameter])?
+                }
+                // The files of a resource that is gone are deleted too.
+                Ok(_) | Err((exit::NO_SUCH, _)) => {}
+                Err(_) => return current.map(drop),
             }
+            store(None).map_err(failure).and(current.map(drop))
         }
-        other => return Err(usage(&format!("unknown command '{other}'"))),
+        other => Err(usage(&format!("unknown command '{other}'"))),
     }
-    let changes = !matches!(command, "get" | "check");
-    if changes && !local { distribute(matches, &secret.root) } else { Ok(()) }
+}
+
+fn failure(error: Error) -> (u8, String) {
+    let code = match &error {
+        Error::InvalidName => return usage(&error.to_string()),
+        Error::InvalidValue => exit::DATA,
+        Error::Damaged(_) => exit::DIGEST,
+        Error::File(it) if it.error.kind() == ErrorKind::NotFound => exit::NO_SUCH,
+        Error::File(it) if it.error.kind() == ErrorKind::PermissionDenied => exit::PERMISSION,
+        Error::Nodes(error) => local_node::exit_of(error),
+        _ => exit::ERROR,
+    };
+    (code, error.to_string())
 }
 
 fn from_standard_input() -> Result<String, (u8, String)> {
@@ -140,157 +158,29 @@ fn from_standard_input() -> Result<String, (u8, String)> {
     value.ok_or_else(|| (exit::DATA, "no value on standard input".to_owned()))
 }
 
-impl Secret<'_> {
-    fn path(&self) -> PathBuf {
-        self.root.join(self.resource).join(self.parameter)
-    }
-
-    fn signature(&self) -> PathBuf {
-        self.root.join(self.resource).join(format!("{}.sign", self.parameter))
-    }
-
-    fn failed(&self, path: &Path, error: &std::io::Error) -> (u8, String) {
-        let code = match error.kind() {
-            std::io::ErrorKind::NotFound => exit::NO_SUCH,
-            std::io::ErrorKind::PermissionDenied => exit::PERMISSION,
-            _ => exit::ERROR,
-        };
-        (code, format!("{}: {error}", path.display()))
-    }
-
-    /// The value, if it is whole.
-    fn read(&self) -> Result<String, (u8, String)> {
-        let Secret { root, resource, parameter, .. } = self;
-        secrets::read(root, resource, parameter).map_err(|error| match error {
-            SecretError::Read { path, error } => self.failed(&path, &error),
-            SecretError::Checksum => {
-                let text =
-                    format!("{parameter} of {resource} does not match its digest; set it again");
-                (exit::DIGEST, text)
-            }
-            error => (exit::ERROR, format!("{parameter} of {resource}: {error}")),
-        })
-    }
-
-    fn write(&self, value: &str) -> Done {
-        let directory = self.root.join(self.resource);
-        let mut builder = std::fs::DirBuilder::new();
-        let made = builder.recursive(true).mode(0o700).create(&directory);
-        made.map_err(|error| self.failed(&directory, &error))?;
-        for (path, text) in
-            [(self.path(), value.to_owned()), (self.signature(), digest::md5_hex(value))]
-        {
-            source::write(&path, text.as_bytes()).map_err(|error| self.failed(&path, &error))?;
-        }
-        Ok(())
-    }
-
-    fn remove(&self) -> Done {
-        for path in [self.path(), self.signature()] {
-            match std::fs::remove_file(&path) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    return Err(self.failed(&path, &error));
-                }
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    /// The parameter as the CIB has it.
-    fn in_cib(&self) -> Result<Option<String>, (u8, String)> {
-        let whole = Source::open("cibsecret").and_then(|mut source| source.whole());
-        let cib = whole.map_err(|failure| {
-            (failure.exit(), format!("failed to read the CIB: {}", failure.text()))
-        })?;
-        let resource = cib
-            .root()
-            .descendants()
-            .find(|e| e.name() == "primitive" && e.xml_id() == Some(self.resource));
-        let Some(resource) = resource else {
-            return Err((exit::NO_SUCH, format!("resource {} not found", self.resource)));
-        };
-        let pairs = resource.children_named("instance_attributes").flat_map(|set| set.children());
-        let mut pairs = pairs.filter(|pair| pair.attribute("name") == Some(self.parameter));
-        Ok(pairs.next().and_then(|pair| pair.attribute("value")).map(str::to_owned))
-    }
-
-    fn set_in_cib(&self, value: &str) -> Done {
-        self.change_cib(&["-p", self.parameter, "-v", value])
-    }
-
-    fn change_cib(&self, change: &[&str]) -> Done {
-        let fixed = ["crm_resource", "--output-as=none", "-r", self.resource];
-        let line: Vec<OsString> = fixed.iter().chain(change).map(OsString::from).collect();
-        match crm_resource::run(&line) {
-            exit::OK => Ok(()),
-            code => Err((code, format!("failed to update the CIB: {}", exit::text(code)))),
-        }
-    }
-}
-
-/// Gives all secrets of this node to the others, which forget what it does not have.
-fn distribute(matches: &ArgMatches, root: &Path) -> Done {
-    let nodes = other_nodes()?;
-    let shell = text(matches, "rsh").unwrap_or("ssh -T");
-    let mut missing = Vec::new();
-    for node in nodes {
-        if let Err(error) = send(root, shell, &node) {
-            eprintln!("cibsecret: {node}: {error}");
-            missing.push(node);
-        }
-    }
-    if missing.is_empty() {
-        return Ok(());
-    }
-    let text = format!(
-        "failed to copy secrets to these nodes: {}; run `cibsecret sync` here when they are reachable",
-        missing.join(" ")
-    );
-    Err((exit::ERROR, text))
-}
-
-fn other_nodes() -> Result<Vec<String>, (u8, String)> {
-    if source::file().is_some() {
-        return Ok(Vec::new());
-    }
-    let asked = local_node::controller("cibsecret").and_then(|mut controller| {
-        let ask = Request { system: "crmd", ..Request::default() };
-        let own = controller.ask("node-info", &ask)?;
-        Ok((own, controller.ask("list-nodes", &ask)?))
-    });
-    let (own, all) = asked.map_err(|error| {
-        (local_node::exit_of(&error), format!("failed to list the other nodes: {error}"))
+/// The parameter as the CIB has it.
+fn in_cib(name: &Name) -> Result<Option<String>, (u8, String)> {
+    let whole = Source::open("cibsecret").and_then(|mut source| source.whole());
+    let cib = whole.map_err(|failure| {
+        (failure.exit(), format!("failed to read the CIB: {}", failure.text()))
     })?;
-    let names = |document: &cib_model::Document| -> Vec<String> {
-        let nodes = document.root().descendants().filter(|e| e.name() == "node");
-        nodes.filter_map(|node| node.attribute("uname").map(str::to_owned)).collect()
+    let resource = cib.root().descendants().find(|e| {
+        matches!(e.name(), "primitive" | "group" | "clone" | "master" | "bundle")
+            && e.xml_id() == Some(&name.resource)
+    });
+    let Some(resource) = resource else {
+        return Err((exit::NO_SUCH, format!("resource {} not found", name.resource)));
     };
-    let own = names(&own);
-    Ok(names(&all).into_iter().filter(|name| !own.contains(name)).collect())
+    let pairs = resource.children_named("instance_attributes").flat_map(|set| set.children());
+    let mut pairs = pairs.filter(|pair| pair.attribute("name") == Some(&name.parameter));
+    Ok(pairs.next().and_then(|pair| pair.attribute("value")).map(str::to_owned))
 }
 
-/// The receiving end has the old secrets until it has all new ones.
-const RECEIVE: &str = r#"set -e; umask 077; mkdir -p "$d.new"; tar -C "$d.new" -xf -; rm -rf "$d.old"; [ ! -e "$d" ] || mv "$d" "$d.old"; mv "$d.new" "$d"; rm -rf "$d.old""#;
-
-fn send(root: &Path, shell: &str, node: &str) -> std::io::Result<()> {
-    let failed = |what: &str| std::io::Error::other(what.to_owned());
-    let packed =
-        process::Command::new("tar").arg("-C").arg(root).args(["-cf", "-", "."]).output()?;
-    if !packed.status.success() {
-        return Err(failed(String::from_utf8_lossy(&packed.stderr).trim()));
+fn change_cib(resource: &str, change: &[&str]) -> Done {
+    let fixed = ["crm_resource", "--output-as=none", "-r", resource];
+    let line: Vec<OsString> = fixed.iter().chain(change).map(OsString::from).collect();
+    match crm_resource::run(&line) {
+        exit::OK => Ok(()),
+        code => Err((code, format!("failed to update the CIB: {}", exit::text(code)))),
     }
-    let mut words = shell.split_whitespace();
-    let program = words.next().ok_or_else(|| failed("--rsh is empty"))?;
-    let place = root.display().to_string().replace('\'', r"'\''");
-    let mut child = process::Command::new(program)
-        .args(words)
-        .args([node, &format!("d='{place}'; {RECEIVE}")])
-        .stdin(Stdio::piped())
-        .spawn()?;
-    if let Some(mut stdin) = child.stdin.take() {
-        stdin.write_all(&packed.stdout)?;
-    }
-    let status = child.wait()?;
-    if status.success() { Ok(()) } else { Err(failed(&format!("{program} failed with {status}"))) }
 }

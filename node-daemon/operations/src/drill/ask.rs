@@ -13,7 +13,7 @@ use cluster_policy::installed::{self, Presence, Questions};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
 use super::store;
-use crate::calls::{self, Call, CallError};
+use crate::calls::{Call, CallError};
 
 /// Calls in flight. A node serves 8, and other commands need some too.
 const WORKERS: usize = 6;
@@ -26,8 +26,6 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 const LONGEST_CALL: Duration = Duration::from_secs(600);
 /// For a call that runs no agent.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
-const BUSY_PAUSE: Duration = Duration::from_millis(500);
-const BUSY_ATTEMPTS: usize = 20;
 
 pub(super) struct Asker<'a> {
     state: &'a Path,
@@ -55,15 +53,10 @@ impl Asker<'_> {
     /// `agents` is how long the call's agents may take.
     fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
         let timeout = OVERHEAD.saturating_add(agents).min(self.longest_call);
-        let mut attempts = 1..BUSY_ATTEMPTS;
-        loop {
-            match calls::ask(self.state, node, call, timeout) {
-                Ok(answer) => return Ok(answer),
-                Err(CallError::Busy) if attempts.next().is_some() => thread::sleep(BUSY_PAUSE),
-                Err(CallError::OlderRelease) => return Err(NoAnswer::OlderRelease),
-                Err(error) => return Err(NoAnswer::Failed(error.to_string())),
-            }
-        }
+        crate::peers::ask(self.state, node, call, timeout).map_err(|error| match error {
+            CallError::OlderRelease => NoAnswer::OlderRelease,
+            error => NoAnswer::Failed(error.to_string()),
+        })
     }
 
     pub fn hosts(&self, members: &[&str]) -> Hosts {

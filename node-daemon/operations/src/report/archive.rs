@@ -25,16 +25,16 @@ pub(super) fn read(path: &Path, visit: Visit<'_>) -> io::Result<bool> {
     let start = first_block(&mut file)?;
     file.rewind()?;
     if start.starts_with(b"BZh") {
-        return entries(MultiBzDecoder::new(file), visit);
+        return entries(MultiBzDecoder::new(file), MAX_BYTES, visit);
     }
     let Some((_, program)) = PROGRAMS.iter().find(|(magic, _)| start.starts_with(magic)) else {
-        return entries(BufReader::new(file), visit);
+        return entries(BufReader::new(file), MAX_BYTES, visit);
     };
     let started = Command::new(program).arg("-dc").stdin(file).stdout(Stdio::piped()).spawn();
     let mut child = started.map_err(|error| {
         io::Error::other(format!("failed to run {program} to unpack it: {error}"))
     })?;
-    let read = child.stdout.take().map_or(Ok(false), |output| entries(output, visit));
+    let read = child.stdout.take().map_or(Ok(false), |output| entries(output, MAX_BYTES, visit));
     // The pipe is closed by now, which ends the program.
     match (child.wait()?.code(), read?) {
         (Some(1), _) => {
@@ -53,7 +53,8 @@ fn first_block(from: impl Read) -> io::Result<Vec<u8>> {
     Ok(block)
 }
 
-fn entries(mut from: impl Read, visit: Visit<'_>) -> io::Result<bool> {
+/// The same for an uncompressed stream of at most `limit` bytes.
+pub(super) fn entries(mut from: impl Read, limit: u64, visit: Visit<'_>) -> io::Result<bool> {
     let header = first_block(&mut from)?;
     if header.get(257..263).is_none_or(|magic| magic != b"ustar\0" && magic != b"ustar ") {
         return Ok(false);
@@ -62,11 +63,8 @@ fn entries(mut from: impl Read, visit: Visit<'_>) -> io::Result<bool> {
     for entry in tar::Archive::new(Limited { from: header.chain(from), left: &left }).entries()? {
         let mut entry = entry?;
         total = total.max(entry.raw_file_position()).saturating_add(entry.size());
-        if total > MAX_BYTES {
-            return Err(io::Error::other(format!(
-                "it unpacks to more than {} GiB",
-                MAX_BYTES >> 30
-            )));
+        if total > limit {
+            return Err(io::Error::other(format!("it unpacks to more than {} GiB", limit >> 30)));
         }
         left.set(entry.size());
         if entry.header().entry_type().is_file() {

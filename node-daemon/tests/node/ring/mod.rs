@@ -8,5 +8,6 @@ mod join;
 mod log;
 mod preflight;
 mod reload;
+mod secrets;
 mod status;
 mod votes;

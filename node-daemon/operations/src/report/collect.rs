@@ -1,0 +1,134 @@
+//! Collects the files of this node.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use cib_model::Document;
+use cib_text::secret::mask_with;
+pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
+use regex::bytes::Regex;
+use serde::{Deserialize, Serialize};
+
+use crate::input;
+
+/// The directory of scheduler inputs.
+pub(super) const INPUTS: &str = "pengine";
+/// Bytes that are taken from the end of a log.
+const MAX_LOG: u64 = 64 << 20;
+/// Always masked: the ring's key in `corosync.conf`.
+const MASKED: &str = "key";
+/// A file, and the CLI tool of this binary whose output it has.
+const TOOLS: [(&str, &str, &[&str]); 5] = [
+    ("crm_mon.txt", "crm_mon", &["-1rfAo", "--fence-history=3"]),
+    ("fencing.txt", "stonith_admin", &["-H", "*", "-V"]),
+    ("crm_verify.txt", "crm_verify", &["-LVV"]),
+    ("ring.txt", "corosync-quorumtool", &["-s"]),
+    ("links.txt", "corosync-cfgtool", &["-s"]),
+];
+const HOST: &str = "uname -a; uptime; free; df -h; ip addr; ps -eo pid,ppid,stat,etime,time,comm";
+
+/// What each node collects.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Selection {
+    /// The period, in seconds since 1970. By default it lasts until now.
+    pub from: i64,
+    pub to: Option<i64>,
+    /// Log files besides those of `corosync.conf`.
+    pub logs: Vec<String>,
+    /// Regular expressions for the names of further parameters whose values are masked.
+    pub patterns: Vec<String>,
+}
+
+impl Selection {
+    pub(super) fn secret_names(&self) -> Result<Regex, regex::Error> {
+        let names = Vec::from_iter(self.patterns.iter().map(String::as_str).chain([MASKED]));
+        Regex::new(&format!("(?i-u)^(?:{})$", names.join("|")))
+    }
+}
+
+/// Passes the relative path and the content of each file to `add`.
+pub(super) fn node(
+    selection: &Selection,
+    state: &Path,
+    config: &Path,
+    cib: Option<&Document>,
+    add: &mut dyn FnMut(&Path, &[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let (from, to) = (selection.from, selection.to.unwrap_or(cluster_client::now().epoch()));
+    let read = |path: &Path| fs::read_to_string(path).unwrap_or_default();
+    // A node that is down has its last CIB on disk.
+    let cib = cib.map_or_else(|| read(&state.join("cib/cib.xml")), Document::to_xml);
+    let private =
+        Document::parse(&cib).map(|cib| crate::installed::secrets_in(&cib)).unwrap_or_default();
+    let names = selection.secret_names().map_err(io::Error::other)?;
+    let is_secret = |name: &str| private.names.contains(name) || names.is_match(name.as_bytes());
+    let mask = |text: &[u8]| mask_with(&String::from_utf8_lossy(text), &is_secret).into_bytes();
+
+    for (name, path) in files(state, EVENTS) {
+        add(&name, &tail(&path).unwrap_or_else(|error| format!("{error}\n").into()))?;
+    }
+    for (name, path) in files(state, INPUTS) {
+        if name.extension().is_some_and(|extension| extension == "bz2")
+            && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
+            && let Ok(text) = input::read(&path)
+        {
+            let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
+            encoder.write_all(&mask(&text))?;
+            add(&name, &encoder.finish()?)?;
+        }
+    }
+
+    let mut add_masked = |name: &str, text: &[u8]| add(name.as_ref(), &mask(text));
+    let settings = read(config);
+    add_masked("corosync.conf", settings.as_bytes())?;
+    add_masked("cib.xml", cib.as_bytes())?;
+    add_masked("version.txt", concat!("understudy ", env!("CARGO_PKG_VERSION"), "\n").as_bytes())?;
+    for (file, tool, arguments) in TOOLS {
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0(tool).args(arguments).env("UNDERSTUDY_STATE_DIRECTORY", state);
+        add_masked(file, &output(&mut command))?;
+    }
+    // The whole journal of the period: agents, services and the kernel log there too.
+    let journal = format!(
+        "journalctl --no-pager -o short-iso-precise --since @{from} --until @{} | tail -c {MAX_LOG}",
+        to.saturating_add(1)
+    );
+    for (file, line) in [("machine.txt", HOST), ("journal.log", &journal)] {
+        add_masked(file, &output(Command::new("sh").args(["-c", line])))?;
+    }
+    let logs = settings.lines().filter_map(|line| line.trim().strip_prefix("logfile:"));
+    for path in logs.map(str::trim).chain(selection.logs.iter().map(String::as_str)).map(Path::new)
+    {
+        if let Some(name) = path.file_name().filter(|_| path.is_file())
+            && let Ok(text) = tail(path)
+        {
+            add_masked(&name.to_string_lossy(), &text)?;
+        }
+    }
+    Ok(())
+}
+
+/// The regular files of a subdirectory, each by its path below `state` and its full path.
+fn files(state: &Path, directory: &str) -> impl Iterator<Item = (PathBuf, PathBuf)> {
+    let entries = fs::read_dir(state.join(directory)).into_iter().flatten().flatten();
+    let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
+    files.map(move |file| (Path::new(directory).join(file.file_name()), file.path()))
+}
+
+fn tail(path: &Path) -> io::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_LOG)))?;
+    file.take(MAX_LOG).read_to_end(&mut bytes).map(|_| bytes)
+}
+
+/// Standard output and standard error.
+fn output(command: &mut Command) -> Vec<u8> {
+    match command.stdin(Stdio::null()).output() {
+        Ok(output) => [output.stdout, output.stderr].concat(),
+        Err(error) => format!("{}: {error}\n", command.get_program().display()).into(),
+    }
+}
