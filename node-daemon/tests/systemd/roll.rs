@@ -3,7 +3,7 @@
 use cluster_lab::{Lab, Machine, Signal, TIMEOUT, poll};
 
 use crate::checks::Checks;
-use crate::setup::{self, FENCE_DEVICE, load};
+use crate::setup::{self, BINARY, FENCE_DEVICE, load};
 
 const RESOURCES: &str = "rsc_defaults resource-stickiness=100
     primitive address ocf:heartbeat:IPaddr2 params ip=10.78.0.100 cidr_netmask=24 op monitor interval=20s
@@ -14,10 +14,12 @@ const RESOURCES: &str = "rsc_defaults resource-stickiness=100
     location home web 10: n2";
 const FETCH_PAGE: &str = "curl --head --max-time 1 http://10.78.0.100/";
 const TAKE_RUNS: &str = "sort /share/ran | xargs; rm /share/ran";
+const PREVIOUS: &str =
+    concat!(env!("CARGO_TARGET_TMPDIR"), "/../previous-release/debug/node-daemon");
 const FINISHED: &str = "Roll finished after 3 of 3";
 
-fn cluster() -> (Lab, [Machine; 3]) {
-    let (lab, nodes) = setup::cluster();
+fn cluster(binary: &str) -> (Lab, [Machine; 3]) {
+    let (lab, nodes) = setup::cluster_of(binary);
     load(&nodes[0], &format!("{FENCE_DEVICE}\n{RESOURCES}"));
     nodes[0].until("crm_resource -r db-clone --locate | grep -E 'Promoted|Master'");
     until_healthy(&nodes[0]);
@@ -49,7 +51,7 @@ fn assert_ran_on(lab: &Lab, names: &str) {
 #[test]
 #[ignore = "needs root and systemd"]
 fn nodes_reboot_one_at_a_time_while_the_others_serve() {
-    let (lab, nodes) = cluster();
+    let (lab, nodes) = cluster(BINARY);
     let [n1, n2, _] = &nodes;
     lab.fence_device().set_boot_delay(None);
     write_job(
@@ -78,7 +80,7 @@ fn nodes_reboot_one_at_a_time_while_the_others_serve() {
 #[test]
 #[ignore = "needs root and systemd"]
 fn a_roll_is_refused_retried_or_aborted() {
-    let (lab, [n1, n2, n3]) = cluster();
+    let (lab, [n1, n2, n3]) = cluster(BINARY);
     n1.run("crm_resource -r web --ban -N n1; crm_resource -r web --ban -N n3");
     n1.settle();
     n1.exits(1, "understudy roll -- true", "without n2, address would not be running");
@@ -103,12 +105,16 @@ fn a_roll_is_refused_retried_or_aborted() {
     n1.exits(1, "understudy roll --node n3 -- sh /share/job", "exited with status 1");
     n2.exits(0, "understudy roll --abort", "Roll aborted");
     assert_ran_on(&lab, "n3");
+
+    n1.run("crm_attribute --set-name understudy-roll --name understudy-roll --update damaged");
+    n1.exits(1, "understudy roll --status", "is invalid");
+    n1.exits(0, "understudy roll --abort; understudy roll --dry-run -- true", "invalid record");
 }
 
 #[test]
 #[ignore = "needs root and systemd"]
 fn an_upgrade_resumes_after_an_interrupt_and_after_its_driver_is_killed() {
-    let (lab, [n1, _, n3]) = cluster();
+    let (lab, [n1, _, n3]) = cluster(BINARY);
     n1.run("cp /usr/sbin/node-daemon /share; echo newer >>/share/node-daemon");
     write_job(&lab, "/share/node-daemon install --only node");
     n1.run("touch /share/hold");
@@ -130,4 +136,29 @@ fn an_upgrade_resumes_after_an_interrupt_and_after_its_driver_is_killed() {
     driver.exits(1, "understudy roll --status", "does not run");
     driver.exits(0, "rm /share/hold; understudy roll --resume", FINISHED);
     assert_ran_on(&lab, "n1 n2 n3");
+}
+
+/// Upgrades the previous release to this one, with the `roll` of `cli`.
+fn upgrade_with(cli: &str) {
+    let (lab, nodes) = cluster(PREVIOUS);
+    let upgrade = format!("'{BINARY}' install; systemctl restart understudy-messaging understudy");
+    write_job(&lab, &format!("set -e; {upgrade}; {FETCH_PAGE} --retry 5"));
+    nodes[0].exits(0, &format!("'{cli}' roll -- sh /share/job"), FINISHED);
+    // `status` fails on a node that does not run the installed binary.
+    for node in &nodes {
+        node.until(&format!("cmp '{BINARY}' /usr/sbin/node-daemon; understudy status"));
+    }
+    assert_ran_on(&lab, "n1 n2 n3");
+}
+
+#[test]
+#[ignore = "needs root, systemd and .ci/previous-release"]
+fn this_release_upgrades_the_previous_one() {
+    upgrade_with(BINARY);
+}
+
+#[test]
+#[ignore = "needs root, systemd and .ci/previous-release"]
+fn the_previous_release_upgrades_itself() {
+    upgrade_with(PREVIOUS);
 }

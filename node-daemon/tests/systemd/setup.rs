@@ -7,7 +7,7 @@ use cluster_lab::{CorosyncConf, Kind, Lab, Machine, Outcome, UNPACKED, cib};
 
 use crate::checks::Checks;
 
-const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
+pub const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
 pub const FENCE_DEVICE: &str =
     r#"primitive fence stonith:fence_lab params pcmk_host_list="n1 n2 n3""#;
 pub const PURGE_PACEMAKER: &str = "apt-get purge corosync pacemaker pacemaker-cli-utils pacemaker-common pacemaker-resource-agents";
@@ -94,9 +94,13 @@ pub fn load(node: &Machine, configuration: &str) {
 
 /// Three Understudy nodes without resources.
 pub fn cluster() -> (Lab, [Machine; 3]) {
+    cluster_of(BINARY)
+}
+
+pub fn cluster_of(binary: &str) -> (Lab, [Machine; 3]) {
     let (lab, nodes) = boot(["n1", "n2", "n3"]);
     configure(&nodes, &encrypted_ring(&nodes));
-    install_binary(&nodes);
+    run_on_all(&nodes, &format!("'{binary}' install"));
     run_on_all(&nodes, "systemctl enable --now understudy");
     nodes[0].until_online("n1 n2 n3");
     (lab, nodes)
