@@ -70,23 +70,6 @@ pub fn read_with<R: Read>(
     (texts, errors)
 }
 
-/// Copies the record's files into a new directory.
-///
-/// # Errors
-/// When a file that exists cannot be copied.
-pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir(to)?;
-    for stream in Stream::ALL {
-        for (source, target) in paths(from, stream).into_iter().zip(paths(to, stream)) {
-            match fs::copy(source, target) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Opens the record in a directory. A disk that fails is logged, and leaves the record in memory.
 ///
 /// # Errors

@@ -1,14 +1,27 @@
 //! Finds out why no cluster is seen from this host.
 
 use std::path::Path;
+use std::time::Duration;
 
 use cluster_client::control::RingReport;
-use cluster_health::Host;
+use cluster_health::{Host, Probe};
 
 /// For a host on which no daemon of a node runs. `config` is `corosync.conf` or its directory.
-pub(super) fn without_daemons(config: &Path) -> Host {
+pub(super) fn without_daemons(config: &Path, timeout: Duration) -> Host {
     let file = if config.is_dir() { config.join("corosync.conf") } else { config.to_owned() };
-    if file.try_exists().unwrap_or(true) { Host::Node } else { Host::Unconfigured }
+    if file.try_exists().unwrap_or(true) {
+        return Host::Node;
+    }
+    let arbiter = super::in_background(timeout, || match crate::arbiter::is_running() {
+        None => Probe::Skipped,
+        Some(Ok(true)) => Probe::Known(()),
+        Some(Ok(false)) => Probe::NotRunning,
+        Some(Err(error)) => Probe::Failed(error.to_string()),
+    });
+    match arbiter() {
+        Probe::Skipped => Host::Unconfigured,
+        answer => Host::Arbiter(answer),
+    }
 }
 
 /// The counters are never reset, so rejected packets count only until the first answer to a ping.

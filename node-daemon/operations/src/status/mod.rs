@@ -108,7 +108,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
         Probe::Failed(reason) => return Facts { membership: Probe::Failed(reason), ..facts },
         _ => {
             if matches!(facts.cib, Probe::NotRunning | Probe::Skipped) {
-                facts.host = host::without_daemons(options.config);
+                facts.host = host::without_daemons(options.config, timeout);
             }
             return Facts { membership: Probe::NotRunning, ..facts };
         }
@@ -136,7 +136,7 @@ fn probe<T>(result: io::Result<T>) -> Probe<T> {
 }
 
 /// Starts a probe, and returns a function that waits for it. A daemon that hangs then delays no other probe.
-pub fn in_background<T: Send + 'static>(
+fn in_background<T: Send + 'static>(
     timeout: Duration,
     probe: impl FnOnce() -> Probe<T> + Send + 'static,
 ) -> impl FnOnce() -> Probe<T> {
