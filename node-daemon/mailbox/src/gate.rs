@@ -7,10 +7,13 @@ use cluster_tenure::{
     Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
 };
 
-use crate::tenure::{HolderListing, Listing, TenureEvent, TenureRequest};
+use crate::internal::{
+    Addressed, Message, ToController, ToExecutor, ToFencer, ToMessaging, ToObserver,
+};
+use crate::tenure::{HolderListing, Listing, TenureRequest};
 use crate::{
-    Address, Envelope, ExecutorPlace, Extension, Membership, NodeId, NodeName, Now, Room, Target,
-    decode, encode,
+    Address, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now, Room, Target, decode,
+    encode,
 };
 
 /// What the messaging layer has to do for a [`StartGate`], in sequence.
@@ -114,10 +117,9 @@ impl StartGate {
         self.attached.insert(room);
         self.syncs.remove(&room);
         match room {
-            Room::Controller | Room::Fencer => {
-                self.notify(room, TenureEvent::Tenures(self.reported.clone()))
-            }
-            Room::Executor => self.notify(room, TenureEvent::Progress(self.progress)),
+            Room::Controller => self.notify(ToController::Tenures(self.reported.clone())),
+            Room::Fencer => self.notify(ToFencer::Tenures(self.reported.clone())),
+            Room::Executor => self.notify(ToExecutor::Progress(self.progress)),
             _ => {}
         }
     }
@@ -185,14 +187,24 @@ impl StartGate {
     /// Takes an envelope of a local subsystem for [`Room::Messaging`], whatever its [`Target`]. Ignores those that do
     /// not concern the gate.
     pub fn handle(&mut self, now: Now, envelope: &Envelope) {
-        match envelope.body.extension() {
-            Some(Extension::TenureRequest(request)) => {
+        let from = envelope.from.room;
+        if let Some(Message::Messaging(message)) =
+            Message::from_body(from, Room::Messaging, envelope.body.clone())
+        {
+            self.handle_message(now, from, message);
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn handle_message(&mut self, now: Now, from: Room, message: ToMessaging) {
+        match message {
+            ToMessaging::Tenure(request) => {
                 self.replica.set_time(now.wall);
                 self.is_dirty = true;
-                self.request(envelope.from.room, request);
+                self.request(from, request);
             }
-            Some(Extension::ListedNodes(nodes)) => self.listed = nodes,
-            _ => {}
+            ToMessaging::ListedNodes(nodes) => self.listed = nodes,
+            ToMessaging::Events(_) => {}
         }
     }
 
@@ -226,7 +238,9 @@ impl StartGate {
             TenureRequest::Purge(node) => self.purge(node),
             TenureRequest::Revoke { node, resource } => self.revoke(&node, &resource),
             TenureRequest::Sync(token) => _ = self.syncs.insert(from, token),
-            TenureRequest::List => self.notify(from, TenureEvent::Listing(self.listing())),
+            TenureRequest::List => {
+                self.deliver(Target::Here(from), ToObserver::Listing(self.listing()))
+            }
         }
     }
 
@@ -241,7 +255,7 @@ impl StartGate {
             self.replica.observe(request.holder, request.claim);
             None
         };
-        self.notify(Room::Executor, TenureEvent::Decided { key, refusal });
+        self.notify(ToExecutor::Decided { key, refusal });
     }
 
     fn purge(&mut self, node: NodeId) {
@@ -261,7 +275,7 @@ impl StartGate {
             self.replica.revoke(holder.clone(), Claim::new(resource, role));
         }
         if let Holder::Node(node) = holder {
-            self.deliver(Target::All(Room::Controller), Extension::ClaimsRevoked(node));
+            self.deliver(Target::All(Room::Controller), ToController::ClaimsRevoked(node));
         }
     }
 
@@ -300,7 +314,7 @@ impl StartGate {
         if std::mem::replace(&mut self.progress, progress) != progress
             && self.attached.contains(&Room::Executor)
         {
-            self.notify(Room::Executor, TenureEvent::Progress(progress));
+            self.notify(ToExecutor::Progress(progress));
         }
         let failed = |error| GateOutput::Failed(format!("failed to encode claims: {error}"));
         while let Some(output) = self.replica.poll_output() {
@@ -324,7 +338,10 @@ impl StartGate {
         if self.replica.is_idle() {
             self.log_discarded_confirmations();
             for (room, token) in std::mem::take(&mut self.syncs) {
-                self.notify(room, TenureEvent::Synced(token));
+                match room {
+                    Room::Controller => self.notify(ToController::Synced(token)),
+                    _ => self.deliver(Target::Here(room), ToObserver::Synced(token)),
+                }
             }
         }
     }
@@ -344,10 +361,11 @@ impl StartGate {
     fn report_tenures(&mut self) {
         let summary = self.replica.summary();
         if summary != self.reported {
-            for room in [Room::Fencer, Room::Controller] {
-                if self.attached.contains(&room) {
-                    self.notify(room, TenureEvent::Tenures(summary.clone()));
-                }
+            if self.attached.contains(&Room::Fencer) {
+                self.notify(ToFencer::Tenures(summary.clone()));
+            }
+            if self.attached.contains(&Room::Controller) {
+                self.notify(ToController::Tenures(summary.clone()));
             }
             self.reported = summary;
         }
@@ -355,21 +373,18 @@ impl StartGate {
 
     fn decided(&mut self, id: u64, refusal: Option<Refusal>) {
         if let Some(key) = self.requests.remove(&id) {
-            self.notify(Room::Executor, TenureEvent::Decided { key, refusal });
+            self.notify(ToExecutor::Decided { key, refusal });
         }
     }
 
-    fn notify(&mut self, room: Room, event: TenureEvent) {
-        self.deliver(Target::Here(room), Extension::TenureEvent(event));
+    fn notify<M: Addressed>(&mut self, message: M) {
+        self.deliver(Target::Here(M::RECEIVER), message);
     }
 
-    fn deliver(&mut self, to: Target, message: Extension) {
+    fn deliver(&mut self, to: Target, message: impl Into<Message>) {
+        let Some(body) = message.into().into_body() else { return };
         let from = Address { node: self.me, room: Room::Messaging };
-        self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope {
-            from,
-            to,
-            body: message.into(),
-        })));
+        self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope { from, to, body })));
     }
 }
 

@@ -136,12 +136,6 @@ impl Outputs {
         self.envelopes.push_back((Target::Node(to.node, to.room), body.into()));
     }
 
-    /// Sends an event to this node's record.
-    #[doc(hidden)]
-    pub fn record(&mut self, event: cluster_incident::event::Event) {
-        self.all(Room::Messaging, &cluster_incident::exchange::Message::Record(event));
-    }
-
     /// Makes the subsystem exit. If this is called several times, the first reason is used.
     pub fn end(&mut self, ending: Ending) {
         self.ended.get_or_insert(ending);

@@ -80,6 +80,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster_mailbox::internal::Addressed;
 use cluster_mailbox::{
     Address, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
 };
@@ -317,6 +318,12 @@ impl Messaging {
         self.record_quorum();
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
+        }
+    }
+
+    fn notify<M: Addressed>(&mut self, message: M) {
+        if let Some(body) = message.into().into_body() {
+            self.tell(M::RECEIVER, body);
         }
     }
 

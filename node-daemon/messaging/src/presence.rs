@@ -1,6 +1,7 @@
 //! Notifies subsystems when others exit or start, so that nobody waits for a process that is gone.
 
-use cluster_mailbox::{Extension, Room};
+use cluster_mailbox::Room;
+use cluster_mailbox::internal::{ToAttributes, ToClients};
 use cpg::group::{ChangeReason, View};
 
 use super::Messaging;
@@ -18,11 +19,11 @@ impl Messaging {
         for server in SERVERS.into_iter().filter(|server| room == *server || room == Room::Clients)
         {
             let notice = if self.attached.contains(&server) {
-                Extension::SubsystemUp(server)
+                ToClients::SubsystemUp(server)
             } else {
-                Extension::SubsystemDown(server)
+                ToClients::SubsystemDown(server)
             };
-            self.tell(Room::Clients, notice);
+            self.notify(notice);
         }
     }
 
@@ -31,7 +32,7 @@ impl Messaging {
         let exited = view.left.iter().filter(|(_, reason)| *reason == ChangeReason::ProcessDown);
         let nodes: Vec<_> = exited.map(|(member, _)| member.node.into()).collect();
         if room == Room::Attributes && !nodes.is_empty() {
-            self.tell(room, Extension::PeersExited(nodes));
+            self.notify(ToAttributes::PeersExited(nodes));
         }
     }
 }

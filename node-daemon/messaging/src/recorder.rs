@@ -9,6 +9,7 @@ use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
+use cluster_mailbox::internal::ToObserver;
 use cluster_mailbox::{NodeId, NodeName, Now, Room};
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
@@ -158,26 +159,27 @@ impl Messaging {
     }
 
     /// Takes a message from a subsystem or a command on this node.
-    pub(super) fn local_events_message(&mut self, bytes: &[u8]) {
-        match Message::decode(bytes) {
-            Some(Message::Record(event)) => self.record(event),
-            Some(Message::ListNodes) => {
+    pub(super) fn local_events_message(&mut self, message: Message) {
+        match message {
+            Message::Record(event) => self.record(event),
+            Message::ListNodes => {
                 let state = |node: &NodeName| {
                     (
                         exchange::Node { id: node.id, name: node.name.clone() },
                         self.absence_of(node.id),
                     )
                 };
-                self.tell(
-                    Room::Observer,
-                    &Message::Nodes(self.configured.iter().map(state).collect()),
-                );
+                self.notify(ToObserver::Events(Box::new(Message::Nodes(
+                    self.configured.iter().map(state).collect(),
+                ))));
             }
-            Some(Message::Read(cursor)) if cursor.node == self.me => {
-                self.tell(Room::Observer, &self.page(cursor));
+            Message::Read(cursor) if cursor.node == self.me => {
+                self.notify(ToObserver::Events(Box::new(self.page(cursor))));
             }
-            Some(read @ Message::Read(cursor)) => self.send_events_message(cursor.node, &read),
-            _ => log::warn!("messaging: ignoring an invalid message about events"),
+            read @ Message::Read(cursor) => self.send_events_message(cursor.node, &read),
+            Message::Nodes(_) | Message::Page(_) => {
+                log::warn!("messaging: ignoring an invalid message about events")
+            }
         }
     }
 
@@ -207,7 +209,7 @@ impl Messaging {
         let Some(addressed) = payload.strip_prefix(&[MARK]) else { return false };
         match addressed.strip_prefix(&self.me.get().to_be_bytes()).and_then(Message::decode) {
             Some(Message::Read(cursor)) => self.send_events_message(from, &self.page(cursor)),
-            Some(page @ Message::Page(_)) => self.tell(Room::Observer, &page),
+            Some(page @ Message::Page(_)) => self.notify(ToObserver::Events(Box::new(page))),
             _ => {}
         }
         true

@@ -1,6 +1,7 @@
 //! Sending of messages from local subsystems to the ring.
 
-use cluster_mailbox::{Envelope, Extension, Room, Sealed, encode};
+use cluster_mailbox::internal::{Message, ToMessaging};
+use cluster_mailbox::{Envelope, Room, Sealed, encode};
 use cpg::Guarantee;
 use cpg::node::Node;
 
@@ -11,12 +12,12 @@ impl Messaging {
     pub fn send(&mut self, envelope: &Envelope) {
         let room = envelope.to.room();
         if room == Room::Messaging {
-            match envelope.body.extension() {
-                Some(Extension::Events(bytes)) => return self.local_events_message(&bytes),
-                Some(Extension::ListedNodes(nodes)) if self.names.list(&nodes) => self.name(),
-                _ => {}
+            let from = envelope.from.room;
+            if let Some(Message::Messaging(message)) =
+                Message::from_body(from, room, envelope.body.clone())
+            {
+                self.handle_message(from, message);
             }
-            self.tenures.gate.handle(self.tenures.now, envelope);
             return;
         }
         match encode(envelope) {
@@ -25,6 +26,15 @@ impl Messaging {
                 log::error!("messaging: failed to encode a message to {room}: {error}; dropping it")
             }
         }
+    }
+
+    pub(super) fn handle_message(&mut self, from: Room, message: ToMessaging) {
+        match message {
+            ToMessaging::Events(message) => return self.local_events_message(*message),
+            ToMessaging::ListedNodes(ref nodes) if self.names.list(nodes) => self.name(),
+            ToMessaging::ListedNodes(_) | ToMessaging::Tenure(_) => {}
+        }
+        self.tenures.gate.handle_message(self.tenures.now, from, message);
     }
 
     /// Sends a sealed envelope of this node to others.

@@ -14,11 +14,12 @@ use cib_model::attribute_table::{
     Settings, Token, WriteFailure,
 };
 use cluster_mailbox::candidate;
+use cluster_mailbox::internal::{self, ToAttributes};
 use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
 use cluster_mailbox::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body, CibError,
-    CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, Extension, GroupView,
-    NodeId, Now, Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
+    CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, GroupView, NodeId, Now,
+    Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
 };
 use quorum::election::{self, Election};
 
@@ -402,7 +403,18 @@ impl Subsystem for Attributes {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
-        match envelope.body {
+        let body =
+            match internal::Message::from_body(envelope.from.room, Room::Attributes, envelope.body)
+            {
+                Some(internal::Message::Plain(body)) => body,
+                Some(internal::Message::Attributes(message)) => {
+                    let ToAttributes::PeersExited(nodes) = message;
+                    self.restarting.extend(nodes);
+                    return self.drain(now, Some(sender), out);
+                }
+                _ => return,
+            };
+        match body {
             Body::AttributesRequest(request) => self.request(now, envelope.from, request, out),
             Body::AttributesPeer(AttributesPeer::Ballot(ballot)) => {
                 self.ballot(now, sender, &ballot)
@@ -435,11 +447,7 @@ impl Subsystem for Attributes {
                 self.manager.handle(now.elapsed, Input::Shutdown);
                 out.end(Ending::Done);
             }
-            other => match other.extension() {
-                Some(Extension::PeersExited(nodes)) => self.restarting.extend(nodes),
-                Some(_) => {}
-                None => log::warn!("attributes: ignoring unexpected message {other:?}"),
-            },
+            other => log::warn!("attributes: ignoring unexpected message {other:?}"),
         }
         self.drain(now, Some(sender), out);
     }

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use anstream::{print, println};
 use clap::{Args, Subcommand};
-use cluster_mailbox::tenure::{HolderListing, Listing, TenureEvent, TenureRequest};
-use cluster_mailbox::{Address, Envelope, Extension, NodeId, Room, Target};
+use cluster_mailbox::internal::{Message, ToMessaging, ToObserver};
+use cluster_mailbox::tenure::{HolderListing, Listing, TenureRequest};
+use cluster_mailbox::{Address, Envelope, NodeId, Room, Target};
 use cluster_tenure::State;
 use cluster_transport::connection::Connection;
 
@@ -75,11 +76,13 @@ impl Session {
     fn send(&mut self, request: TenureRequest) -> io::Result<()> {
         // Messaging replaces the sender's node id.
         let from = Address { node: NodeId::from(std::num::NonZeroU32::MIN), room: Room::Observer };
-        let body = Extension::TenureRequest(request).into();
+        let body = Message::from(ToMessaging::Tenure(request))
+            .into_body()
+            .ok_or(io::ErrorKind::InvalidInput)?;
         self.0.send(&Envelope { from, to: Target::Here(Room::Messaging), body })
     }
 
-    fn ask(&mut self, request: TenureRequest) -> io::Result<TenureEvent> {
+    fn ask(&mut self, request: TenureRequest) -> io::Result<ToObserver> {
         let no_answer = |error| {
             io::Error::other(format!(
                 "no answer from the node: {error}; it may run an older release, or serve another `claims` command"
@@ -88,7 +91,9 @@ impl Session {
         self.send(request).map_err(no_answer)?;
         loop {
             let envelope = self.0.receive().map_err(no_answer)?;
-            if let Some(Extension::TenureEvent(event)) = envelope.body.extension() {
+            if let Some(Message::Observer(event)) =
+                Message::from_body(envelope.from.room, Room::Observer, envelope.body)
+            {
                 return Ok(event);
             }
         }
@@ -97,7 +102,7 @@ impl Session {
     fn list(&mut self) -> io::Result<Listing> {
         self.ask(TenureRequest::Sync(1))?;
         match self.ask(TenureRequest::List)? {
-            TenureEvent::Listing(listing) => Ok(listing),
+            ToObserver::Listing(listing) => Ok(listing),
             _ => Err(io::Error::other("unexpected answer from the node")),
         }
     }

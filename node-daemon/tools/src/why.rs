@@ -11,6 +11,7 @@ use clap::Args;
 use cluster_incident::exchange::{self, Message, Record, Records, Transport};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
+use cluster_mailbox::internal::{self, ToMessaging, ToObserver};
 use cluster_mailbox::{Address, Envelope, NodeId, Room, Target};
 use cluster_transport::connection::Connection;
 
@@ -141,7 +142,9 @@ impl Transport for Session {
         self.connection.send(&Envelope {
             from,
             to: Target::Here(Room::Messaging),
-            body: message.into(),
+            body: internal::Message::from(ToMessaging::Events(Box::new(message.clone())))
+                .into_body()
+                .ok_or(io::ErrorKind::InvalidInput)?,
         })
     }
 
@@ -149,7 +152,16 @@ impl Transport for Session {
         // Changes of the membership arrive here too, and must not extend the wait for ever.
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            match self.connection.receive().map(|envelope| envelope.body.events()) {
+            match self.connection.receive().map(|envelope| {
+                match internal::Message::from_body(
+                    envelope.from.room,
+                    Room::Observer,
+                    envelope.body,
+                ) {
+                    Some(internal::Message::Observer(ToObserver::Events(answer))) => Some(*answer),
+                    _ => None,
+                }
+            }) {
                 Ok(None) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                 result => return result,

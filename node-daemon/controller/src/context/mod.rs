@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
-    Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs,
-    RemoteOrder, RemoteRequest, Room,
+    Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs, Room,
 };
 use policy_engine::transition::FEATURE_SET;
 
@@ -168,13 +167,7 @@ impl Context {
     }
 
     pub fn ask_executor(&mut self, place: &ExecutorPlace, request: ExecutorRequest) {
-        match place {
-            ExecutorPlace::Here => self.out.here(Room::Executor, request),
-            ExecutorPlace::Remote(node) => {
-                let (node, order) = (node.clone(), RemoteOrder::Executor(request));
-                self.out.here(Room::Executor, RemoteRequest { node, order });
-            }
-        }
+        self.out.here(Room::Executor, request.at(place.clone()));
     }
 
     /// Logs a state change. A node that is shutting down repeats its shutdown request whenever it reaches a stable

@@ -34,7 +34,7 @@ impl Tenures {
         }
     }
 
-    /// Whether a cluster member runs a release that enforces claims and understands `Extension` messages.
+    /// Whether a cluster member runs a release that enforces claims and understands `ToController` messages.
     pub fn is_upgraded(&self, node: NodeId) -> bool {
         self.summary.as_ref().is_some_and(|summary| summary.members().contains(&node))
     }

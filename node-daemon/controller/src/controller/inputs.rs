@@ -1,10 +1,11 @@
 //! Dispatches the controller's incoming messages to their handlers.
 
 use cib_model::{DateTime, Document};
-use cluster_mailbox::tenure::{TenureEvent, Terms};
+use cluster_mailbox::internal::{Message, ToController};
+use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
     ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
-    Ending, Envelope, ExecutorEvent, ExecutorPlace, Extension, NodeId, RemoteState, Room,
+    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room,
 };
 
 use super::Controller;
@@ -19,9 +20,14 @@ use crate::{alerts, joiner, leader, older_release, remote, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
-        if let Some(extension) = body.extension() {
-            return self.extension(from, extension);
+        match Message::from_body(from.room, Room::Controller, body) {
+            Some(Message::Controller(message)) => self.message(from, message),
+            Some(Message::Plain(body)) => self.plain_message(from, body),
+            _ => {}
         }
+    }
+
+    fn plain_message(&mut self, from: Address, body: Body) {
         match body {
             Body::ControllerPeer(message) => self.peer_message(from.node, *message),
             Body::CibChanged(changed) => {
@@ -59,53 +65,49 @@ impl Controller {
         }
     }
 
-    fn extension(&mut self, from: Address, extension: Extension) {
+    fn message(&mut self, from: Address, message: ToController) {
         let state = self.role.state();
-        match (from.room, extension) {
-            (Room::Messaging, Extension::TenureEvent(TenureEvent::Tenures(summary))) => {
+        match message {
+            ToController::Tenures(summary) => {
                 self.cx.take_tenures(summary);
                 self.expectations_changed();
             }
-            (Room::Messaging, Extension::TenureEvent(TenureEvent::Synced(token))) => {
+            ToController::Synced(token) => {
                 self.as_leader(|leader, cx| leader.tenures_synced(cx, token));
                 self.tenure_closed(token);
             }
-            (Room::Messaging, Extension::ClaimsRevoked(_)) => {
+            ToController::ClaimsRevoked(_) => {
                 self.as_leader(|leader, cx| leader.restart_transition(cx, "Claim released"));
             }
-            (Room::Executor, Extension::OperationRefused { place, operation, refusal }) => {
+            ToController::OperationRefused { place, operation, refusal } => {
                 self.resources.refused(&mut self.cx, &place, operation, refusal);
             }
-            (Room::Controller, Extension::Invoke { action, terms }) => {
-                self.invoked(from.node, action, Some(terms));
+            ToController::Invoke { action, terms } => {
+                self.invoked(from.node, action, terms);
             }
-            (Room::Controller, Extension::ActionRefused { key, refusal }) => {
+            ToController::ActionRefused { key, refusal } => {
                 self.as_leader(|_, cx| refusals::publish(cx, &key, &refusal));
                 self.as_leader(|leader, cx| leader.action_refused(cx, &key, refusal));
             }
-            (Room::Controller, Extension::Reprobe { probe, may_run }) => {
+            ToController::Reprobe { probe, may_run } => {
                 self.resources.reprobe(&mut self.cx, from.node, probe, may_run, state);
             }
-            (Room::Controller, Extension::RemoteDefinition { node, resource, definition })
-                if from.node != self.cx.me && self.cx.remotes.host(&node) == Some(from.node) =>
-            {
-                self.resources.definitions.store(
-                    &ExecutorPlace::Remote(node),
-                    &resource,
-                    definition,
-                );
+            ToController::RemoteDefinition { node, resource, definition } => {
+                if from.node != self.cx.me && self.cx.remotes.host(&node) == Some(from.node) {
+                    let place = ExecutorPlace::Remote(node);
+                    self.resources.definitions.store(&place, &resource, definition);
+                }
             }
-            (Room::Clients, cleanup @ Extension::Cleanup { .. }) => {
+            cleanup @ ToController::Cleanup { .. } if from.room == Room::Clients => {
                 // To all, so that the ring orders it with the CIB updates of the cleanup.
-                self.cx.out.all(Room::Controller, cleanup);
+                self.cx.out.broadcast(cleanup);
             }
-            (Room::Controller, Extension::Cleanup { session, is_complete }) => {
+            ToController::Cleanup { session, is_complete } => {
                 self.as_leader(|leader, cx| leader.cleanup(cx, (from.node, session), is_complete));
             }
-            (Room::Controller, Extension::ProbeDeleted(resource)) => {
+            ToController::ProbeDeleted(resource) => {
                 self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
             }
-            _ => {}
         }
     }
 
@@ -134,7 +136,8 @@ impl Controller {
                 let confirmation = Confirmation { state, remote, connected };
                 self.as_leader(|leader, cx| leader.confirmed(cx, from, round, confirmation));
             }
-            ControllerPeer::Invoke(action) => self.invoked(from, action, None),
+            // `Message::from_body` has turned it into `ToController::Invoke`.
+            ControllerPeer::Invoke(_) => {}
             ControllerPeer::Acknowledge(record) => {
                 self.as_leader(|leader, cx| leader.acknowledged(cx, &record))
             }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    ActionRequest, AgentName, ControllerPeer, Extension, FenceRequest, FenceVerb, FencingTask, Room,
+    ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
 };
 use cluster_tenure::Role;
 use cluster_tenure::terms::{GatedAction, Policy};
@@ -123,13 +124,8 @@ impl Run {
         let target = if local { Some(cx.me) } else { cx.peers.by_name(&through) };
         match target {
             Some(node) if cx.peers.is_active(node) => {
-                match self.terms(action).filter(|_| cx.tenures.is_upgraded(node)) {
-                    Some(terms) => {
-                        let invoke = Extension::Invoke { action: request, terms };
-                        cx.out.node(node, Room::Controller, invoke);
-                    }
-                    None => cx.tell_node(node, ControllerPeer::Invoke(request)),
-                }
+                let terms = self.terms(action).filter(|_| cx.tenures.is_upgraded(node));
+                cx.out.send_to(node, ToController::Invoke { action: request, terms });
             }
             _ => match cancelled {
                 // A remote node drops its monitors with its connection. Removing the record confirms the action.

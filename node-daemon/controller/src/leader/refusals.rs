@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::{Document, Element};
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::tenure::{TenureRequest, Terms};
-use cluster_mailbox::{
-    ActionRequest, Extension, FenceRequest, FenceVerb, FencingResult, FencingTask, Room,
-};
+use cluster_mailbox::{ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, Room};
 use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Claim, Holder, Refusal, State};
 use policy_engine::transition::TransitionKey;
@@ -285,7 +284,7 @@ impl Recovery {
             ..action
         };
         let may_run = is_same && self.series.attempt > 1;
-        cx.out.node(through, Room::Controller, Extension::Reprobe { probe, may_run });
+        cx.out.send_to(through, ToController::Reprobe { probe, may_run });
     }
 }
 

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::{Definition, ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation};
+use cluster_mailbox::internal::{Definition, ToExecutor};
+use cluster_mailbox::{ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation};
 use lrm::outcome::OcfExit;
 
 use super::Resources;
@@ -87,7 +88,7 @@ impl Resources {
             parameters: parameters.into(),
             key: KEY.to_owned(),
         };
-        cx.ask_executor(place, ExecutorRequest::Execute(probe));
+        cx.out.send(ToExecutor::Execute { place: place.clone(), operation: probe, terms: None });
     }
 
     /// Returns true if the event belongs to such a probe.

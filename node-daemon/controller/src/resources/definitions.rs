@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::{
-    AgentName, Definition, ExecutorPlace, Extension, Operation, OperationEnd, Room, decode, encode,
-};
+use cluster_mailbox::internal::{Definition, ToController};
+use cluster_mailbox::{AgentName, ExecutorPlace, Operation, OperationEnd, decode, encode};
 use lrm::outcome::OcfExit;
 
 use super::history::DONE;
@@ -179,7 +178,7 @@ fn broadcast(
         && !older_release::is_present(cx)
     {
         let node = node.clone();
-        cx.out.all(Room::Controller, Extension::RemoteDefinition { node, resource, definition });
+        cx.out.broadcast(ToController::RemoteDefinition { node, resource, definition });
     }
 }
 

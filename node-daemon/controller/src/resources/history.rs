@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, NodeId};
+use cluster_mailbox::internal::Definition;
+use cluster_mailbox::{Acceptance, AgentName, ExecutorPlace, NodeId};
 
 use super::definitions::Attempt;
 

@@ -1,9 +1,9 @@
 //! Passes actions from the DC and from clients to the executor.
 
+use cluster_mailbox::internal::ToExecutor;
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, Extension, NodeId, Operation,
-    Room,
+    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation,
 };
 
 use super::history::Known;
@@ -199,10 +199,7 @@ impl Resources {
             let request = ExecutorRequest::Cancel { resource, action, interval_ms };
             cx.ask_executor(place, request);
         }
-        let Some(terms) = terms else {
-            return cx.ask_executor(place, ExecutorRequest::Execute(operation));
-        };
-        cx.out.here(Room::Executor, Extension::Execute { place: place.clone(), operation, terms });
+        cx.out.send(ToExecutor::Execute { place: place.clone(), operation, terms });
     }
 
     fn cancel_recurring(

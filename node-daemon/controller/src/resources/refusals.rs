@@ -1,8 +1,7 @@
 //! A node's handling of a refused claim: it reports the refusal to the DC, and probes resources at the DC's request.
 
-use cluster_mailbox::{
-    ActionRequest, ControllerPeer, ExecutorPlace, Extension, NodeId, Operation, Room,
-};
+use cluster_mailbox::internal::ToController;
+use cluster_mailbox::{ActionRequest, ControllerPeer, ExecutorPlace, NodeId, Operation};
 use cluster_tenure::{Holder, Refusal};
 
 use super::Resources;
@@ -33,7 +32,7 @@ impl Resources {
         )));
         let Some(dc) = cx.ordered_by else { return };
         if cx.tenures.is_upgraded(dc) {
-            return cx.out.node(dc, Room::Controller, Extension::ActionRefused { key, refusal });
+            return cx.out.send_to(dc, ToController::ActionRefused { key, refusal });
         }
         let record =
             acknowledgement(&node, &resource, agent, &action, &key, 1, INVALID, Some(&reason));

@@ -4,9 +4,10 @@ mod attributes;
 mod cib;
 mod controller;
 mod executor;
-mod extension;
 mod fencer;
 mod hidden;
+#[doc(hidden)]
+pub mod internal;
 mod membership;
 pub mod recent;
 mod relay;
@@ -15,6 +16,7 @@ mod scheduler;
 #[doc(hidden)]
 pub mod tenure;
 mod watchdog;
+mod wire;
 
 pub use attributes::{
     AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, WrittenValue,
@@ -30,7 +32,6 @@ pub use controller::{
     is_connection,
 };
 pub use executor::{Acceptance, AlertRun, ExecutorEvent, ExecutorRequest, Operation, OperationEnd};
-pub use extension::{Definition, Extension};
 pub use fencer::{
     DeviceQuestion, FenceAnswer, FenceDevice, FenceRequest, FenceVerb, FencerEvent, FencerNotice,
     FencingRecord, FencingResult, FencingTask, LevelTarget,

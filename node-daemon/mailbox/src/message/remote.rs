@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ExecutorEvent, ExecutorRequest};
+use super::{Body, ExecutorEvent, ExecutorRequest};
 
 /// The node on which an executor runs: the local node or a Pacemaker Remote node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -61,4 +61,17 @@ pub enum RemoteNews {
     Lost,
     /// The remote node requests a graceful shutdown.
     Leaving,
+}
+
+impl ExecutorRequest {
+    /// The message that has the local executor carry this request out at `place`.
+    #[doc(hidden)]
+    pub fn at(self, place: ExecutorPlace) -> Body {
+        match place {
+            ExecutorPlace::Here => self.into(),
+            ExecutorPlace::Remote(node) => {
+                RemoteRequest { node, order: RemoteOrder::Executor(self) }.into()
+            }
+        }
+    }
 }

@@ -2,11 +2,12 @@
 //! cluster's permission to run a resource on a node. The messaging subsystem holds this node's
 //! [`cluster_tenure::Replica`].
 
-use cluster_tenure::{Claim, Holder, Refusal, Role, Stamp, State, Summary, Ticket};
+use cluster_tenure::{Claim, Holder, Role, Stamp, State, Ticket};
 use serde::{Deserialize, Serialize};
 
-use super::{Body, ExecutorPlace, Extension};
-use crate::{NodeId, NodeName, Outputs, Room};
+use super::ExecutorPlace;
+use super::internal::ToMessaging;
+use crate::{NodeId, NodeName, Outputs};
 
 pub use cluster_tenure::terms::{GatedAction, Terms};
 
@@ -19,9 +20,8 @@ pub fn holder_named<'n>(mut nodes: impl Iterator<Item = &'n NodeName>, name: &st
 
 /// A request from a local subsystem to the messaging subsystem about tenures and claims.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum TenureRequest {
-    /// Request a claim for an action. Answered with [`TenureEvent::Decided`].
+    /// Request a claim for an action. Answered with `ToExecutor::Decided`.
     Claim {
         /// The action's transition key.
         key: String,
@@ -45,7 +45,7 @@ pub enum TenureRequest {
         observed: Vec<Role>,
         /// The roles that the resource does not have on this node. The node's claims for these roles are released.
         released: Vec<Role>,
-        /// The position in the history of claims when the operation was queued, from the last [`TenureEvent::Progress`]
+        /// The position in the history of claims when the operation was queued, from the last `ToExecutor::Progress`
         /// before that.
         began: Stamp,
     },
@@ -87,37 +87,15 @@ pub enum TenureRequest {
         /// Id of the resource.
         resource: String,
     },
-    /// A barrier, answered with [`TenureEvent::Synced`] once all of this node's earlier requests to change tenures and
+    /// A barrier, answered with `Synced` once all of this node's earlier requests to change tenures and
     /// claims are applied and reported.
     Sync(u64),
-    /// List all tenures and claims. Answered with [`TenureEvent::Listing`].
+    /// List all tenures and claims. Answered with a [`Listing`].
     List,
     /// Follows [`TenureRequest::Fenced`] if that was an administrator's confirmation.
     Confirmed(Ticket),
     /// Report that an absent node was purged with `crm_node --remove`.
     Purge(NodeId),
-}
-
-/// An event from the messaging subsystem to a local subsystem about tenures and claims.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum TenureEvent {
-    /// The state of each node's tenure. Sent to the controller and the fencer when they start and on each change.
-    Tenures(Summary),
-    /// The current position in the history of claims. Sent to the executor when it starts, and whenever a claim changes
-    /// that the executor may release.
-    Progress(Stamp),
-    /// The decision on a [`TenureRequest::Claim`], a request for permission to run a resource on a node.
-    Decided {
-        /// The action's transition key.
-        key: String,
-        /// Why the claim was refused; `None` if it was granted.
-        refusal: Option<Refusal>,
-    },
-    /// The answer to the barrier [`TenureRequest::Sync`]: all of this node's earlier requests have been applied.
-    Synced(u64),
-    /// The answer to [`TenureRequest::List`]: all tenures and claims.
-    Listing(Listing),
 }
 
 /// One node's view of all tenures and claims.
@@ -143,12 +121,6 @@ pub struct HolderListing {
 impl TenureRequest {
     /// Sends this request to the local messaging subsystem.
     pub fn send(self, out: &mut Outputs) {
-        out.all(Room::Messaging, Extension::TenureRequest(self));
-    }
-}
-
-impl From<TenureEvent> for Body {
-    fn from(event: TenureEvent) -> Body {
-        Extension::TenureEvent(event).into()
+        out.send(ToMessaging::Tenure(self));
     }
 }

@@ -2,9 +2,10 @@
 
 use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
-    Extension, NodeId, Now, Outputs, PeerListing, Room, Scope,
+    NodeId, Now, Outputs, PeerListing, Room, Scope,
 };
 
 use super::envelope::{Answerer, Request};
@@ -65,7 +66,7 @@ impl Clients {
             session.is_cleaning_up = !is_complete;
             // Other users may pause the scheduler only once the ACLs have let them erase a history.
             if is_complete || session.access.privileged {
-                out.here(Room::Controller, Extension::Cleanup { session: id.0, is_complete });
+                out.send(ToController::Cleanup { session: id.0, is_complete });
             }
         }
         self.controller_request(
@@ -179,7 +180,7 @@ impl Clients {
             (Ok(_), Some(subject)) => {
                 if self.sessions.get(&pending.session).is_some_and(|it| it.is_cleaning_up) {
                     let session = pending.session.0;
-                    out.here(Room::Controller, Extension::Cleanup { session, is_complete: false });
+                    out.send(ToController::Cleanup { session, is_complete: false });
                 }
                 out.here(Room::Controller, clean_up(token, &subject));
             }
@@ -346,8 +347,15 @@ mod tests {
     fn only_a_user_who_may_clean_up_pauses_the_scheduler() {
         let begin = "<create_request crm_task='ping' crm_sys_to='crmd' reference='3' understudy_cleanup='begin'/>";
         let pauses = |out: Outputs| {
-            let first = out.envelopes.front().and_then(|(_, body)| body.extension());
-            matches!(first, Some(Extension::Cleanup { is_complete: false, .. }))
+            use cluster_mailbox::internal::Message;
+            let first = out
+                .envelopes
+                .front()
+                .and_then(|(to, body)| Message::from_body(Room::Clients, to.room(), body.clone()));
+            matches!(
+                first,
+                Some(Message::Controller(ToController::Cleanup { is_complete: false, .. }))
+            )
         };
         for (privileged, allowed) in [(true, true), (false, true), (false, false)] {
             let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());

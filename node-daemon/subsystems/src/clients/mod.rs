@@ -33,6 +33,7 @@ use cib_model::Document;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
+use cluster_mailbox::internal::{self};
 use cluster_mailbox::{Body, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room};
 
 use self::session::Session;
@@ -237,7 +238,16 @@ impl Clients {
 
     /// Handles a message from a subsystem.
     pub fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
-        match envelope.body {
+        let body =
+            match internal::Message::from_body(envelope.from.room, Room::Clients, envelope.body) {
+                Some(internal::Message::Plain(body)) => body,
+                Some(internal::Message::Clients(notice)) => {
+                    self.presence_changed(&notice, out);
+                    return self.fail_unanswerable(now, out);
+                }
+                _ => return,
+            };
+        match body {
             Body::CibAnswer(answer) if self.permission(now, &answer, out) => {}
             Body::CibAnswer(answer) if self.subscription_answer(&answer) => {}
             Body::CibAnswer(answer) if self.fence_permission(&answer, out) => {}
@@ -254,10 +264,7 @@ impl Clients {
             }
             Body::Stop => self.stop(now, out),
             Body::Membership(_) | Body::GroupView(_) => {}
-            other => match other.extension() {
-                Some(notice) => self.presence_changed(&notice, out),
-                None => log::debug!("ipc: ignoring message {other:?}"),
-            },
+            other => log::debug!("ipc: ignoring message {other:?}"),
         }
         self.fail_unanswerable(now, out);
     }

@@ -3,7 +3,8 @@
 //! CIB clients get an error reply. Clients of the other protocols could mistake any reply for success or for an empty
 //! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
-use cluster_mailbox::{CibAnswer, CibError, Extension, Now, Outputs, RelayAnswer, Room};
+use cluster_mailbox::internal::ToClients;
+use cluster_mailbox::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room};
 
 use super::{Clients, Kind};
 
@@ -20,15 +21,15 @@ impl Kind {
 }
 
 impl Clients {
-    pub(super) fn presence_changed(&mut self, notice: &Extension, out: &mut Outputs) {
+    pub(super) fn presence_changed(&mut self, notice: &ToClients, out: &mut Outputs) {
         match *notice {
-            Extension::SubsystemDown(room) => drop(self.down.insert(room)),
-            Extension::SubsystemUp(room) if self.down.remove(&room) && room == Room::Cib => {
+            ToClients::SubsystemDown(room) => drop(self.down.insert(room)),
+            ToClients::SubsystemUp(room) if self.down.remove(&room) && room == Room::Cib => {
                 // The new process has neither the subscription nor the disk state of the old one.
                 self.disk_doubted = false;
                 self.resubscribe(out);
             }
-            _ => {}
+            ToClients::SubsystemUp(_) => {}
         }
     }
 
@@ -103,6 +104,14 @@ mod tests {
         out
     }
 
+    fn notify(clients: &mut Clients, notice: ToClients) -> Outputs {
+        deliver(
+            clients,
+            Room::Messaging,
+            cluster_mailbox::internal::Message::from(notice).into_body().unwrap(),
+        )
+    }
+
     fn ask(clients: &mut Clients, endpoint: Endpoint, texts: &[&str], is_proxied: bool) {
         let (pid, user, privileged) = (7, "root".to_owned(), true);
         if is_proxied {
@@ -146,14 +155,14 @@ mod tests {
                 [(false, false), (false, true), (true, false), (true, true)]
             {
                 let mut clients = clients();
-                deliver(&mut clients, Room::Messaging, Extension::SubsystemDown(room));
+                notify(&mut clients, ToClients::SubsystemDown(room));
                 if in_flight {
-                    deliver(&mut clients, Room::Messaging, Extension::SubsystemUp(room));
+                    notify(&mut clients, ToClients::SubsystemUp(room));
                 }
                 ask(&mut clients, endpoint, texts, is_proxied);
                 if in_flight {
                     assert_eq!(replies(&mut clients), "");
-                    deliver(&mut clients, Room::Messaging, Extension::SubsystemDown(room));
+                    notify(&mut clients, ToClients::SubsystemDown(room));
                 }
                 let replies = replies(&mut clients);
                 assert!(replies.contains(error.unwrap_or("closed")), "{texts:?}: {replies:?}");
@@ -166,7 +175,7 @@ mod tests {
     fn clients_of_a_dead_executor_are_disconnected() {
         let mut clients = clients();
         ask(&mut clients, Endpoint::Executor, &["<lrmd_command/>"], false);
-        deliver(&mut clients, Room::Messaging, Extension::SubsystemDown(Room::Executor));
+        notify(&mut clients, ToClients::SubsystemDown(Room::Executor));
         assert_eq!(replies(&mut clients), "closed");
     }
 
@@ -176,8 +185,8 @@ mod tests {
         let text =
             "<c cib_op='cib_notify' cib_notify_type='cib_diff_notify' cib_notify_activate='1'/>";
         ask(&mut clients, Endpoint::CibRead, &[text], false);
-        deliver(&mut clients, Room::Messaging, Extension::SubsystemDown(Room::Cib));
-        let mut out = deliver(&mut clients, Room::Messaging, Extension::SubsystemUp(Room::Cib));
+        notify(&mut clients, ToClients::SubsystemDown(Room::Cib));
+        let mut out = notify(&mut clients, ToClients::SubsystemUp(Room::Cib));
         let Some((_, Body::CibRequest(request))) = out.envelopes.pop_front() else {
             panic!("{out:?}")
         };

@@ -1,7 +1,7 @@
 //! Prevents double starts: the executor starts, promotes or migrates a resource only with a claim, and releases claims
 //! according to operation results.
 //!
-//! The check is enforced once the messaging subsystem has sent its first [`TenureEvent::Progress`], which precedes any
+//! The check is enforced once the messaging subsystem has sent its first `ToExecutor::Progress`, which precedes any
 //! action.
 
 use std::collections::{BTreeMap, VecDeque};

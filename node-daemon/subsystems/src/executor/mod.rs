@@ -25,12 +25,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_mailbox::internal::{Message, ToController, ToExecutor};
 use cluster_mailbox::operation::{acceptance, agent_of, attributes, context, lrm_request};
-use cluster_mailbox::tenure::{TenureEvent, Terms};
+use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
     Address, AgentName, AlertRun, Body, DeviceQuestion, Ending, Envelope, ExecutorEvent,
-    ExecutorPlace, ExecutorRequest, Extension, FenceAnswer, FenceRequest, FencerEvent, FencingTask,
-    Now, Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem,
+    ExecutorPlace, ExecutorRequest, FenceAnswer, FenceRequest, FencerEvent, FencingTask, Now,
+    Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem,
 };
 use cluster_tenure::Refusal;
 use lrm::agent::AgentSpec;
@@ -154,19 +155,19 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         self.request(now, place, request, out);
     }
 
-    fn extension(&mut self, now: Now, from: Room, extension: Extension, out: &mut Outputs) {
-        match (from, extension) {
-            (Room::Controller, Extension::Execute { place, operation, terms }) => {
+    fn message(&mut self, now: Now, message: ToExecutor, out: &mut Outputs) {
+        match message {
+            ToExecutor::Execute { place, operation, terms } => {
                 let request = ExecutorRequest::Execute(operation);
+                let terms = terms.unwrap_or(Terms::STRICTEST);
                 self.admit(now, Asked { place, request, terms }, out);
             }
-            (Room::Messaging, Extension::TenureEvent(TenureEvent::Progress(stamp))) => {
+            ToExecutor::Progress(stamp) => {
                 self.gate.progress(stamp);
             }
-            (Room::Messaging, Extension::TenureEvent(TenureEvent::Decided { key, refusal })) => {
+            ToExecutor::Decided { key, refusal } => {
                 self.decided(now, &key, refusal, out);
             }
-            _ => {}
         }
     }
 
@@ -175,8 +176,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         match refusal {
             None => self.admitted(now, place, ExecutorRequest::Execute(operation), out),
             Some(refusal) => {
-                let refused = Extension::OperationRefused { place, operation, refusal };
-                out.here(Room::Controller, refused);
+                out.send(ToController::OperationRefused { place, operation, refusal });
             }
         }
         for asked in self.gate.take_deferred() {
@@ -546,9 +546,14 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let Envelope { from: Address { room, .. }, body, .. } = envelope;
-        if let Some(extension) = body.extension() {
-            self.extension(now, room, extension, out);
-        }
+        let body = match Message::from_body(room, Room::Executor, body) {
+            Some(Message::Plain(body)) => body,
+            Some(Message::Executor(message)) => {
+                self.message(now, message, out);
+                return self.drain(now, out);
+            }
+            _ => return,
+        };
         match body {
             Body::RelayAnswer(answer) if room == Room::Clients => {
                 if let Some((node, message)) = self.visitors.answer(answer) {

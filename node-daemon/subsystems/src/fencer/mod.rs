@@ -30,11 +30,12 @@ use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
-use cluster_mailbox::tenure::{TenureEvent, TenureRequest};
+use cluster_mailbox::internal::{Message, ToFencer};
+use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
-    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, Extension,
-    FenceAnswer, FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership,
-    NodeId, Now, Outputs, RemoteState, Room, Scope, Subsystem,
+    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
+    FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership, NodeId, Now,
+    Outputs, RemoteState, Room, Scope, Subsystem,
 };
 
 /// Most requests that may wait for an answer.
@@ -486,15 +487,18 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
-        if let Some(extension) = envelope.body.extension() {
-            if let Extension::TenureEvent(TenureEvent::Tenures(summary)) = extension
-                && self.tickets.tenures.replace(summary).is_none()
-            {
-                self.tickets.send_nodes(out);
+        let body = match Message::from_body(envelope.from.room, Room::Fencer, envelope.body) {
+            Some(Message::Plain(body)) => body,
+            Some(Message::Fencer(message)) => {
+                let ToFencer::Tenures(summary) = message;
+                if self.tickets.tenures.replace(summary).is_none() {
+                    self.tickets.send_nodes(out);
+                }
+                return;
             }
-            return;
-        }
-        match envelope.body {
+            _ => return,
+        };
+        match body {
             Body::FenceRequest(request) => self.request(now, envelope.from, request, out),
             Body::FencerPeer(bytes) => {
                 let name = self.names.get(&sender).map(|name| NodeName::new(name));

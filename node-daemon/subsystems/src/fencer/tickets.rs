@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
+use cluster_mailbox::internal::ToMessaging;
 use cluster_mailbox::tenure::holder_named;
-use cluster_mailbox::{Extension, NodeName, Outputs, Room};
+use cluster_mailbox::{NodeName, Outputs};
 use cluster_tenure::{Summary, Ticket};
 use fencing::history::{History, Record};
 use fencing::name::OperationId;
@@ -64,7 +65,7 @@ impl Tickets {
 
     pub fn send_nodes(&self, out: &mut Outputs) {
         if self.tenures.is_some() && !self.listed.is_empty() {
-            out.all(Room::Messaging, Extension::ListedNodes(self.listed.clone()));
+            out.send(ToMessaging::ListedNodes(self.listed.clone()));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The steps of a cleanup, as `cluster-client` takes them, from a slow client.
 
-use node_daemon::subsystem::{ControllerRequest, Extension, Room};
+use node_daemon::subsystem::internal::{Message, ToController};
+use node_daemon::subsystem::{ControllerRequest, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -9,7 +10,7 @@ fn announce(scene: &mut Scene, session: u64, is_complete: bool) {
     scene.world.deliver(
         id(1),
         Room::Controller,
-        Extension::Cleanup { session, is_complete }.into(),
+        Message::from(ToController::Cleanup { session, is_complete }).into_body().unwrap(),
     );
     scene.run(0.1);
 }

@@ -10,6 +10,7 @@ use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
 use node_daemon::messaging::Messaging;
+use node_daemon::subsystem::internal::{self, ToMessaging, ToObserver};
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::{EPOCH, World, name};
@@ -73,7 +74,10 @@ impl Records {
     }
 
     pub(super) fn take_answer(&mut self, body: &Body) {
-        self.answers.extend(body.events());
+        let message = internal::Message::from_body(Room::Messaging, Room::Observer, body.clone());
+        if let Some(internal::Message::Observer(ToObserver::Events(answer))) = message {
+            self.answers.push_back(*answer);
+        }
     }
 }
 
@@ -82,7 +86,7 @@ struct Query<'w>(&'w mut World, NodeId);
 impl Transport for Query<'_> {
     fn send(&mut self, message: &Message) -> io::Result<()> {
         let mut out = Outputs::default();
-        out.all(Room::Messaging, message);
+        out.send(ToMessaging::Events(Box::new(message.clone())));
         // A real node looks at its ring before it takes mail.
         self.0.ring_work(self.1);
         self.0.take(self.1, Room::Observer, out);

@@ -34,10 +34,11 @@ use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
 use node_daemon::messaging::Messaging;
 use node_daemon::scheduler::Scheduler;
+use node_daemon::subsystem::internal::{Message, ToController};
 use node_daemon::subsystem::tenure::Listing;
 use node_daemon::subsystem::{
-    Address, Body, Ending, Envelope, Extension, FencingTask, Membership, NodeId, NodeName, Now,
-    Outputs, Room, Subsystem, Target, decode, encode,
+    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
+    Subsystem, Target, decode, encode,
 };
 use policy_engine::transition::FEATURE_SET;
 use quorum::Votes;
@@ -491,8 +492,14 @@ impl World {
             }
             while let Some(parcel) = sim.messaging.poll_parcel() {
                 let envelope = parcel.open().expect("of the same version");
-                let is_for_gate =
-                    || envelope.to.room() == Room::Executor && envelope.body.extension().is_some();
+                let is_for_gate = || {
+                    let message = Message::from_body(
+                        envelope.from.room,
+                        envelope.to.room(),
+                        envelope.body.clone(),
+                    );
+                    matches!(message, Some(Message::Executor(_)))
+                };
                 if !(WITHOUT_GATE.get() && is_for_gate()) {
                     sim.put(envelope.to.room(), envelope);
                 }
@@ -548,8 +555,10 @@ impl World {
                 self.reality.lock().unwrap().violations.push(text);
             }
             if to == Target::Here(Room::Controller)
-                && let Some(Extension::OperationRefused { operation, refusal, .. }) =
-                    body.extension()
+                && from.room == Room::Executor
+                && let Some(Message::Controller(message)) =
+                    Message::from_body(from.room, Room::Controller, body.clone())
+                && let ToController::OperationRefused { operation, refusal, .. } = message
                 && matches!(refusal, Refusal::Held { .. } | Refusal::Unfenced(_))
             {
                 self.refused.push((operation.action, operation.resource));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::{Extension, Room};
+use cluster_mailbox::internal::ToController;
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;
@@ -74,7 +74,7 @@ pub(in crate::leader) fn probe_deleted(cx: &mut Context, cib: &Document) {
     let section = cib.root().child("configuration").and_then(|it| it.child("resources"));
     for (node, id, _) in histories(cib).filter(|(.., it)| it.children().next().is_none()) {
         if let Some(node) = cx.peers.by_name(node).filter(|_| !is_configured(section, id)) {
-            cx.out.node(node, Room::Controller, Extension::ProbeDeleted(id.to_owned()));
+            cx.out.send_to(node, ToController::ProbeDeleted(id.to_owned()));
         }
     }
 }

@@ -1,4 +1,5 @@
-use cluster_mailbox::{Extension, HiddenValues};
+use cluster_mailbox::internal::{Message, ToMessaging};
+use cluster_mailbox::{HiddenValues, Room};
 use cluster_tenure::Role;
 use lrm::outcome::ExecStatus;
 
@@ -48,10 +49,13 @@ fn end(gate: &mut Gate, operation: Operation, exit: i32, status: ExecStatus) -> 
     };
     let mut out = Outputs::default();
     gate.ended(&ExecutorPlace::Here, &end, &mut out);
-    match out.envelopes.pop_back().and_then(|(_, body)| body.extension()) {
-        Some(Extension::TenureRequest(TenureRequest::Result { observed, released, .. })) => {
-            [observed, released]
-        }
+    let sent = out.envelopes.pop_back();
+    match sent.and_then(|(to, body)| Message::from_body(Room::Executor, to.room(), body)) {
+        Some(Message::Messaging(ToMessaging::Tenure(TenureRequest::Result {
+            observed,
+            released,
+            ..
+        }))) => [observed, released],
         _ => Default::default(),
     }
 }

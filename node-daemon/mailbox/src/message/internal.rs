@@ -1,0 +1,202 @@
+//! The messages that the daemon's subsystems send and receive. [`crate::tenure`] defines *claim* and *tenure*.
+//!
+//! [`Body`] is released and cannot grow. A new message is a variant of its receiver's enum here, which that receiver
+//! matches without a wildcard.
+
+#![allow(missing_docs, reason = "items are documented where the name does not suffice")]
+
+use cluster_incident::event::Event;
+use cluster_incident::exchange;
+use cluster_tenure::{Refusal, Stamp, Summary};
+use serde::{Deserialize, Serialize};
+
+use super::tenure::{Listing, TenureRequest, Terms};
+use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation};
+use crate::{NodeId, Outputs, Room, Target};
+
+/// A message whose type names its receiver, so that it cannot be misaddressed.
+pub trait Addressed: Into<Message> {
+    const RECEIVER: Room;
+}
+
+macro_rules! messages {
+    ($($receiver:ident($content:ty),)*) => {
+        #[derive(Debug, Clone)]
+        pub enum Message {
+            $($receiver($content),)*
+            /// A message that is unchanged since release 0.1.0.
+            Plain(Body),
+        }
+        impl Message {
+            pub(super) fn is_for(&self, receiver: Room) -> bool {
+                match self {
+                    $(Message::$receiver(_) => receiver == Room::$receiver,)*
+                    Message::Plain(_) => true,
+                }
+            }
+        }
+        $(impl From<$content> for Message {
+            fn from(content: $content) -> Message {
+                Message::$receiver(content)
+            }
+        }
+        impl Addressed for $content {
+            const RECEIVER: Room = Room::$receiver;
+        })*
+    };
+}
+
+messages! {
+    Attributes(ToAttributes),
+    Clients(ToClients),
+    Controller(ToController),
+    Executor(ToExecutor),
+    Fencer(ToFencer),
+    Messaging(ToMessaging),
+    Observer(ToObserver),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToAttributes {
+    /// The peers on these nodes have exited, but the nodes are still members. Precedes the group view without them.
+    PeersExited(Vec<NodeId>),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToClients {
+    /// This local subsystem is not running, and will not answer its pending requests.
+    SubsystemDown(Room),
+    /// This local subsystem receives messages from now on.
+    SubsystemUp(Room),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToController {
+    /// Sent when the controller starts, and on each change.
+    Tenures(Summary),
+    /// The answer to [`TenureRequest::Sync`].
+    Synced(u64),
+    /// Claims of this node were forcibly released.
+    ClaimsRevoked(NodeId),
+    /// From the DC: execute an action. It has no terms if it needs no claim, or if either node runs release 0.1.0.
+    Invoke { action: ActionRequest, terms: Option<Terms> },
+    /// From the executor: an operation did not run, because its claim was refused.
+    OperationRefused { place: ExecutorPlace, operation: Operation, refusal: Refusal },
+    /// To the DC: the action with this transition key did not run, because its claim was refused.
+    ActionRefused { key: String, refusal: Refusal },
+    /// From the DC: check whether a claim is stale. `may_run` lets the controller execute `probe` itself, on a node
+    /// where the scheduler would not schedule one.
+    Reprobe { probe: ActionRequest, may_run: bool },
+    /// From the host of a remote node's connection: how a resource was started there, or `None` once it has stopped.
+    RemoteDefinition { node: String, resource: String, definition: Option<Definition> },
+    /// From the DC: probe this resource, which is no longer configured, if the node has started it.
+    ProbeDeleted(String),
+    /// From a client to its controller, and from there to the DC: a cleanup begins, or the CIB shows all its effects.
+    /// The DC does not run the scheduler in between. `session` identifies the client on its node.
+    Cleanup { session: u64, is_complete: bool },
+}
+
+#[derive(Debug, Clone)]
+pub enum ToExecutor {
+    /// Run an operation. If it needs a claim but has no terms, the strictest apply.
+    Execute { place: ExecutorPlace, operation: Operation, terms: Option<Terms> },
+    /// The current position in the history of claims. Sent when the executor starts, and whenever a claim changes
+    /// that it may release.
+    Progress(Stamp),
+    /// The answer to the [`TenureRequest::Claim`] with this transition key.
+    Decided { key: String, refusal: Option<Refusal> },
+}
+
+#[derive(Debug, Clone)]
+pub enum ToFencer {
+    /// Sent when the fencer starts, and on each change.
+    Tenures(Summary),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToMessaging {
+    Tenure(TenureRequest),
+    /// An event for this node's record, or a query of the records.
+    Events(Box<exchange::Message>),
+    /// From the fencer: the cluster nodes in the CIB.
+    ListedNodes(Vec<NodeName>),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToObserver {
+    /// The answer to [`TenureRequest::Sync`].
+    Synced(u64),
+    /// The answer to [`TenureRequest::List`].
+    Listing(Listing),
+    /// The answer to a query of the records.
+    Events(Box<exchange::Message>),
+}
+
+/// The agent and parameters with which a resource was started or found running on a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Definition {
+    /// The resource agent.
+    pub agent: AgentName,
+    /// The instance attributes.
+    pub parameters: HiddenValues,
+    /// Whether an administrator has erased the resource's history since.
+    pub is_cleaned_up: bool,
+    /// Whether a stop has failed since.
+    pub has_failed_stop: bool,
+}
+
+impl ToController {
+    pub(super) fn may_come_from(&self, sender: Room) -> bool {
+        match self {
+            Self::Tenures(_) | Self::Synced(_) | Self::ClaimsRevoked(_) => {
+                sender == Room::Messaging
+            }
+            Self::OperationRefused { .. } => sender == Room::Executor,
+            Self::Invoke { terms, .. } => terms.is_none() || sender == Room::Controller,
+            Self::ActionRefused { .. }
+            | Self::Reprobe { .. }
+            | Self::RemoteDefinition { .. }
+            | Self::ProbeDeleted(_) => sender == Room::Controller,
+            Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
+        }
+    }
+}
+
+impl ToExecutor {
+    pub(super) fn may_come_from(&self, sender: Room) -> bool {
+        match self {
+            Self::Execute { .. } => sender == Room::Controller,
+            Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Outputs {
+    /// Sends a message to its receiver on this node.
+    pub fn send<M: Addressed>(&mut self, message: M) {
+        match M::RECEIVER {
+            // Every wiring hands `Target::All` to its messaging layer, which keeps these on the node.
+            Room::Messaging => self.broadcast(message),
+            receiver => self.push(Target::Here(receiver), message.into()),
+        }
+    }
+
+    pub fn send_to<M: Addressed>(&mut self, node: NodeId, message: M) {
+        self.push(Target::Node(node, M::RECEIVER), message.into());
+    }
+
+    /// Sends a message to its receiver on all nodes, including this one, in total order.
+    pub fn broadcast<M: Addressed>(&mut self, message: M) {
+        self.push(Target::All(M::RECEIVER), message.into());
+    }
+
+    /// Sends an event to this node's record.
+    pub fn record(&mut self, event: Event) {
+        self.send(ToMessaging::Events(Box::new(exchange::Message::Record(event))));
+    }
+
+    fn push(&mut self, to: Target, message: Message) {
+        self.envelopes.extend(message.into_body().map(|body| (to, body)));
+    }
+}
