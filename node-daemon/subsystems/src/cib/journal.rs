@@ -1,6 +1,6 @@
 //! The on-disk CIB journal: the changes since the last full write of the CIB.
 //!
-//! The header identifies the base CIB by its digest and holds its certificate (last quorate version). Each record holds
+//! The header identifies the base CIB by its digest and holds its [`Certificate`]. Each record holds
 //! a patch with its length and digest, and the certificate of the resulting CIB. A record torn by a crash is therefore
 //! detected, and ends the journal. A record without a patch only updates the certificate.
 //!
@@ -44,7 +44,7 @@ impl Record {
         Some(Record { patch: without_status(patch)?, certificate })
     }
 
-    /// A record that updates only the CIB's certificate (last quorate version).
+    /// A record that updates only the CIB's [`Certificate`].
     pub fn certified(certificate: Certificate) -> Record {
         Record { patch: String::new(), certificate }
     }
@@ -219,7 +219,7 @@ fn continued(bytes: &[u8], header: &str, file: usize) -> Option<Found> {
 }
 
 /// Applies the readable records of the journal in `directory` to the CIB `base`. Returns the resulting CIB, its
-/// certificate (last quorate version), and the journal's identity.
+/// [`Certificate`], and the journal's identity.
 pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certificate, Turn) {
     let files = [0, 1].map(|file| read(directory, file).unwrap_or_default());
     let highest = files.iter().filter_map(|bytes| number(bytes)).max().unwrap_or(0);

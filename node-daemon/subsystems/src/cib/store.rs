@@ -52,7 +52,7 @@ pub enum LoadError {
 /// The result of loading the CIB from a store.
 #[derive(Debug)]
 pub enum Loaded {
-    /// The stored CIB and its certificate (last quorate version).
+    /// The stored CIB and its [`Certificate`].
     Found(Document, Certificate),
     /// There is no file: the node has never had a CIB.
     Nothing,
@@ -68,7 +68,7 @@ pub trait Store: Send {
     /// Starts persisting a CIB, without its status section. `patch` is the difference from the previous CIB.
     fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate);
 
-    /// Starts persisting a new certificate (last quorate version) for the most recently saved CIB.
+    /// Starts persisting a new [`Certificate`] for the most recently saved CIB.
     fn certify(&mut self, document: &Arc<Document>, certificate: Certificate);
 
     /// The number of calls to [`Store::save`] and [`Store::certify`] whose data is durable.
@@ -425,7 +425,7 @@ impl<D: Directory> CibFiles<D> {
         io::Error::new(error.kind(), format!("{}: {error}", self.directory.path().display()))
     }
 
-    /// Durably writes the full CIB, without its status section, and its certificate (last quorate version). Starts an
+    /// Durably writes the full CIB, without its status section, and its [`Certificate`]. Starts an
     /// empty journal.
     ///
     /// # Errors
