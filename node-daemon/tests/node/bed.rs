@@ -182,6 +182,12 @@ impl Bed {
         std::fs::read_to_string(self.home(n).join("log")).unwrap_or_default()
     }
 
+    /// The log is written in the background, so a line may appear after its effect.
+    #[track_caller]
+    pub fn until_logged(&self, n: u32, text: &str) {
+        wait_until(text, || self.log(n).contains(text));
+    }
+
     #[track_caller]
     pub fn until(&self, what: &str, reached: impl Fn() -> bool) {
         wait_until(what, reached);

@@ -199,7 +199,7 @@ fn a_killed_node_ends_at_once_and_the_others_find_it_gone() {
     assert_ne!(second.wait(), 0);
     assert!(bed.log(2).contains("Killed by node 1 : Killed by corosync-cfgtool"));
     bed.until("the other one finds it gone", || members(&bed, 1) == [1]);
-    assert!(bed.log(1).contains("Failed to receive the leave message. failed: 2"));
+    bed.until_logged(1, "Failed to receive the leave message. failed: 2");
     let error = "Could not kill node (error = CS_ERR_NOT_EXIST)\n";
     assert_eq!(kill("2"), ("Killing node 2\n".to_owned(), error.to_owned(), Some(1)));
 }

@@ -13,7 +13,7 @@ fn a_node_is_added_and_the_key_changed_without_a_new_ring() {
     let _nodes = [bed.start(1), bed.start(2)];
     bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
     let primary = "This node is within the primary component and will provide service.";
-    assert!(bed.log(1).contains(primary), "operators look for it");
+    bed.until_logged(1, primary);
     let ring = bed.status(1).unwrap()["ring"].clone();
     for n in 1..=3 {
         bed.configure(n, 3, 2, "  config_version: 2\n  token: 4000\n");

@@ -91,7 +91,7 @@ fn waiting_for_all_ends_by_order() {
     bed.until("both are quorate", || (1..=2).all(|n| bed.is(n, 2, 3)));
     assert_eq!(bed.ring(2, &["status"]).status.code(), Some(0), "quorate");
     let by = "wait_for_all_status reset by user on node 1.";
-    assert!((1..=2).all(|n| bed.log(n).contains(by)), "operators look for it");
+    (1..=2).for_each(|n| bed.until_logged(n, by));
 }
 
 #[test]
