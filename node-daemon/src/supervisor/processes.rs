@@ -1,6 +1,6 @@
 //! Runs each subsystem in its own process, which isolates crashes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -168,7 +168,7 @@ fn start(
     if !taken_over {
         family.start(Room::Controller)?;
         // The watchdog is armed, so news must stay queued for `watch`.
-        wait_for(&socket::marker(&node.state, Room::Controller))?;
+        wait_for(&socket::marker(&node.state, Room::Controller), || false)?;
     }
     pulse::watch(node.id, &node.state, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
@@ -219,10 +219,10 @@ fn begun(news: &Receiver<News>, path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits for a file that says that a process has begun.
-fn wait_for(path: &Path) -> io::Result<()> {
+/// Waits for the marker file of a started process, unless `is_cancelled`.
+fn wait_for(path: &Path, mut is_cancelled: impl FnMut() -> bool) -> io::Result<()> {
     let end = Instant::now() + BEGIN;
-    while !path.exists() {
+    while !path.exists() && !is_cancelled() {
         if Instant::now() > end {
             return Err(io::Error::other(format!(
                 "timeout waiting for {} to appear",
@@ -242,8 +242,11 @@ fn watch(
 ) -> io::Result<u8> {
     let mut stopping = false;
     let mut restarts: BTreeMap<Room, u32> = BTreeMap::new();
+    let mut deferred = VecDeque::new();
     loop {
-        let Ok(news) = receiver.recv() else { return Ok(1) };
+        let Some(news) = deferred.pop_front().or_else(|| receiver.recv().ok()) else {
+            return Ok(1);
+        };
         match news {
             News::Stop => {
                 stopping = true;
@@ -263,6 +266,11 @@ fn watch(
             News::Ended(Room::Controller, Ending::Done) => {
                 if let Some(guard) = guard {
                     guard.release();
+                }
+                for news in deferred {
+                    if let News::Ended(room, _) = news {
+                        family.forget(room);
+                    }
                 }
                 let code = stop_rest(family, receiver);
                 if code == 0 {
@@ -305,7 +313,11 @@ fn watch(
                 let there = socket::marker(&node.state, room);
                 let _ = std::fs::remove_file(&there);
                 family.start(room)?;
-                wait_for(&there)?;
+                // A subsystem also exits when it loses messaging, and that exit may be noticed first.
+                wait_for(&there, || {
+                    deferred.extend(receiver.try_iter());
+                    deferred.iter().any(|news| matches!(news, News::Ended(Room::Messaging, _)))
+                })?;
                 if stopping && room == Room::Controller {
                     // The former one was told to move everything away.
                     family.signal(room, Signal::TERM);

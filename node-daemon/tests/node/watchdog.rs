@@ -226,6 +226,20 @@ fn an_end_out_of_order_leaves_it_armed() {
 }
 
 #[test]
+fn the_loss_of_messaging_is_noticed_while_a_subsystem_restarts() {
+    let bed = Bed::new();
+    bed.configure(1, 1, 1, "");
+    let node = Node { supervisor: bed.spawn(PROGRAM, 1, "--log-file $LAB_HOME/log"), bed };
+    node.until_logged(") started");
+    let messaging = node.subsystem("messaging");
+    messaging.signal(Signal::STOP);
+    node.subsystem("attributes").signal(Signal::KILL);
+    node.until_logged("restarting attributes");
+    messaging.signal(Signal::KILL);
+    assert_eq!(node.end(), 102);
+}
+
+#[test]
 #[ignore = "needs strace"]
 fn a_node_that_fences_itself_is_not_fed_any_more() {
     need_strace();
