@@ -1,5 +1,7 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use crate::Code;
@@ -12,6 +14,8 @@ pub struct Assessment {
     pub health: Health,
     /// One line for each area that was checked.
     pub summary: Vec<Summary>,
+    /// Where the top-level resources run; empty if that is unknown.
+    pub resources: Vec<Placement>,
     /// The most severe first; among equals, causes before their effects.
     pub findings: Vec<Finding>,
     /// The areas about which `health` says nothing.
@@ -66,6 +70,20 @@ pub struct Summary {
     pub area: &'static str,
     /// Such as `3 of 3 votes, 2 needed`.
     pub text: String,
+}
+
+/// Where a resource runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Placement {
+    /// Its id.
+    pub resource: String,
+    /// `running`, `partial`, `starting`, `stopping`, `failed`, `stopped` or `unknown`.
+    pub state: &'static str,
+    /// The nodes on which any part of it is active.
+    pub nodes: BTreeSet<String>,
+    /// Those on which it is promoted.
+    pub promoted: BTreeSet<String>,
 }
 
 /// Something that needs attention.

@@ -14,7 +14,7 @@ pub mod serving;
 #[cfg(test)]
 mod tests;
 
-pub use assessment::{Assessment, Finding, Fix, Health, Severity, Summary};
+pub use assessment::{Assessment, Finding, Fix, Health, Placement, Severity, Summary};
 pub use checks::{ROLL_SUMMARY, assess};
 pub use code::Code;
 pub use facts::{

@@ -305,21 +305,21 @@ fn nodes_votes_and_links() {
             c.leave(1, LOST);
             c.facts.fencing = Probe::Known(vec![fenced("bert", FenceState::Failed(Some("no route".into())))]);
         }, &[(Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, QuorumAtRisk)],
-            &["no route", "$ stonith_admin --confirm bert", "web was running on the lost node bert", "once bert is fenced. $ \n"]),
+            &["no route", "$ understudy node confirm-down bert", "web was running on the lost node bert", "once bert is fenced. $ \n"]),
         ("being fenced", |c| { c.leave(2, LOST); c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending)]) },
             &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["in progress. $ stonith_admin --history cleo --verbose"]),
         ("lost, and fencing has not begun", |c| c.leave(2, LOST),
             &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &["is fenced. $ stonith_admin --history cleo --verbose"]),
         ("lost, and no quorum", |c| { c.root = r#"have-quorum="0" dc-uuid="1""#; c.leave(1, DOWN); c.leave(2, LOST) },
             &[(Critical, NoQuorum), (Critical, NodeUnclean), (Critical, ResourceStopped), (Warning, NodeOffline)],
-            &["run `understudy ring expected 1`, then `stonith_admin --confirm NODE` for each", "no quorum. $ corosync-quorumtool -s"]),
+            &["run `understudy node confirm-down bert cleo`", "no quorum. $ understudy ring status"]),
         ("a device has left the lost node", |c| { c.history.push(("cleo", "power", "start", 0)); c.leave(2, LOST) },
             &[(Critical, NodeUnclean), (Warning, QuorumAtRisk)], &[]),
         ("fencing fails without quorum", |c| {
             c.leave(2, LOST);
             c.ring().quorate = false;
             c.facts.fencing = Probe::Known(vec![fenced("cleo", FenceState::Pending), fenced("cleo", FenceState::Failed(None))]);
-        }, &[(Critical, NoQuorum), (Critical, NodeUnclean)], &["attempt failed. `why` shows the fence agent's error. $ corosync-quorumtool -s"]),
+        }, &[(Critical, NoQuorum), (Critical, NodeUnclean)], &["attempt failed. `why` shows the fence agent's error. $ understudy ring status"]),
         ("controller lost without fencing", |c| {
             c.options.push(("stonith-enabled", "false"));
             c.states[2] = r#"in_ccm="true" crmd="offline" join="down" expected="member""#;
@@ -331,7 +331,7 @@ fn nodes_votes_and_links() {
             &[(Critical, NoQuorum)], &[]),
         ("wait_for_all", |c| { c.pair().needed = 1; c.leave(1, DOWN); c.ring().quorate = false; c.ring().wait_for_all = true },
             &[(Critical, NoQuorum), (Warning, NodeOffline)],
-            &["wait_for_all", "run `understudy ring cancel-wait-for-all`, then `stonith_admin --confirm bert`."]),
+            &["wait_for_all", "run `understudy node confirm-down bert`."]),
         ("two nodes", |c| { c.pair(); }, &[(Warning, QuorumAtRisk)], &[]),
         ("two_node", |c| c.pair().needed = 1, &[], &[]),
         ("tie-breaker", |c| c.pair().tie_breaker = true, &[], &["may lose quorum", "the votes of anna."]),
@@ -350,7 +350,7 @@ fn nodes_votes_and_links() {
         ("peer runs messaging only", |c| { c.states[2] = DOWN; c.history.retain(|one| one.0 != "cleo") },
             &[(Warning, NodeOffline)], &["its resource manager does not"]),
         ("standby", |c| c.attributes.push(("cleo", "standby", "on")), &[(Warning, NodeStandby)],
-            &["$ crm_attribute --node cleo --name standby --delete --lifetime reboot"]),
+            &["$ understudy node online cleo"]),
         ("node maintenance", |c| c.attributes.push(("bert", "maintenance", "true")), &[(Warning, Maintenance)], &[]),
         ("health", |c| { c.options.push(("node-health-strategy", "migrate-on-red")); c.attributes.push(("cleo", "#health-disk", "red")) },
             &[(Warning, NodeUnhealthy)], &[]),
@@ -394,9 +394,9 @@ fn resources_and_settings() {
     check(&[
         ("banned everywhere", |c| { c.stop("web"); c.ban("cli-ban", "web", &NODES[..1]); c.ban("never", "web", &NODES[1..]) },
             &[(Critical, ResourceStopped), (Warning, LeftoverConstraint), (Warning, NoNode)],
-            &["web runs nowhere because", "never-web-on-bert", "$ crm_resource --clear --resource web --node anna"]),
+            &["web runs nowhere because", "never-web-on-bert", "$ understudy resource clear web --node anna"]),
         ("failed monitor", |c| c.history.push(("bert", "web", "monitor", 7)), &[(Critical, ResourceFailed)],
-            &["web has failed on bert", "disk full", "$ crm_resource --cleanup --resource web"]),
+            &["web has failed on bert", "disk full", "$ understudy resource cleanup web"]),
         ("one failed instance", |c| c.history.push(("bert", "db", "monitor", 1)), &[(Warning, ResourceFailed)], &[]),
         ("recovered", |c| { c.history.push(("cleo", "web", "stop", 0)); c.attributes.push(("cleo", "fail-count-web#monitor_10000", "2")) },
             &[(Warning, OperationFailed)], &["2 on cleo"]),
@@ -410,7 +410,7 @@ fn resources_and_settings() {
             c.history.extend(NODES.iter().flat_map(|n| [(*n, "web", "start", 1), (*n, "web", "stop", 0)]));
             c.attributes.extend(NODES.map(|n| (n, "fail-count-web#start_0", "INFINITY")));
         },
-            &[(Critical, ResourceStopped), (Warning, OperationFailed)], &["(its fail count is INFINITY). $ crm_resource --cleanup --resource web"]),
+            &[(Critical, ResourceStopped), (Warning, OperationFailed)], &["(its fail count is INFINITY). $ understudy resource cleanup web"]),
         ("failed stop", |c| { c.options.push(("fencing-enabled", "false")); c.history.push(("bert", "web", "stop", 1)) },
             &[(Critical, ResourceBlocked), (Warning, FencingDisabled)], &["Its stop on bert failed"]),
         ("active twice", |c| c.history.push(("cleo", "web", "start", 0)), &[(Critical, ResourceMultipleActive)], &["on bert, cleo"]),
@@ -419,7 +419,7 @@ fn resources_and_settings() {
         ("clone banned from a node", |c| { c.ban("never", "dbs", &NODES[2..]); c.history.retain(|one| one.0 != "cleo") },
             &[], &["runs 2 of 3 instances", "never-dbs-on-cleo"]),
         ("disabled", |c| { c.stop("db"); c.meta("dbs", "target-role", "Stopped") }, &[],
-            &["$ crm_resource -r dbs --meta -p target-role -v Started"]),
+            &["$ understudy resource start dbs"]),
         ("unmanaged", |c| c.meta("web", "is-managed", "false"), &[(Warning, ResourceUnmanaged)], &["-p is-managed -v true"]),
         ("maintenance mode", |c| c.options.push(("maintenance-mode", "true")), &[(Warning, Maintenance)], &[]),
         ("stop all", |c| { c.history.clear(); c.options.push(("stop-all-resources", "true")) }, &[(Warning, StopAllResources)], &[]),

@@ -69,10 +69,10 @@ impl RefusedAction {
             }
             Obstacle::Unfenced { holder } => (
                 format!("If {holder} cannot be fenced, power it off, then"),
-                vec!["stonith_admin", "--confirm", holder],
+                vec![program, "node", "confirm-down", holder],
             ),
             Obstacle::NoQuorum => {
-                ("Restore quorum. Show the votes".to_owned(), vec!["corosync-quorumtool", "-s"])
+                ("Restore quorum. Show the votes".to_owned(), vec![program, "ring", "status"])
             }
             Obstacle::Other => ("Show the tenures and claims".to_owned(), vec![program, "claims"]),
         }

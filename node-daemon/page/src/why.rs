@@ -139,13 +139,12 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
         "standby" => "it is a member, but may not run resources",
         _ => "it is a member and may run resources",
     };
-    let attribute = |attribute: &str| {
-        let words = ["crm_attribute", "--node", name, "--name", attribute, "--delete"];
-        remedy(format!("Take {name} out of {attribute}"), &words)
+    let end = |noun, verb| {
+        remedy(format!("Take {name} out of {}", node.state), &["understudy", noun, verb, name])
     };
     let remedies = match node.state {
-        "standby" => vec![attribute("standby")],
-        "maintenance" => vec![attribute("maintenance")],
+        "standby" => vec![end("node", "online")],
+        "maintenance" => vec![end("maintenance", "off")],
         "offline" => vec![remedy(
             format!("Start the cluster, on {name}"),
             &["systemctl", "start", "understudy"],
@@ -154,7 +153,7 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
             format!(
                 "Confirm the fencing manually, only after verifying that {name} is powered off"
             ),
-            &["stonith_admin", "--confirm", name],
+            &["understudy", "node", "confirm-down", name],
         )],
         _ => Vec::new(),
     };
@@ -258,7 +257,7 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
             continue;
         }
         points.push(point);
-        let words = ["crm_resource", "--cleanup", "--resource", &row.name, "--node", &failure.node];
+        let words = ["understudy", "resource", "cleanup", &row.name, "--node", &failure.node];
         let forget = remedy(
             format!("Clean up the failure on {} after fixing its cause", failure.node),
             &words,
@@ -268,14 +267,16 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
         }
     }
     let has = |sign: &str| family.iter().any(|row| row.signs.contains(&sign));
-    let meta = |name| ["crm_resource", "--resource", id, "--meta", "--delete-parameter", name];
     if has("disabled") {
         points.push("its target-role keeps it stopped, or unpromoted".to_owned());
-        remedies.push(remedy("Let it run again", &meta("target-role")));
+        remedies.push(remedy("Let it run again", &["understudy", "resource", "start", id]));
     }
     if has("unmanaged") {
         points.push("it is not managed: the cluster leaves it alone".to_owned());
-        remedies.push(remedy("Let the cluster manage it again", &meta("is-managed")));
+        remedies.push(remedy(
+            "Let the cluster manage it again",
+            &["understudy", "maintenance", "off", id],
+        ));
     }
     if has("blocked") {
         points.push(
@@ -293,7 +294,7 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
             ));
             remedies.push(remedy(
                 "Remove the constraints left by manual moves and bans",
-                &["crm_resource", "--clear", "--resource", id],
+                &["understudy", "resource", "clear", id],
             ));
         }
     }

@@ -73,7 +73,7 @@ fn why_names_constraint_failure_and_remedy() {
     board.show(shop_with(7), now());
     let (_, why) = ask(address, "/api/why", &json!({"id": "web"}));
     assert_eq!(why["points"][0], "monitor of web failed on anna (exit code 7): no process");
-    assert_eq!(why["remedies"][0]["command"], "crm_resource --cleanup --resource web --node anna");
+    assert_eq!(why["remedies"][0]["command"], "understudy resource cleanup web --node anna");
     assert!(why["steps"].to_string().contains("web_stop_0 on anna"), "{why}");
     let (_, node) = ask(address, "/api/why", &json!({"id": "anna"}));
     assert_eq!(node["kind"], "node");

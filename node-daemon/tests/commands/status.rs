@@ -110,3 +110,13 @@ fn under_its_link_the_binary_calls_itself_understudy() {
         assert!(text.contains("understudy") && !text.contains("node-daemon"), "{words}: {text}");
     }
 }
+
+#[test]
+fn it_shows_what_runs_where() {
+    let (_, text) = run(SHOP, &["status", "cib.xml"]);
+    assert!(text.contains("storage      running on anna, bert, cleo\n"), "{text}");
+    let json: serde_json::Value =
+        serde_json::from_str(&run(SHOP, &["status", "cib.xml", "--json"]).1).unwrap();
+    let shop = serde_json::json!({"resource": "shop", "state": "running", "nodes": ["bert"], "promoted": []});
+    assert_eq!(json["resources"][0], shop);
+}

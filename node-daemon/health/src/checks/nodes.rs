@@ -106,7 +106,10 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
     );
     let finding = finding(&reason);
     if needs_quorum {
-        return finding.fix("Restore quorum first. Show the votes", &quorum::VOTES);
+        return finding.fix(
+            "Restore quorum first. Show the votes",
+            &quorum::ring_status(cluster.facts.program),
+        );
     }
     if failure.is_none() && !fencing::has_no_means(cluster) {
         return finding
@@ -115,7 +118,7 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
     let advice = format!(
         "Repair fencing. As a last resort, after you have verified that {name} is powered off"
     );
-    finding.fix(advice, &["stonith_admin", "--confirm", name])
+    finding.fix(advice, &[cluster.facts.program, "node", "confirm-down", name])
 }
 
 fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
@@ -123,27 +126,25 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
     let finding = |code, state: &str, reason: &str| {
         Finding::new(Warning, code, name, format!("Node {name} is {state}"), reason)
     };
-    let end = |finding: Finding, attribute: &str| {
-        let words = ["crm_attribute", "--node", name, "--name", attribute, "--delete"];
-        let transient = is_transient(cluster, node, attribute).then_some(["--lifetime", "reboot"]);
-        finding.fix(
-            "When the work is done",
-            &words.into_iter().chain(transient.into_iter().flatten()).collect::<Vec<_>>(),
-        )
+    let program = cluster.facts.program;
+    let end = |finding: Finding, noun, verb| {
+        finding.fix("When the work is done", &[program, noun, verb, name])
     };
     Some(match node {
         NodeStatus { maintenance: true, .. } => {
             let reason = "Its resources are neither monitored nor recovered.";
-            end(finding(Code::Maintenance, "in maintenance", reason), "maintenance")
+            end(finding(Code::Maintenance, "in maintenance", reason), "maintenance", "off")
         }
         NodeStatus { standby_onfail: true, .. } => {
             finding(Code::NodeStandby, "in standby", "An operation with on-fail=standby failed.")
-                .fix("Once the cause is fixed", &["crm_resource", "--cleanup", "--node", name])
+                .fix("Once the cause is fixed", &[program, "resource", "cleanup", "--node", name])
         }
         // The scheduler also puts a joining node in standby.
-        NodeStatus { standby: true, pending: false, .. } => {
-            end(finding(Code::NodeStandby, "in standby", "It may not run resources."), "standby")
-        }
+        NodeStatus { standby: true, pending: false, .. } => end(
+            finding(Code::NodeStandby, "in standby", "It may not run resources."),
+            "node",
+            "online",
+        ),
         NodeStatus { online: true, health: "red", .. } => finding(
             Code::NodeUnhealthy,
             "unhealthy",
@@ -152,13 +153,6 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
         .fix("Show the attributes", &["cibadmin", "--query", "--xpath", HEALTH]),
         _ => return None,
     })
-}
-
-fn is_transient(cluster: &Cluster<'_>, node: &NodeStatus, attribute: &str) -> bool {
-    let states = cluster.cib.root().child("status").into_iter().flat_map(|all| all.children());
-    let own = states.filter(|state| state.xml_id() == Some(&node.id));
-    let pairs = own.filter_map(|state| state.child("transient_attributes"));
-    super::value_of(pairs.flat_map(|set| set.descendants()), attribute).is_some()
 }
 
 pub(super) fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Option<String> {

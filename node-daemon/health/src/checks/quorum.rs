@@ -7,18 +7,20 @@ use super::{Cluster, JOURNAL, counted, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
 use crate::{Code, Facts, Finding, Host, Link, Membership};
 
-pub(super) const VOTES: [&str; 2] = ["corosync-quorumtool", "-s"];
+pub(super) fn ring_status(program: &str) -> [&str; 3] {
+    [program, "ring", "status"]
+}
 
 pub(super) fn check(membership: &Membership, facts: &Facts, out: &mut Vec<Finding>) {
     if membership.forming {
         let reason = "A node joined or was lost. Votes and members may be out of date.";
         let title = "A new membership is forming";
         let finding = Finding::new(Unknown, Code::MembershipForming, "quorum", title, reason);
-        out.push(finding.fix("If this lasts, check the links", &["corosync-cfgtool", "-s"]));
+        out.push(finding.fix("If this lasts, check the links", &ring_status(facts.program)));
     }
     out.extend(if membership.quorate {
         let votes = facts.environment.votes.clone().or_else(|| implied_votes(membership));
-        votes.and_then(|votes| at_risk(membership, &votes))
+        votes.and_then(|votes| at_risk(membership, &votes, facts.program))
     } else if facts.host == Host::RejectsPeers {
         Some(wrong_key())
     } else {
@@ -41,7 +43,7 @@ pub(super) fn check_recorded(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let facts = &cluster.status.facts;
     if cluster.facts.membership.known().is_none() && !facts.quorate {
         let reason = format!("The CIB records it; no-quorum-policy is {}.", facts.no_quorum_policy);
-        out.push(no_quorum(reason).fix("Show the votes", &VOTES));
+        out.push(no_quorum(reason).fix("Show the votes", &ring_status(cluster.facts.program)));
     }
 }
 
@@ -67,7 +69,7 @@ fn lost(membership: &Membership, program: &str) -> Finding {
         (false, false) => "It does not continue the last partition that had quorum.".to_owned(),
     };
     if absent.is_empty() {
-        return no_quorum(cause).fix("Show the votes", &VOTES);
+        return no_quorum(cause).fix("Show the votes", &ring_status(program));
     }
     let steps = without_absent(membership, &absent, program).unwrap_or_default();
     let repair = if steps.is_empty() { "Repair" } else { "Otherwise repair" };
@@ -77,21 +79,17 @@ fn lost(membership: &Membership, program: &str) -> Finding {
     )
 }
 
-/// The steps to go on without the absent nodes. They are not the finding's fix, because they cause a split brain if
+/// How to go on without the absent nodes. This is not the finding's fix, because it causes a split brain if
 /// those nodes are running.
 fn without_absent(membership: &Membership, absent: &[&str], program: &str) -> Option<String> {
     let Membership { votes, needed, wait_for_all, .. } = *membership;
-    let steps = [
-        wait_for_all.then(|| format!("`{program} ring cancel-wait-for-all`")),
-        (votes < needed).then(|| format!("`{program} ring expected {votes}`")),
-    ];
-    let steps =
-        steps.into_iter().flatten().reduce(|first, next| format!("{first}, then {next}"))?;
-    let (node, each) = if let [node] = absent { (*node, "") } else { ("NODE", " for each") };
-    Some(format!(
-        " To go on without the absent nodes, verify that they are powered off and run {steps}, then \
-         `stonith_admin --confirm {node}`{each}."
-    ))
+    (wait_for_all || votes < needed).then(|| {
+        format!(
+            " To go on without the absent nodes, verify that they are powered off and run \
+             `{program} node confirm-down {}`.",
+            absent.join(" ")
+        )
+    })
 }
 
 /// The settings under which messaging would report this membership, for a caller that passes none.
@@ -116,7 +114,7 @@ fn implied_votes(ring: &Membership) -> Option<Votes> {
 }
 
 /// The loss of the only member is no matter of quorum, so it is not reported.
-fn at_risk(membership: &Membership, votes: &Votes) -> Option<Finding> {
+fn at_risk(membership: &Membership, votes: &Votes, program: &str) -> Option<Finding> {
     let nodes = &membership.nodes;
     let members = nodes.iter().filter(|node| node.votes.is_some());
     let before: Vec<String> = members.map(|node| node.name.clone()).collect();
@@ -150,7 +148,10 @@ fn at_risk(membership: &Membership, votes: &Votes) -> Option<Finding> {
         true => "Add a node or a quorum device; two nodes can use two_node. Show the votes",
         false => "Restore the missing votes before any maintenance. Show the votes",
     };
-    Some(Finding::new(severity, Code::QuorumAtRisk, "quorum", title, reason).fix(advice, &VOTES))
+    Some(
+        Finding::new(severity, Code::QuorumAtRisk, "quorum", title, reason)
+            .fix(advice, &ring_status(program)),
+    )
 }
 
 /// Links to absent nodes are down as a matter of course.

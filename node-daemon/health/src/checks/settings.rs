@@ -13,18 +13,23 @@ use crate::Severity::{Critical, Note, Unknown, Warning};
 use crate::{Code, Finding, Fix, Probe};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
-    let switch = |code, name: &str, title: &str, reason: &str| {
-        let words = ["crm_attribute", "--name", name, "--update", "false"];
-        Finding::new(Warning, code, "cluster", title, reason).fix("When the work is done", &words)
+    let switch = |code, words: &[&str], title: &str, reason: &str| {
+        Finding::new(Warning, code, "cluster", title, reason).fix("When the work is done", words)
     };
     if cluster.status.facts.maintenance_mode {
         let title = "The cluster is in maintenance mode";
         let reason = "No resource is monitored or recovered.";
-        out.push(switch(Code::Maintenance, "maintenance-mode", title, reason));
+        out.push(switch(
+            Code::Maintenance,
+            &[cluster.facts.program, "maintenance", "off"],
+            title,
+            reason,
+        ));
     }
     if cluster.status.facts.stop_all_resources {
         let (title, reason) = ("All resources are disabled", "stop-all-resources is true.");
-        out.push(switch(Code::StopAllResources, "stop-all-resources", title, reason));
+        let words = ["crm_attribute", "--name", "stop-all-resources", "--update", "false"];
+        out.push(switch(Code::StopAllResources, &words, title, reason));
     }
     if let Some(summary) = cluster.option(ROLL_SUMMARY) {
         let (title, reason) = ("A roll is unfinished", format!("It is {summary}"));
@@ -109,7 +114,7 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
         }
         (Code::FencingDisabled, _) => fencing::disabled(cluster),
         (Code::NoFencing, _) => new("No fence device is configured", message)
-            .fix("Add one. List the agents", &["stonith_admin", "--list-installed"]),
+            .fix("Add one. List the agents", &[cluster.facts.program, "agent", "list", "stonith:"]),
         (Code::UnfenceableNode, _) => new(&format!("Node {subject} cannot be fenced"), message)
             .fix("Enable or correct a device, then verify", &["stonith_admin", "--list", subject]),
         _ => new(message, &format!("{remedy} If this is intended, suppress `{code}:{subject}`.")),
@@ -146,12 +151,12 @@ fn leftover(cluster: &Cluster<'_>, constraint: &Existing<'_>) -> Finding {
     };
     let title =
         format!("Constraint {id} is left from a manual {}", if is_ban { "ban" } else { "move" });
-    clear(Finding::new(severity, Code::LeftoverConstraint, id, title, reason), constraint)
+    clear(cluster, Finding::new(severity, Code::LeftoverConstraint, id, title, reason), constraint)
 }
 
 /// Adds the command that removes a move or a ban.
-pub(super) fn clear(finding: Finding, constraint: &Existing<'_>) -> Finding {
-    let mut words = vec!["crm_resource", "--clear", "--resource", constraint.resource];
+pub(super) fn clear(cluster: &Cluster<'_>, finding: Finding, constraint: &Existing<'_>) -> Finding {
+    let mut words = vec![cluster.facts.program, "resource", "clear", constraint.resource];
     words.extend(constraint.node.into_iter().flat_map(|node| ["--node", node]));
     finding.fix("Remove the constraint", &words)
 }

@@ -56,7 +56,7 @@ fn a_file_is_not_live_and_a_failure_is_explained_by_keyboard() {
     page.press("ArrowDown");
     page.press("Enter");
     page.shows("#why .lead", "Resource web has failed on anna. Its monitor on anna failed");
-    page.shows("#why", "crm_resource --cleanup --resource web --node anna");
+    page.shows("#why", "understudy resource cleanup web --node anna");
     page.has_focus(&row("web"));
     page.press("Tab");
     page.has_focus("#why");

@@ -21,46 +21,46 @@ const DB: &str = r#"add <clone id="dbs"><primitive id="db" class="ocf" provider=
 #[rustfmt::skip]
 fn of_resources() -> Vec<Case> {
     vec![
-        case("no-fencing fencing", "stonith_admin", "").shows("fence_lab"),
+        case("no-fencing fencing", "agent list", "").shows("fence_lab"),
         case("unfenceable-node n2", "stonith_admin", "device n1")
             .first("crm_resource -r power -p pcmk_host_list -v n1,n2; settle").shows("power").then("healthy"),
-        case("fence-device power", "target-role", "meta power target-role Stopped; settle"),
+        case("fence-device power", "resource start", "meta power target-role Stopped; settle"),
         case("fencing-disabled fencing", "crm_attribute", "option stonith-enabled false"),
         case("fencing-failed n2", "--cleanup", "fencing fails; ! stonith_admin --reboot n2 --timeout 3").first("fencing works"),
-        case("maintenance cluster", "crm_attribute", "option maintenance-mode true"),
-        case("maintenance n2", "crm_attribute", "crm_attribute -N n2 -n maintenance -v true"),
+        case("maintenance cluster", "maintenance off", "option maintenance-mode true"),
+        case("maintenance n2", "maintenance off", "crm_attribute -N n2 -n maintenance -v true"),
         case("stop-all-resources cluster", "crm_attribute", "option stop-all-resources true"),
-        case("node-standby n2", "crm_attribute", "crm_standby -N n2 -v on"),
-        case("node-standby n2", "crm_attribute", "crm_standby -N n2 -v on -l reboot").then("settle"),
-        case("node-standby n2", "--cleanup", "@n2 agent db stop").first("settle"),
+        case("node-standby n2", "node online", "crm_standby -N n2 -v on"),
+        case("node-standby n2", "node online", "crm_standby -N n2 -v on -l reboot").then("settle"),
+        case("node-standby n2", "resource cleanup", "@n2 agent db stop").first("settle"),
         case("node-unhealthy n1", "cibadmin", "option node-health-strategy migrate-on-red; attrd_updater -n '#health-disk' -U red")
             .shows("#health-disk.*red").then("attrd_updater -n '#health-disk' -D; healthy"),
-        case("leftover-constraint cli-ban-web-on-n1", "--clear", "crm_resource -r web --ban -N n1"),
-        case("leftover-constraint cli-prefer-web", "--clear", "settle; crm_resource -r web --move -N n1"),
-        case("resource-disabled web", "target-role", "meta web target-role Stopped"),
+        case("leftover-constraint cli-ban-web-on-n1", "resource clear", "crm_resource -r web --ban -N n1"),
+        case("leftover-constraint cli-prefer-web", "resource clear", "settle; crm_resource -r web --move -N n1"),
+        case("resource-disabled web", "resource start", "meta web target-role Stopped"),
         // Another agent makes `apply` stop `web` first. A policy from a pipe cannot be applied again.
         case("apply-unfinished cluster", "--unfinished", "settle; hold web.stop; understudy export | sed s/lab:App/lab:Service/ \
             | understudy apply - --yes --force >/dev/null 2>&1 & echo $! >/run/apply.pid; \
             until test -e /share/delayed/web.stop; kill -KILL $(</run/apply.pid); repair web.stop; settle").then("settle; healthy"),
-        case("resource-disabled dbs", "target-role", "meta dbs target-role Stopped"),
-        case("resource-unmanaged web", "is-managed", "meta web is-managed false"),
-        case("resource-unmanaged dbs", "maintenance", "meta dbs maintenance true"),
+        case("resource-disabled dbs", "resource start", "meta dbs target-role Stopped"),
+        case("resource-unmanaged web", "maintenance off", "meta web is-managed false"),
+        case("resource-unmanaged dbs", "maintenance off", "meta dbs maintenance true"),
         case("configuration-error cluster", "crm_verify", "meta web requires luck").shows("luck").then("meta web requires fencing"),
-        case("resource-stopped web", "--clear", "exclude web n1; crm_resource -r web --ban -N n2; settle"),
+        case("resource-stopped web", "resource clear", "exclude web n1; crm_resource -r web --ban -N n2; settle"),
         case("resource-stopped web", "--explain", "exclude web n2; settle").shows("not-n2"),
         case("resource-stopped web", "--wait", "hold web.start; delete not-n2").first("repair web.start").then("delete not-n1"),
         case("transition cluster", "--wait", "hold web.stop; exclude web n2").first("repair web.stop")
             .then("meta web target-role Stopped; delete not-n2; settle"),
-        case("resource-stopped web", "--cleanup", "fail web.start 1; meta web target-role Started; settle")
+        case("resource-stopped web", "resource cleanup", "fail web.start 1; meta web target-role Started; settle")
             .first("repair web.start").then("healthy; settle"),
-        case("operation-failed web", "--cleanup", "crm_resource -r web --fail -N n2").first("settle").then("settle"),
-        case("resource-blocked web", "crm_resource", "fail web.stop 1; meta web target-role Stopped")
+        case("operation-failed web", "resource cleanup", "crm_resource -r web --fail -N n2").first("settle").then("settle"),
+        case("resource-blocked web", "resource cleanup", "fail web.stop 1; meta web target-role Stopped")
             .first("repair web.stop; @n2 agent web stop").then("meta web target-role Started; healthy; settle"),
         // An unmanaged resource is not recovered, so only the command can resolve these two.
-        case("resource-failed web", "--cleanup", "meta web is-managed false; crm_resource -r web --fail -N n2").then("settle"),
-        case("resource-multiple-active web", "crm_resource", "agent web start; crm_resource -r web --refresh -N n1")
+        case("resource-failed web", "resource cleanup", "meta web is-managed false; crm_resource -r web --fail -N n2").then("settle"),
+        case("resource-multiple-active web", "resource cleanup", "agent web start; crm_resource -r web --refresh -N n1")
             .first("agent web stop").then("meta web is-managed true; healthy; settle"),
-        case("resource-blocked web", "crm_resource", "meta web multiple-active block; agent web start; crm_resource -r web --refresh -N n1")
+        case("resource-blocked web", "resource cleanup", "meta web multiple-active block; agent web start; crm_resource -r web --refresh -N n1")
             .first("agent web stop").then("meta web multiple-active stop_start; healthy"),
         case("resource-degraded dbs", "--explain", "exclude dbs n1; settle").shows("not-n1").then("delete not-n1"),
         case("resource-not-promoted dbs", "--explain", "meta dbs promotable true; settle")
@@ -86,19 +86,19 @@ fn of_nodes() -> Vec<Case> {
             @n2 systemctl stop --no-block understudy; until test -e /share/delayed/web.stop")
             .on("n2").shows("stop.* web|web.*Stopping").then("repair web.stop; @n2 systemctl stop understudy"),
         case("node-offline n2", "systemctl", "").on("n2").then("healthy"),
-        case("quorum-at-risk quorum", "quorumtool", "@n3 stop").shows(r"Total votes: +2\s+Quorum: +2"),
+        case("quorum-at-risk quorum", "ring status", "@n3 stop").shows(r"Total votes: +2\s+Quorum: +2"),
         case("no-quorum quorum", "journalctl", "@n3 understudy keygen --force; @n3 start")
             .seen_by("@n3 understudy status").on("n3").shows("another key").then("@n3 stop; @n3 cp /share/key /etc/corosync/authkey"),
-        case("no-quorum quorum", "quorumtool", "@n2 stop").seen_by("cibadmin -Q | understudy status -").shows("Total votes: +1"),
+        case("no-quorum quorum", "ring status", "@n2 stop").seen_by("cibadmin -Q | understudy status -").shows("Total votes: +1"),
         case("no-quorum quorum", "systemctl", "").on("n2"),
         case("node-offline n3", "systemctl", "").on("n3").then("healthy"),
         case("node-unclean n3", "journalctl", "option stonith-enabled false; @n3 supervisor STOP; @n3 crash controller")
             .first("@n3 supervisor CONT; until understudy status | grep '3 of 3 nodes'").on("n3").shows("controller.*(signal|KILL)")
             .then("settle; option stonith-enabled true"),
-        case("membership-forming quorum", "cfgtool", "fencing waits; @n3 firewall").shows(r"3:\s+disconnected").then("@n3 off"),
+        case("membership-forming quorum", "ring status", "fencing waits; @n3 firewall").shows(r"node 3 .*DISCONNECTED").then("@n3 off"),
         case("node-unclean n3", "--history", "until ls /share/power/*.request").shows("n3.*pending"),
-        case("node-unclean n3", "--confirm", "option stonith-max-attempts 1; fencing fails"),
-        case("node-unclean n2", "quorumtool", "@n2 off").shows("Total votes: +1"),
+        case("node-unclean n3", "confirm-down", "option stonith-max-attempts 1; fencing fails"),
+        case("node-unclean n2", "ring status", "@n2 off").shows("Total votes: +1"),
     ]
 }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use anstyle::{AnsiColor, Style};
-use cluster_health::{Assessment, Finding, Health, Severity};
+use cluster_health::{Assessment, Finding, Health, Placement, Severity};
 
 /// The width of the column with labels and severities.
 const MARGIN: usize = 11;
@@ -98,9 +98,21 @@ impl Lines {
 
 pub(super) fn render(assessment: &Assessment, size: Size) -> String {
     let mut lines = head(assessment, size.columns);
+    let mut unchecked = Lines::new(size.columns);
+    if !assessment.not_checked.is_empty() {
+        unchecked.paragraph(
+            ("unchecked", Style::new()),
+            &assessment.not_checked.join(", "),
+            Style::new(),
+        );
+    }
     let findings = &assessment.findings;
     // One row separates the findings, and one counts those left out.
-    let shown = select(findings, size.columns, size.rows.saturating_sub(lines.rows + 2));
+    let rows = size.rows.saturating_sub(lines.rows + unchecked.rows + 2);
+    let shown = select(findings, size.columns, rows);
+    let taken = shown.iter().map(|index| Lines::of(&findings[*index], size.columns).rows).sum();
+    lines.text += &placement(&assessment.resources, size.columns, rows.saturating_sub(taken));
+    lines.text += &unchecked.text;
     if !shown.is_empty() {
         lines.text.push('\n');
     }
@@ -142,10 +154,37 @@ fn head(assessment: &Assessment, columns: usize) -> Lines {
     for summary in &assessment.summary {
         lines.paragraph((summary.area, plain), &summary.text, plain);
     }
-    if !assessment.not_checked.is_empty() {
-        lines.paragraph(("unchecked", plain), &assessment.not_checked.join(", "), plain);
-    }
     lines
+}
+
+/// As many resources as fit into `rows`, and the count of the others.
+fn placement(resources: &[Placement], columns: usize, mut rows: usize) -> String {
+    const MAX_NAME: usize = 24;
+    let names = resources.iter().take(rows).map(|it| it.resource.chars().count());
+    let width = names.max().unwrap_or(0).min(MAX_NAME);
+    let mut text = String::new();
+    for (index, Placement { resource, state, nodes, promoted, .. }) in resources.iter().enumerate()
+    {
+        let primaries = promoted.iter().map(|node| format!("{node} (promoted)"));
+        let nodes = Vec::from_iter(primaries.chain(nodes.difference(promoted).cloned())).join(", ");
+        let on = if nodes.is_empty() { "" } else { " on " };
+        let mut lines = Lines::new(columns);
+        lines.paragraph(
+            ("", Style::new()),
+            &format!("{resource:width$}  {state}{on}{nodes}"),
+            Style::new(),
+        );
+        let left = resources.len() - index;
+        if lines.rows + usize::from(left > 1) > rows {
+            if index > 0 {
+                text += &format!("{:MARGIN$}and {left} more; use --all\n", "");
+            }
+            break;
+        }
+        rows -= lines.rows;
+        text += &lines.text;
+    }
+    text
 }
 
 /// The indices of the findings that fit, and at least one. Each kind of problem is shown once before any is repeated,

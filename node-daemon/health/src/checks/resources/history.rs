@@ -51,11 +51,11 @@ pub(super) fn past_failures(cluster: &Cluster<'_>, covered: &BTreeSet<&str>) -> 
         let reason = last.into_iter().chain(counts).collect::<Vec<_>>().join(" ");
         let title = format!("Resource {id} has recorded failures");
         Finding::new(Warning, Code::OperationFailed, id, title, reason)
-            .fix("Once the cause is fixed", &cleanup(id))
+            .fix("Once the cause is fixed", &cleanup(cluster, id))
     });
     findings.collect()
 }
 
-pub(super) fn cleanup(id: &str) -> [&str; 4] {
-    ["crm_resource", "--cleanup", "--resource", id]
+pub(super) fn cleanup<'w>(cluster: &Cluster<'w>, id: &'w str) -> [&'w str; 4] {
+    [cluster.facts.program, "resource", "cleanup", id]
 }

@@ -2,6 +2,7 @@
 
 mod devices;
 mod history;
+mod placement;
 mod refusals;
 mod state;
 
@@ -14,6 +15,7 @@ use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource,
 use policy_engine::{Options, Plan, plan};
 
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
+pub(super) use self::placement::placement;
 use self::state::{Shortfall, is_up, replicas, shortfall, wanted};
 use super::{Cluster, counted, listed, settings};
 use crate::Severity::{Critical, Note, Warning};
@@ -93,14 +95,14 @@ impl Checker<'_> {
             // A cleanup skips a resource without failures, so nothing would be probed again.
             if code != Code::ResourceFailed && nodes.len() > 1 {
                 let advice = "If this lasts, stop it by hand on all nodes but one, then";
-                let refresh = ["crm_resource", "--refresh", "--resource", id];
+                let refresh = [self.cluster.facts.program, "resource", "cleanup", id, "--refresh"];
                 return Some((finding.fix(advice, &refresh), primitive));
             }
             let advice = match code {
                 Code::ResourceBlocked => "Stop it there by hand and fix the cause, then",
                 _ => "Once the cause is fixed",
             };
-            Some((finding.fix(advice, &cleanup(id)), primitive))
+            Some((finding.fix(advice, &cleanup(self.cluster, id)), primitive))
         });
         faults.collect()
     }
@@ -181,14 +183,14 @@ impl Checker<'_> {
         let named: BTreeSet<String> = words.map(str::to_owned).collect();
         let constraints = moves::select(cluster.cib, None, None);
         if let Some(constraint) = constraints.iter().find(|one| named.contains(one.id)) {
-            return settings::clear(finding, constraint);
+            return settings::clear(cluster, finding, constraint);
         }
         let own = |id: &str| resource.instances().any(|one| one.primitive.as_str() == id);
         let mut failed = cluster.status.details.failures.iter().map(resource_of);
         if let Some(id) = failed.find(|id| named.contains(*id) || own(id))
             && finding.reason.contains("fail")
         {
-            return finding.fix("Once the cause is fixed", &cleanup(id));
+            return finding.fix("Once the cause is fixed", &cleanup(self.cluster, id));
         }
         let explain = [cluster.facts.program, "simulate", "-L", "--explain", &resource.id];
         finding.fix("Show the scores and constraints", &explain)
@@ -215,10 +217,6 @@ impl Checker<'_> {
 
 fn noun(primitive: &Instance) -> &'static str {
     if primitive.is_fence_device() { "Fence device" } else { "Resource" }
-}
-
-fn set_meta<'w>(id: &'w str, name: &'w str, value: &'w str) -> [&'w str; 8] {
-    ["crm_resource", "-r", id, "--meta", "-p", name, "-v", value]
 }
 
 /// The id to which a meta-attribute of a primitive is due: the whole resource's if that has it too.
@@ -249,7 +247,7 @@ fn disabled(cluster: &Cluster<'_>, resource: &Resource) -> Option<Finding> {
         title,
         format!("Its target-role is Stopped{consequence}."),
     );
-    Some(finding.fix("Enable it", &set_meta(id, "target-role", "Started")))
+    Some(finding.fix("Enable it", &[cluster.facts.program, "resource", "start", id]))
 }
 
 /// Maintenance of the cluster or of a node has a finding of its own.
@@ -262,20 +260,14 @@ fn unmanaged(cluster: &Cluster<'_>, resource: &Resource) -> Option<Finding> {
         !one.managed && !is_explained && !cluster.status.facts.maintenance_mode
     })?;
     let id = holder(resource, !resource.managed, primitive);
-    let (state, reason, fix) = match primitive.maintenance {
-        true => (
-            "in maintenance",
-            "It is neither monitored nor recovered.",
-            set_meta(id, "maintenance", "false"),
-        ),
-        false => {
-            ("unmanaged", "It is not recovered if it fails.", set_meta(id, "is-managed", "true"))
-        }
+    let (state, reason) = match primitive.maintenance {
+        true => ("in maintenance", "It is neither monitored nor recovered."),
+        false => ("unmanaged", "It is not recovered if it fails."),
     };
     let title = format!("{} {id} is {state}", noun(primitive));
     Some(
         Finding::new(Warning, Code::ResourceUnmanaged, id, title, reason)
-            .fix("When the work is done", &fix),
+            .fix("When the work is done", &[cluster.facts.program, "maintenance", "off", id]),
     )
 }
 
