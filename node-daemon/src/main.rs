@@ -11,8 +11,8 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::{command_name, program};
 use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
+use cluster_tools::{completion, init, join, token};
 use cluster_tools::{drill, manual, status, why};
-use cluster_tools::{init, join, token};
 use node_daemon::{demo, remote, supervisor};
 
 #[cfg(test)]
@@ -35,6 +35,8 @@ enum Command {
     Node(cluster_tools::node::Arguments),
     /// Suspend or resume monitoring and recovery for the cluster, a node or a resource
     Maintenance(cluster_tools::maintenance::Arguments),
+    /// List the installed agents, or show the parameters of one
+    Agent(cluster_tools::agent::Arguments),
     /// Plan and simulate a cluster offline (options of crm_simulate)
     Simulate(Box<simulate::Arguments>),
     /// Predict the outcome of every single and double failure
@@ -153,6 +155,9 @@ fn main() -> ExitCode {
         _ if args.get(1).is_some_and(|word| word == cluster_ipc::check::SUBCOMMAND) => {
             drill::check()
         }
+        _ if args.get(1).is_some_and(|word| word == completion::SUBCOMMAND) => {
+            completion::run(Cli::command(), &args[1..])
+        }
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }
@@ -161,6 +166,7 @@ fn main() -> ExitCode {
             Command::Resource(arguments) => cluster_tools::resource::run(&arguments),
             Command::Node(arguments) => cluster_tools::node::run(&arguments),
             Command::Maintenance(arguments) => cluster_tools::maintenance::run(&arguments),
+            Command::Agent(arguments) => cluster_tools::agent::run(&arguments),
             Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
                 .unwrap_or_else(|| simulate::run(command_name!("simulate"), *arguments)),
             Command::Survey(arguments) => survey::invoke(&arguments),

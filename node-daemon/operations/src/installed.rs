@@ -61,6 +61,20 @@ pub fn names(standard: &Standard, provider: Option<&str>, units: &[String]) -> V
     names
 }
 
+/// The installed agents of a standard, such as `ocf:heartbeat:IPaddr2`.
+pub(crate) fn full_names(standard: &Standard) -> Vec<String> {
+    let units = if *standard == Standard::Systemd { units() } else { Vec::new() };
+    let prefixed = |prefix: String, provider: Option<&str>| {
+        names(standard, provider, &units).into_iter().map(move |kind| format!("{prefix}:{kind}"))
+    };
+    match standard {
+        Standard::Ocf => {
+            paths().providers().iter().flat_map(|p| prefixed(format!("ocf:{p}"), Some(p))).collect()
+        }
+        _ => prefixed(standard.name().to_owned(), None).collect(),
+    }
+}
+
 /// An agent's metadata.
 ///
 /// # Errors
@@ -135,18 +149,9 @@ impl Agents for InstalledAgents {
 /// Only OCF and fence agents: units and init scripts have no parameters, and come with their services,
 /// which the node that checks a configuration need not have.
 fn lookup(agent: &str) -> Option<AgentLookup> {
-    let (spec, paths) = (agent.parse::<AgentSpec>().ok()?, paths());
-    let names = |prefix: String, provider: Option<&str>| {
-        let kinds = self::names(spec.standard(), provider, &[]);
-        kinds.into_iter().map(move |kind| format!("{prefix}:{kind}"))
-    };
-    let installed: Vec<String> = match spec.standard() {
-        Standard::Stonith => names("stonith".to_owned(), None).collect(),
-        Standard::Ocf => {
-            paths.providers().iter().flat_map(|p| names(format!("ocf:{p}"), Some(p))).collect()
-        }
-        _ => return None,
-    };
+    let spec = agent.parse::<AgentSpec>().ok()?;
+    let installed = matches!(spec.standard(), Standard::Ocf | Standard::Stonith)
+        .then(|| full_names(spec.standard()))?;
     if !installed.iter().any(|name| name == agent) {
         return Some(AgentLookup::Missing { installed });
     }

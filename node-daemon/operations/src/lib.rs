@@ -9,6 +9,7 @@
 #![deny(unsafe_code)]
 
 // Daily work.
+pub mod agent;
 pub mod cibsecret;
 pub mod maintenance;
 pub mod node;

@@ -32,7 +32,13 @@ pub(super) fn overview() -> Page {
     let mut page = Page::new("commands.md", "Commands", introduction);
     let program = program();
     let link = |part: &Command| [format!("[`{0}`](commands/{0}.md)", part.get_name()), about(part)];
-    page.table(["subcommand", "purpose"], subcommands(&program).map(link));
+    for (task, names) in manual::TASKS {
+        page.heading(task);
+        page.table(
+            ["subcommand", "purpose"],
+            names.iter().map(|name| link(program.find_subcommand(name).unwrap())),
+        );
+    }
     page.heading("Commands of Pacemaker and corosync");
     page.paragraph("These are links to the same binary. `--help` lists their options; see also [what differs](command-lines.md).");
     let (known, others): (Vec<_>, Vec<_>) =
@@ -88,7 +94,10 @@ fn options<'c>(page: &mut Page, arguments: impl Iterator<Item = &'c Arg>) {
             let short = argument.get_short().filter(|_| argument.get_long().is_some());
             let names =
                 short.map(|letter| format!("-{letter}")).into_iter().chain([argument.to_string()]);
-            let defaults = argument.get_default_values().iter().filter(|_| takes_values);
+            let defaults = argument
+                .get_default_values()
+                .iter()
+                .filter(|_| takes_values && !argument.is_hide_default_value_set());
             let mut meaning = argument.get_help().map(ToString::to_string).unwrap_or_default();
             assert!(!meaning.is_empty(), "{argument} has no help");
             let choices = argument.get_possible_values();
@@ -127,4 +136,13 @@ fn every_command_has_examples_that_parse() {
         }
     }
     assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
+
+#[test]
+fn the_help_lists_every_command_once() {
+    let mut program = program();
+    let help = program.render_help().to_string();
+    for name in subcommands(&program).map(Command::get_name) {
+        assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name} in\n{help}");
+    }
 }

@@ -26,6 +26,7 @@ mod classic;
 mod fence_devices;
 mod live;
 mod monitor_daemon;
+mod names;
 mod policy;
 mod secrets;
 mod session;

@@ -89,9 +89,8 @@ fn documents(name: &str, mut command: Command) -> io::Result<Vec<Document>> {
     command.build();
     let mut documents = Vec::new();
     for (shell, directory, before, after) in COMPLETIONS {
-        let mut text = Vec::new();
-        clap_complete::generate(shell, &mut command, name, &mut text);
-        text.extend_from_slice(format!("\n# Installed by {MARK}.\n").as_bytes());
+        let script = crate::completion::script(shell, &mut command, name);
+        let text = format!("{script}\n# Installed by {MARK}.\n").into_bytes();
         documents.push((format!("{directory}/{before}{name}{after}").into(), text));
     }
     manual(name, &command, &mut documents)?;

@@ -21,6 +21,8 @@ mod access_view;
 #[doc(hidden)]
 pub mod adopt;
 #[doc(hidden)]
+pub mod agent;
+#[doc(hidden)]
 pub mod arbiter;
 mod arguments;
 mod attrd_updater;
@@ -33,6 +35,8 @@ mod cibsecret;
 #[doc(hidden)]
 pub mod claims;
 mod commands;
+#[doc(hidden)]
+pub mod completion;
 mod crm_attribute;
 mod crm_diff;
 mod crm_error;

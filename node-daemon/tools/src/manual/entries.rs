@@ -80,6 +80,10 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Work on a resource by hand", "maintenance on web"),
             ("Show what ending the cluster's maintenance would do", "maintenance off --dry-run"),
         ]),
+        "agent" => (USUAL, &[AGENTS], &[
+            ("List the fence agents", "agent list stonith:"),
+            ("Show the parameters of an agent", "agent describe IPaddr2"),
+        ]),
         "arbiter" => (USUAL, &[
             ("/var/lib/understudy-arbiter/", "The certificate authority, the server's key, and the enrolled clusters."),
             ("/etc/default/understudy-arbiter", "ARBITER_OPTIONS, for understudy-arbiter.service."),

@@ -2,6 +2,7 @@
 //! has them too.
 
 mod entries;
+mod tasks;
 
 use std::io;
 
@@ -10,6 +11,8 @@ use clap::builder::{Resettable, StyledStr};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
 use cluster_configuration::program::{BINARY, LINK};
+
+pub use self::tasks::TASKS;
 
 /// Two columns.
 pub type Rows = Vec<(String, String)>;
@@ -66,6 +69,7 @@ fn examples_in_help(command: &Command) -> Rows {
 
 /// The command line of this binary under one of its names.
 pub fn named(command: Command, name: &'static str) -> Command {
+    let command = if command.has_subcommands() { tasks::grouped(command) } else { command };
     if name == BINARY { command } else { replace_name(command, name).name(name) }
 }
 
