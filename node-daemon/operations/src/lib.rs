@@ -36,6 +36,9 @@ pub mod drill;
 pub mod report;
 pub mod status;
 
+// The demonstration.
+pub mod demo;
+
 // Shared by the operations.
 pub mod calls;
 pub mod fencing_events;

@@ -11,10 +11,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use cluster_operations::demo::{MARK, janitor, kill_node};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
-
-use super::janitor;
-use super::layout::{MARK, kill_node};
 
 const OK: u8 = 0;
 const ERROR: u8 = 1;

@@ -2,12 +2,7 @@
 //! fails over.
 
 mod agents;
-mod client;
-mod janitor;
-mod layout;
-mod observer;
-mod page;
-mod story;
+mod scenario;
 
 pub use agents::{AgentArguments, agent};
 
@@ -16,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
+use cluster_operations::demo::{Cluster, Options};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 /// Options of `demo`.
@@ -76,11 +72,12 @@ pub fn run_with_links(arguments: &Arguments, links: &[&str]) -> ExitCode {
 
 /// As [`run_with_links`], with all options of the command line.
 pub fn invoke(invocation: &Invocation, links: &[&str]) -> ExitCode {
-    let told = Interrupted::watch().and_then(|interrupted| {
-        let cluster = layout::Cluster::build(&invocation.arguments)?;
-        story::tell(invocation, links, cluster, &interrupted)
+    let result = Interrupted::watch().and_then(|interrupted| {
+        let Arguments { nodes, token, single_process, .. } = invocation.arguments;
+        let cluster = Cluster::build(&Options { nodes, token, single_process })?;
+        scenario::run(invocation, links, cluster, &interrupted)
     });
-    match told {
+    match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
         Err(error) => {

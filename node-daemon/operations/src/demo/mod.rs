@@ -1,4 +1,9 @@
-//! The files and processes of the demonstration.
+//! An unprivileged cluster of real processes on this host.
+
+pub mod client;
+pub mod janitor;
+pub mod observer;
+pub mod page;
 
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write};
@@ -11,15 +16,26 @@ use std::process::{Child, Command, Stdio};
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{Arguments, janitor};
+/// The shape of the cluster.
+pub struct Options {
+    /// The number of nodes.
+    pub nodes: u32,
+    /// The token timeout in milliseconds.
+    pub token: u32,
+    /// Whether the subsystems of a node are threads of one process.
+    pub single_process: bool,
+}
 
 /// The variable that marks all processes of a node, whatever they are and whoever started them.
 pub const MARK: &str = "UNDERSTUDY_DEMO_NODE";
 
 /// A cluster below a temporary directory.
 pub struct Cluster {
+    /// It is removed when the cluster is dropped.
     pub directory: PathBuf,
+    /// In the order of their ids.
     pub nodes: Vec<DemoNode>,
+    /// The TCP port of the demo service.
     pub port: u16,
     single_process: bool,
     janitor: Child,
@@ -27,18 +43,22 @@ pub struct Cluster {
 
 /// A node of the demonstration, with a directory and an address of its own.
 pub struct DemoNode {
-    pub number: u32,
+    number: u32,
+    /// `node` and its id.
     pub name: String,
+    /// Its loopback address.
     pub address: String,
-    pub home: PathBuf,
+    home: PathBuf,
     child: Option<Child>,
 }
 
 impl DemoNode {
+    /// Its state and IPC directory.
     pub fn state(&self) -> PathBuf {
         self.home.join("state")
     }
 
+    /// Its log file.
     pub fn log(&self) -> PathBuf {
         self.home.join("log")
     }
@@ -49,7 +69,7 @@ impl DemoNode {
     }
 }
 
-pub fn private(path: &Path) -> io::Result<()> {
+fn private(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
@@ -61,13 +81,13 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 
 impl Cluster {
     /// Makes directories and files; nothing runs yet.
-    pub fn build(arguments: &Arguments) -> io::Result<Cluster> {
+    pub fn build(options: &Options) -> io::Result<Cluster> {
         let directory =
             std::env::temp_dir().join(format!("understudy-demo-{}", std::process::id()));
         private(&directory)?;
         let ring_port = UdpSocket::bind(("127.0.0.1", 0))?.local_addr()?.port();
         let port = TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port();
-        let nodes: Vec<DemoNode> = (1..=arguments.nodes)
+        let nodes: Vec<DemoNode> = (1..=options.nodes)
             .map(|number| DemoNode {
                 number,
                 name: format!("node{number}"),
@@ -76,7 +96,7 @@ impl Cluster {
                 child: None,
             })
             .collect();
-        let single_process = arguments.single_process;
+        let single_process = options.single_process;
         let janitor = janitor::start(&directory)?;
         let cluster = Cluster { directory, nodes, port, single_process, janitor };
         cluster.write_agents()?;
@@ -85,22 +105,22 @@ impl Cluster {
         for node in &cluster.nodes {
             private(&node.home.join("etc"))?;
             private(&node.state().join("cib"))?;
-            let conf = cluster.corosync_conf(arguments, ring_port);
+            let conf = cluster.corosync_conf(options, ring_port);
             write(&node.home.join("etc/corosync.conf"), 0o600, conf.as_bytes())?;
             write(&node.state().join("cib/cib.xml"), 0o600, cluster.cib().as_bytes())?;
         }
         Ok(cluster)
     }
 
-    fn corosync_conf(&self, arguments: &Arguments, port: u16) -> String {
+    fn corosync_conf(&self, options: &Options, port: u16) -> String {
         let mut text = format!(
             "totem {{\n  version: 2\n  cluster_name: demo\n  token: {}\n  token_coefficient: 0\n  \
              crypto_cipher: aes256\n  crypto_hash: sha256\n  keyfile: {}\n  \
              interface {{\n    linknumber: 0\n    mcastport: {port}\n  }}\n}}\n\
              quorum {{\n  provider: corosync_votequorum\n{}}}\nnodelist {{\n",
-            arguments.token,
+            options.token,
             self.directory.join("authkey").display(),
-            if arguments.nodes == 2 { "  two_node: 1\n" } else { "" },
+            if options.nodes == 2 { "  two_node: 1\n" } else { "" },
         );
         for node in &self.nodes {
             text += &format!(
@@ -235,16 +255,13 @@ impl Cluster {
 }
 
 impl Drop for Cluster {
-    /// Nothing of the demonstration is left behind.
     fn drop(&mut self) {
         for index in 0..self.nodes.len() {
             self.kill(index);
         }
-        if let Err(error) = fs::remove_dir_all(&self.directory) {
-            eprintln!("demo: {}: {error}", self.directory.display());
-        }
+        // The janitor tries again, and reports a failure.
+        let _ = fs::remove_dir_all(&self.directory);
         drop(self.janitor.stdin.take());
-        // It has nothing left to do, and ends.
         let _ = self.janitor.wait();
     }
 }

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use anstream::println;
 use clap::builder::styling::{AnsiColor, Style};
+use cluster_operations::demo::Cluster;
+use cluster_operations::demo::client::{Answers, Client};
+use cluster_operations::demo::observer::{self, View};
+use cluster_operations::demo::page::WebUi;
 
-use super::client::{Answers, Client};
-use super::layout::Cluster;
-use super::observer::{self, Observer, View};
-use super::page::WebUi;
 use super::{Interrupted, Invocation};
 
 /// What went well.
@@ -20,13 +20,12 @@ const GOOD: Style = AnsiColor::Green.on_default().bold();
 const BAD: Style = AnsiColor::Red.on_default().bold();
 
 /// How long any one step may take.
-const PATIENCE: Duration = Duration::from_secs(25);
+const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// Between the start of the web UI and the failure.
 const TIME_TO_LOOK: Duration = Duration::from_secs(8);
 
-/// The teller of the story.
-struct Teller<'t> {
+struct Scenario<'t> {
     /// Dropped before the cluster that it shows.
     web_ui: Option<WebUi>,
     cluster: Cluster,
@@ -36,7 +35,7 @@ struct Teller<'t> {
 }
 
 /// Runs the scenario; returns true if it succeeded. `links` are the names of the CLI tools that this binary implements.
-pub fn tell(
+pub fn run(
     invocation: &Invocation,
     links: &[&str],
     cluster: Cluster,
@@ -48,13 +47,13 @@ pub fn tell(
         .filter_map(|node| format!("{}:{}", node.address, cluster.port).parse().ok())
         .collect();
     let (began, shown) = (Instant::now(), String::new());
-    let mut teller = Teller { web_ui: None, cluster, interrupted, began, shown };
+    let mut scenario = Scenario { web_ui: None, cluster, interrupted, began, shown };
     let client = Client::start(addresses);
-    let good = teller.play(&client, invocation.page)?;
+    let good = scenario.play(&client, invocation.page)?;
     if (invocation.arguments.keep || invocation.page) && !interrupted.is_set() {
-        teller.explain(links)?;
+        scenario.explain(links)?;
         while !interrupted.is_set() {
-            teller.show_change();
+            scenario.show_change();
             thread::sleep(Duration::from_millis(300));
         }
     }
@@ -62,31 +61,31 @@ pub fn tell(
     Ok(good)
 }
 
-impl Teller<'_> {
-    fn say(&self, text: &str) {
+impl Scenario<'_> {
+    fn report(&self, text: &str) {
         println!("[{:5.1} s] {text}", self.began.elapsed().as_secs_f64());
     }
 
-    fn say_good(&self, text: &str) {
-        self.say(&format!("{GOOD}{text}{GOOD:#}"));
+    fn report_success(&self, text: &str) {
+        self.report(&format!("{GOOD}{text}{GOOD:#}"));
     }
 
     /// Starts the web UI, and leaves time to look at the healthy cluster.
     fn open_web_ui(&mut self) -> io::Result<()> {
         let web_ui = WebUi::start(&self.cluster)?;
-        self.say_good(&format!("The web UI is at {}", web_ui.address));
+        self.report_success(&format!("The web UI is at {}", web_ui.address));
         if let Err(error) = web_ui.open_in_browser() {
-            self.say(&format!("Open that address in a browser ({error})."));
+            self.report(&format!("Open that address in a browser ({error})."));
         }
         self.web_ui = Some(web_ui);
-        self.say(&format!("A node will be killed in {} seconds.", TIME_TO_LOOK.as_secs()));
+        self.report(&format!("A node will be killed in {} seconds.", TIME_TO_LOOK.as_secs()));
         self.pause(TIME_TO_LOOK);
         Ok(())
     }
 
     fn play(&mut self, client: &Client, with_web_ui: bool) -> io::Result<bool> {
         let count = self.cluster.nodes.len();
-        self.say(&format!("Starting {count} nodes."));
+        self.report(&format!("Starting {count} nodes."));
         for index in 0..count {
             self.cluster.start(index)?;
         }
@@ -94,9 +93,11 @@ impl Teller<'_> {
             view.is_idle() && view.online() == count && !answers.instances.is_empty()
         };
         if !self.wait(client, ready) {
-            return Ok(self.give_up("the cluster failed to start"));
+            return Ok(self.fail("the cluster failed to start"));
         }
-        self.say_good("All nodes are online and all resources are started. The service answers.");
+        self.report_success(
+            "All nodes are online and all resources are started. The service answers.",
+        );
         self.show_change();
         if with_web_ui {
             self.open_web_ui()?;
@@ -107,38 +108,38 @@ impl Teller<'_> {
         let Some(victim) =
             answers.last().map(|who| who.split(' ').next().unwrap_or(who).to_owned())
         else {
-            return Ok(self.give_up("no node answers"));
+            return Ok(self.fail("no node answers"));
         };
         let Some(index) = self.cluster.nodes.iter().position(|node| node.name == victim) else {
-            return Ok(self.give_up("an unknown node answers"));
+            return Ok(self.fail("an unknown node answers"));
         };
         let before = answers.instances.len();
         let killed_at = jiff::Timestamp::now().as_millisecond();
         let processes = self.cluster.kill(index);
-        self.say(&format!(
+        self.report(&format!(
             "{BAD}SIGKILL to all {processes} processes of {victim}, where the service runs.{BAD:#}"
         ));
         let moved = |_: &View, answers: &Answers| answers.instances.len() > before;
         if !self.wait(client, moved) {
-            return Ok(self.give_up("the service did not recover"));
+            return Ok(self.fail("the service did not recover"));
         }
-        self.say_good("The service answers again.");
+        self.report_success("The service answers again.");
         let settled = |view: &View, _: &Answers| view.is_idle() && view.online() == count - 1;
         let settled = self.wait(client, settled);
         self.timeline(&victim, killed_at);
         if !settled {
-            return Ok(self.give_up("the cluster did not become idle"));
+            return Ok(self.fail("the cluster did not become idle"));
         }
         self.show_change();
-        self.say(&format!("Starting {victim} again."));
+        self.report(&format!("Starting {victim} again."));
         self.cluster.start(index)?;
         let whole = |view: &View, _: &Answers| view.is_idle() && view.online() == count;
         if !self.wait(client, whole) {
-            return Ok(self.give_up("the node did not rejoin"));
+            return Ok(self.fail("the node did not rejoin"));
         }
-        self.say_good(&format!("{victim} is back."));
+        self.report_success(&format!("{victim} is back."));
         self.pause(Duration::from_millis(500));
-        Ok(self.verdict(&client.answers()))
+        Ok(self.summarize(&client.answers()))
     }
 
     fn pause(&self, time: Duration) {
@@ -148,7 +149,7 @@ impl Teller<'_> {
         }
     }
 
-    fn give_up(&self, why: &str) -> bool {
+    fn fail(&self, why: &str) -> bool {
         if !self.interrupted.is_set() {
             println!("\n{BAD}FAILED: {why}.{BAD:#} The logs:");
             for node in &self.cluster.nodes {
@@ -163,11 +164,11 @@ impl Teller<'_> {
 
     /// What some node sees, preferably the DC.
     fn view(&self) -> Option<View> {
-        let views = self.cluster.nodes.iter().filter_map(|node| {
-            let view =
-                Observer::connect(node.number, &node.state()).and_then(|mut o| o.view()).ok()?;
-            Some((node.name.clone(), view))
-        });
+        let views = self
+            .cluster
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node.name.clone(), View::of(&node.state())?)));
         let mut any = None;
         for (name, view) in views {
             if view.dc.as_deref() == Some(name.as_str()) {
@@ -190,7 +191,7 @@ impl Teller<'_> {
 
     /// Waits until a condition is met.
     fn wait(&mut self, client: &Client, met: impl Fn(&View, &Answers) -> bool) -> bool {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while Instant::now() < end && !self.interrupted.is_set() {
             if let Some(view) = self.view()
                 && met(&view, &client.answers())
@@ -204,13 +205,13 @@ impl Teller<'_> {
 
     fn timeline(&self, victim: &str, since: i64) {
         println!("\n  Milliseconds after the kill:");
-        let mut told = Vec::new();
+        let mut lines = Vec::new();
         for node in self.cluster.nodes.iter().filter(|node| node.name != victim) {
-            told.extend(observer::events(&node.log(), since));
+            lines.extend(observer::events(&node.log(), since));
         }
-        told.sort_by_key(|line| line.at);
+        lines.sort_by_key(|line| line.at);
         let mut known = Vec::new();
-        for line in told {
+        for line in lines {
             // Every node logs it; the first one counts.
             if !known.contains(&line.text) {
                 println!("  {:>6}  {}", line.at - since, line.text);
@@ -220,7 +221,7 @@ impl Teller<'_> {
         println!();
     }
 
-    fn verdict(&self, answers: &Answers) -> bool {
+    fn summarize(&self, answers: &Answers) -> bool {
         println!("\n  Who answered, asked {} times:", answers.rounds);
         for (who, first, last, count) in &answers.instances {
             let at =

@@ -1,27 +1,16 @@
-//! Observes the demo nodes: status through their subsystem sockets, events from their logs.
+//! Observes the demo nodes: status through their client sockets, events from their logs.
 
 use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use cib_model::{DateTime, Document};
-use cluster_mailbox::{
-    Address, Body, CibAnswer, CibOperation, CibRequest, ControllerAnswer, ControllerRequest,
-    Envelope, NodeId, Room, Scope, Target,
-};
-use cluster_transport::connection::Connection;
+use cluster_client::Place;
+use cluster_client::cib::Cib;
+use cluster_client::controller::{self, Controller};
 use policy_engine::simulate::{self, Request};
 
-/// How long a node may take to answer.
-const PATIENCE: Duration = Duration::from_millis(500);
-
-/// A connection to one node.
-pub struct Observer {
-    connection: Connection,
-    me: Address,
-    next: u64,
-}
+const PING_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How a node sees the cluster.
 pub struct View {
@@ -33,51 +22,20 @@ pub struct View {
     pub cib: Document,
 }
 
-impl Observer {
-    /// Connects to the node of this number.
-    pub fn connect(number: u32, state: &Path) -> io::Result<Observer> {
-        let connection = Connection::open(state, Room::Observer)?;
-        connection.set_patience(PATIENCE)?;
-        let node = NodeId::new(number).ok_or_else(|| io::Error::other("no node 0"))?;
-        Ok(Observer { connection, me: Address { node, room: Room::Observer }, next: 1 })
-    }
-
-    fn ask(&mut self, room: Room, body: Body) -> io::Result<Body> {
-        self.connection.send(&Envelope { from: self.me, to: Target::Here(room), body })?;
-        loop {
-            match self.connection.receive()?.body {
-                Body::Membership(_) => {}
-                body => return Ok(body),
-            }
-        }
-    }
-
-    /// How the node sees the cluster now.
-    pub fn view(&mut self) -> io::Result<View> {
-        self.next += 2;
-        let token = self.next;
-        let ping = ControllerRequest::Ping { token, node: None };
-        let Body::ControllerAnswer(ControllerAnswer::State { state, dc, .. }) =
-            self.ask(Room::Controller, ping.into())?
-        else {
-            return Err(io::Error::other("an unexpected answer"));
-        };
-        let query = CibRequest {
-            token: token + 1,
-            operation: CibOperation::Query { scope: Scope::All, children: true },
-            client: "demo".to_owned(),
-            user: None,
-        };
-        match self.ask(Room::Cib, query.into())? {
-            Body::CibAnswer(CibAnswer { result: Ok(Some(cib)), .. }) => {
-                Ok(View { state, dc, cib: cib.into_document() })
-            }
-            _ => Err(io::Error::other("an unexpected answer")),
-        }
-    }
-}
-
 impl View {
+    /// Asks the node with this IPC directory; `None` if it does not answer.
+    pub fn of(directory: &Path) -> Option<View> {
+        let place = Place::Directory(directory.to_owned());
+        let mut controller = Controller::connect(&place, "demo").ok()?.with_patience(PING_TIMEOUT);
+        let ping = controller::Request { system: "crmd", ..Default::default() };
+        let answer = controller.ask("ping", &ping).ok()?;
+        let state = controller::payload(&answer)?.attribute("crmd_state")?.to_owned();
+        let cib = Cib::connect(&place, "demo").ok()?.query().ok()?;
+        let dc =
+            cib.root().attribute("dc-uuid").filter(|id| *id != "0").map(|id| format!("node{id}"));
+        Some(View { state, dc, cib })
+    }
+
     /// The status in the format of `crm_mon`.
     pub fn listing(&self) -> String {
         let mut cib = self.cib.clone();
@@ -121,7 +79,7 @@ impl View {
 }
 
 /// A log line that is shown in the demo's timeline.
-pub struct Told {
+pub struct LogLine {
     /// When, in milliseconds since 1970.
     pub at: i64,
     /// The line without time and level.
@@ -129,18 +87,18 @@ pub struct Told {
 }
 
 /// The notable lines that a node logged since `since_ms`.
-pub fn events(log: &Path, since_ms: i64) -> Vec<Told> {
-    const WANTED: [&str; 3] = ["messaging: ring", "this node is DC now", "terminated"];
+pub fn events(log: &Path, since_ms: i64) -> Vec<LogLine> {
+    const WANTED: [&str; 3] = ["messaging: ring", "this node is now the DC", "terminated"];
     let text = fs::read_to_string(log).unwrap_or_default();
-    let mut told = Vec::new();
+    let mut lines = Vec::new();
     for line in text.lines() {
         let Some((stamp, rest)) = line.split_once(' ') else { continue };
         let Ok(at) = stamp.parse::<jiff::Timestamp>() else { continue };
         if at.as_millisecond() >= since_ms && WANTED.iter().any(|wanted| rest.contains(wanted)) {
             let text = rest.split_once(": ").map_or(rest, |(_, text)| text);
             let text = text.split_once(" on behalf of").map_or(text, |(text, _)| text);
-            told.push(Told { at: at.as_millisecond(), text: text.to_owned() });
+            lines.push(LogLine { at: at.as_millisecond(), text: text.to_owned() });
         }
     }
-    told
+    lines
 }

@@ -7,7 +7,7 @@ use std::{env, thread};
 
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 
-use super::layout::{Cluster, MARK, private};
+use super::{Cluster, MARK, private};
 
 /// The process is killed when this is dropped.
 pub struct WebUi {
@@ -17,6 +17,7 @@ pub struct WebUi {
 }
 
 impl WebUi {
+    /// Returns when it listens.
     pub fn start(cluster: &Cluster) -> io::Result<WebUi> {
         // With a directory and a mark like a node's, the janitor kills it if the demo is killed.
         let (node, home) = (&cluster.nodes[0], cluster.directory.join("page"));

@@ -10,17 +10,16 @@ use std::{env, fs};
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
-use super::layout::kill_node;
+use super::kill_node;
 
 /// Starts the cleanup process for a directory. It acts when its standard input closes, which happens however the demo
 /// exits.
-pub fn start(directory: &Path) -> io::Result<Child> {
+pub(super) fn start(directory: &Path) -> io::Result<Child> {
     Command::new(env::current_exe()?)
         .args(["demo-agent", "janitor"])
         .arg(directory)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
-        .stderr(Stdio::null())
         .process_group(0)
         .spawn()
 }
@@ -28,7 +27,7 @@ pub fn start(directory: &Path) -> io::Result<Child> {
 /// Waits for the demo to exit, then kills its nodes and removes its files.
 pub fn wait(directory: &Path) -> io::Result<()> {
     for signal in [SIGHUP, SIGINT, SIGTERM] {
-        // What ends the demonstration must not end its janitor.
+        // The janitor must survive a signal that terminates the demo.
         signal_hook::flag::register(signal, Arc::<AtomicBool>::default())?;
     }
     io::stdin().read_to_end(&mut Vec::new())?;

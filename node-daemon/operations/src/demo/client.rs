@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 /// Time between two rounds of questions.
 const PAUSE: Duration = Duration::from_millis(4);
 /// How long a node may take to answer.
-const PATIENCE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Statistics of the replies received.
 #[derive(Debug, Default, Clone)]
@@ -61,9 +61,9 @@ impl Client {
     pub fn start(addresses: Vec<SocketAddr>) -> Client {
         let (answers, stop) =
             (Arc::new(Mutex::new(Answers::default())), Arc::new(AtomicBool::new(false)));
-        let (noted, told) = (answers.clone(), stop.clone());
+        let (noted, stopped) = (answers.clone(), stop.clone());
         let thread = thread::spawn(move || {
-            while !told.load(Ordering::Relaxed) {
+            while !stopped.load(Ordering::Relaxed) {
                 round(&addresses, &noted);
                 thread::sleep(PAUSE);
             }
@@ -105,12 +105,12 @@ fn round(addresses: &[SocketAddr], noted: &Mutex<Answers>) {
 
 /// Who answers at an address: the node's name and the process's id.
 fn ask(address: SocketAddr) -> Option<String> {
-    let stream = TcpStream::connect_timeout(&address, PATIENCE).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
+    let stream = TcpStream::connect_timeout(&address, TIMEOUT).ok()?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     let mut line = String::new();
     BufReader::new(stream).read_line(&mut line).ok()?;
     if !line.ends_with('\n') {
-        return None; // whoever was answering has died over it
+        return None; // the service died while it answered
     }
     let line = line.trim();
     (!line.is_empty()).then(|| line.to_owned())
