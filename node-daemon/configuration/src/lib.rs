@@ -5,8 +5,8 @@
 //!
 //! `settings` reads the file, `node_list` checks its addresses, and `advice` suggests fixes for errors. `reload`
 //! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `edit` changes
-//! the text of the file, and `staged` holds the result until all nodes have agreed. `orders` is the
-//! control socket for these requests, built on `desk`. `directories` has the node's paths, and `understood` the feature
+//! the text of the file, and `staged` holds the result until all nodes have agreed. `orders` has the
+//! types of these requests. `directories` has the node's paths, and `understood` the feature
 //! set and schema that the installed CLI tools accept.
 //!
 //! # Example
@@ -51,8 +51,6 @@ pub mod staged;
 pub mod keys;
 
 pub mod orders;
-
-pub mod desk;
 
 pub mod directories;
 

@@ -1,79 +1,41 @@
-//! The control socket of a running node: reload the configuration, change votes and cmap keys, shut down, or kill
-//! another node.
-//!
-//! Access to the node's state directory grants access to the socket, which is next to the ring's state. Each connection
-//! carries one JSON request, terminated by the end of the client's stream, and one [`Answer`].
+//! Administrative requests, and the socket on which release 0.2.0 took them. A node still answers there, but new code
+//! uses `cluster_client::control`.
 
-use std::io::{self, Read, Write};
-use std::net::Shutdown;
+use std::io;
 use std::os::unix::net::UnixStream as Stream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-pub use cluster_control::admin::{Answer, Code, Counters, KeyChange, Order, Refused, StagedOrder};
+pub use cluster_control::admin::{Answer, Code, Counters, KeyChange, Order, Refused};
+pub use cluster_control::server::Caller;
+use cluster_control::server::{Framing, Limits, Server};
+use cluster_control::{Request, Socket, exchange};
 use mio::{Registry, Token};
-use serde::Serialize;
 
-use crate::desk::{Desk, Framing, MAX_REQUEST};
-
-/// How long the one who orders waits for the answer: an order waits while a ring forms.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// Longest answer that is read.
-const MAX_ANSWER: u64 = 1 << 20;
-
-/// Any request on the control socket.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Request {
-    /// One that every release knows.
-    Order(Order),
-    /// [`Code::TryAgain`] in the answer means that the outcome is unknown.
-    Staged(StagedOrder),
-}
-
-/// Identifies the client connection that sent a request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Caller(pub u64);
+const MAX_REQUEST: usize = Limits::DEFAULT.request;
 
 fn socket_of(state: &Path) -> PathBuf {
-    state.join("ring").join("orders")
+    Socket::LegacyAdmin.path(state)
 }
 
-/// The server side of the control socket.
-pub struct OrderDesk(Desk);
+/// A server for [`give`].
+pub struct OrderDesk(Server);
 
 impl OrderDesk {
-    /// Opens the socket, replacing a stale one. Reserves the poll tokens `door..=door + 16`.
+    /// Opens the socket, replacing a stale one. Reserves the poll tokens `token..=token + 16`.
     ///
     /// # Errors
     /// When the socket cannot be created.
-    pub fn open(state: &Path, registry: &Registry, door: Token) -> io::Result<OrderDesk> {
-        Desk::open(&socket_of(state), Framing::EndOfFile, registry, door).map(OrderDesk)
-    }
-
-    /// As [`OrderDesk::take_requests`], but refuses staged changes.
-    pub fn take(&mut self, ready: &[Token]) -> Vec<(Caller, Order)> {
-        let mut orders = Vec::new();
-        for (caller, request) in self.take_requests(ready) {
-            match request {
-                Request::Order(order) => orders.push((caller, order)),
-                Request::Staged(_) => {
-                    self.answer(caller, &Answer::refused(Code::InvalidParam, &"unknown request"));
-                }
-            }
-        }
-        orders
+    pub fn open(state: &Path, registry: &Registry, token: Token) -> io::Result<OrderDesk> {
+        Server::open(&socket_of(state), Framing::EndOfFile, registry, token).map(OrderDesk)
     }
 
     /// Accepts connections and returns their complete requests. `ready` lists the ready poll tokens.
-    pub fn take_requests(&mut self, ready: &[Token]) -> Vec<(Caller, Request)> {
+    pub fn take(&mut self, ready: &[Token]) -> Vec<(Caller, Order)> {
         let mut orders = Vec::new();
         for (caller, json) in self.0.take(ready) {
             let order = match json.len() > MAX_REQUEST {
                 true => Err(format!("request exceeds the limit of {MAX_REQUEST} bytes")),
-                false => serde_json::from_slice(&json)
-                    .map(Request::Staged)
-                    .or_else(|_| serde_json::from_slice(&json).map(Request::Order))
-                    .map_err(|error| error.to_string()),
+                false => serde_json::from_slice(&json).map_err(|error| error.to_string()),
             };
             match order {
                 Ok(order) => orders.push((caller, order)),
@@ -83,7 +45,7 @@ impl OrderDesk {
         orders
     }
 
-    /// Sends the answer without blocking the ring; a client that is not reading misses it.
+    /// Sends the answer without blocking.
     pub fn answer(&mut self, caller: Caller, answer: &Answer) {
         self.0.answer(caller, &serde_json::to_vec(answer).unwrap_or_default());
     }
@@ -94,33 +56,19 @@ impl OrderDesk {
 /// # Errors
 /// When no node runs with that state directory, access is denied, or no answer arrives.
 pub fn give(state: &Path, order: &Order) -> io::Result<Answer> {
-    exchange(state, order)
-}
-
-/// As [`give`], for a staged change.
-///
-/// # Errors
-/// As [`give`].
-pub fn give_staged(state: &Path, order: &StagedOrder) -> io::Result<Answer> {
-    exchange(state, order)
-}
-
-fn exchange(state: &Path, order: &impl Serialize) -> io::Result<Answer> {
-    let mut stream = Stream::connect(socket_of(state))?;
-    stream.write_all(&serde_json::to_vec(order).map_err(io::Error::other)?)?;
-    stream.shutdown(Shutdown::Write)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    let mut json = Vec::new();
-    stream.take(MAX_ANSWER).read_to_end(&mut json)?;
-    serde_json::from_slice(&json).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    let timeout = Request::Admin(order.clone()).timeout();
+    let json = exchange(&Stream::connect(socket_of(state))?, &serde_json::to_vec(order)?, timeout)?;
+    Ok(serde_json::from_slice(&json)?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::desk::MAX_CALLERS;
     use mio::net::UnixListener;
     use mio::{Events, Poll};
+    use std::io::{Read, Write};
+    use std::net::Shutdown;
+    use std::time::Duration;
 
     /// Answers every order with itself, until so many were taken.
     fn serve(desk: &mut OrderDesk, poll: &mut Poll, orders: usize) -> Vec<Order> {
@@ -178,7 +126,7 @@ mod tests {
     fn silent_long_and_senseless_callers_hold_up_nobody() {
         let (state, mut poll, mut desk) = desk();
         let connect = || Stream::connect(socket_of(state.path())).unwrap();
-        let silent: Vec<Stream> = (0..2 * MAX_CALLERS).map(|_| connect()).collect();
+        let silent: Vec<Stream> = (0..2 * Limits::DEFAULT.connections).map(|_| connect()).collect();
         let (mut long, mut senseless) = (connect(), connect());
         long.write_all(&[b'x'; MAX_REQUEST + 1]).unwrap();
         senseless.write_all(b"{\"Expected\": -1}").unwrap();
@@ -194,7 +142,10 @@ mod tests {
             let refused = answer.refused.unwrap();
             assert!(refused.reason.contains(reason), "{refused:?}");
         }
-        assert!(desk.0.connections() <= MAX_CALLERS);
+        assert!(
+            (0..100).filter(|n| desk.0.is_connected(Caller(*n))).count()
+                <= Limits::DEFAULT.connections
+        );
         drop(silent);
     }
 }

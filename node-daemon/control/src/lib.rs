@@ -10,6 +10,7 @@
 pub mod admin;
 pub mod calls;
 pub mod report;
+pub mod server;
 mod statistics;
 
 use std::io::{self, ErrorKind, Read, Write};
@@ -18,9 +19,9 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster_incident::exchange::Message;
 pub use cluster_tenure::{Claim, State as TenureState};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 /// Changes only if an existing request changes its meaning. New requests and fields keep it.
 pub const VERSION: u32 = 1;
@@ -79,8 +80,8 @@ pub enum Request {
         /// The id of the resource.
         resource: String,
     },
-    /// A query of `cluster_incident::exchange`, answered with [`Response::Events`].
-    Events(Value),
+    /// [`Message::ListNodes`] or [`Message::Read`], answered with [`Response::Events`].
+    Events(Message),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -130,7 +131,7 @@ pub enum Response {
     Admin(admin::Answer),
     Call(calls::Answer),
     Claims(Claims),
-    Events(Value),
+    Events(Message),
     Failed(Failure),
 }
 
@@ -147,7 +148,7 @@ pub enum Failure {
     /// The request was not started.
     #[error("too many requests are in progress; try again")]
     Busy,
-    /// The request exceeds [`MAX_REQUEST`].
+    /// A call exceeds [`MAX_REQUEST`], or another request 8 KiB.
     #[error("the request is too large")]
     TooLarge,
     /// The request may still take effect.

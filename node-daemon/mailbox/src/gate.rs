@@ -395,6 +395,11 @@ impl StartGate {
         self.is_dirty || !self.outputs.is_empty()
     }
 
+    /// Whether all requests of this node have been applied.
+    pub fn is_synced(&self) -> bool {
+        self.replica.is_idle()
+    }
+
     /// Whether this member has no gate.
     pub fn is_missing_on(&self, node: NodeId) -> bool {
         self.not_upgraded.contains(&node)

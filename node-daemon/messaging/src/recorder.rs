@@ -37,6 +37,8 @@ pub(super) struct Recorder {
     left: Vec<cpg::NodeId>,
     /// The ring and quorum state that were recorded last.
     quorum: (u64, bool),
+    /// The pages of other nodes; `None` unless the driver polls for them.
+    pages: Option<Vec<Page>>,
 }
 
 impl Recorder {
@@ -160,27 +162,33 @@ impl Messaging {
 
     /// Takes a message from a subsystem or a command on this node.
     pub(super) fn local_events_message(&mut self, message: Message) {
-        match message {
-            Message::Record(event) => self.record(event),
+        if let Message::Record(event) = message {
+            self.record(event);
+        } else if let Some(answer) = self.query_events(&message) {
+            self.notify(ToObserver::Events(Box::new(answer)));
+        }
+    }
+
+    /// A page of another node comes later, from [`Messaging::poll_page`].
+    pub(super) fn query_events(&mut self, query: &Message) -> Option<Message> {
+        match *query {
             Message::ListNodes => {
-                let state = |node: &NodeName| {
-                    (
-                        exchange::Node { id: node.id, name: node.name.clone() },
-                        self.absence_of(node.id),
-                    )
+                let state = |&NodeName { id, ref name }| {
+                    (exchange::Node { id, name: name.clone() }, self.absence_of(id))
                 };
-                self.notify(ToObserver::Events(Box::new(Message::Nodes(
-                    self.configured.iter().map(state).collect(),
-                ))));
+                return Some(Message::Nodes(self.configured.iter().map(state).collect()));
             }
-            Message::Read(cursor) if cursor.node == self.me => {
-                self.notify(ToObserver::Events(Box::new(self.page(cursor))));
-            }
-            read @ Message::Read(cursor) => self.send_events_message(cursor.node, &read),
-            Message::Nodes(_) | Message::Page(_) => {
+            Message::Read(cursor) if cursor.node == self.me => return Some(self.page(cursor)),
+            Message::Read(cursor) => self.send_events_message(cursor.node, query),
+            Message::Record(_) | Message::Nodes(_) | Message::Page(_) => {
                 log::warn!("messaging: ignoring an invalid message about events")
             }
         }
+        None
+    }
+
+    pub(super) fn poll_page(&mut self) -> Option<Page> {
+        self.recorder.pages.get_or_insert_default().pop()
     }
 
     fn absence_of(&self, node: NodeId) -> Option<Absence> {
@@ -209,7 +217,10 @@ impl Messaging {
         let Some(addressed) = payload.strip_prefix(&[MARK]) else { return false };
         match addressed.strip_prefix(&self.me.get().to_be_bytes()).and_then(Message::decode) {
             Some(Message::Read(cursor)) => self.send_events_message(from, &self.page(cursor)),
-            Some(page @ Message::Page(_)) => self.notify(ToObserver::Events(Box::new(page))),
+            Some(Message::Page(page)) => {
+                self.recorder.pages.iter_mut().for_each(|pages| pages.push(page.clone()));
+                self.notify(ToObserver::Events(Box::new(Message::Page(page))));
+            }
             _ => {}
         }
         true

@@ -1,12 +1,11 @@
-//! The ring's status socket, available to anyone with access to the node's state directory.
-//!
-//! A Unix socket next to the ring's state answers every connection with a JSON report and closes it.
+//! The status socket of release 0.2.0, which answers every connection with a JSON report. A node still answers there, but
+//! new code uses `cluster_client::control`.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
+use cluster_control::{Socket, TRANSFER_TIMEOUT, exchange};
 use mio::net::UnixListener;
 use mio::{Interest, Registry, Token};
 
@@ -15,14 +14,9 @@ use crate::RingReport;
 /// What release 0.1.0 called it.
 pub use ReportSocket as Window;
 
-/// Time that somebody who looks may take to read, and a node to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Longest report that is read.
-const MAX_REPORT: u64 = 16 << 20;
-
 /// The socket of a node's state directory.
 pub fn socket_of(state: &Path) -> PathBuf {
-    state.join("ring").join("window")
+    Socket::LegacyStatus.path(state)
 }
 
 /// The listening socket.
@@ -74,24 +68,15 @@ impl Drop for ReportSocket {
 /// # Errors
 /// When no node runs with that state directory, access is denied, or the reply is invalid.
 pub fn look(state: &Path) -> io::Result<RingReport> {
-    read_report(&UnixStream::connect(socket_of(state))?)
-}
-
-/// Reads the report from a new connection to [`socket_of`].
-///
-/// # Errors
-/// When the node does not answer, or its answer is no report.
-pub fn read_report(stream: &UnixStream) -> io::Result<RingReport> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    let mut json = Vec::new();
-    stream.take(MAX_REPORT).read_to_end(&mut json)?;
-    serde_json::from_slice(&json).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    let stream = UnixStream::connect(socket_of(state))?;
+    Ok(serde_json::from_slice(&exchange(&stream, &[], TRANSFER_TIMEOUT)?)?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use mio::{Events, Poll};
+    use std::time::Duration;
 
     fn report() -> RingReport {
         RingReport {

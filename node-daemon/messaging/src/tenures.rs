@@ -6,7 +6,9 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::tenure::Listing;
+use cluster_control::{Claims, Holder};
+use cluster_mailbox::internal::ToMessaging;
+use cluster_mailbox::tenure::{HolderListing, Listing, TenureRequest};
 use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target};
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
@@ -152,6 +154,21 @@ impl Messaging {
                  after a restart without a reboot, only probes will find what it runs"
             );
         }
+    }
+
+    pub(super) fn revoke(&mut self, node: String, resource: String) {
+        self.handle_message(
+            Room::Observer,
+            ToMessaging::Tenure(TenureRequest::Revoke { node, resource }),
+        );
+    }
+
+    /// `None` until the ring has applied all changes of this node.
+    pub(super) fn synced_claims(&self) -> Option<Claims> {
+        let Listing { not_upgraded, holders } =
+            self.tenures.gate.is_synced().then(|| self.listing())?;
+        let holder = |HolderListing { name, tenure, claims }| Holder { name, tenure, claims };
+        Some(Claims { not_upgraded, holders: holders.into_iter().map(holder).collect() })
     }
 
     /// All tenures and claims as this node has them.

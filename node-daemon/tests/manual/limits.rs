@@ -30,6 +30,11 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/messaging/src/lib.rs", "MAX_WAITING:"),
         ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
+    ("clients of the control socket", &[
+        ("node-daemon/messaging/src/driver/control.rs", "MAX_CONNECTIONS:"),
+        ("node-daemon/messaging/src/driver/control.rs", "MAX_PENDING:"),
+        ("node-daemon/control/src/server.rs", "CLIENT_TIMEOUT:"),
+    ]),
     ("calls between nodes", &[("node-daemon/control/src/calls.rs", "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
     ("nodes connected to an arbiter", &[(ARBITER, "MAX_NODES:"), (ARBITER, "MAX_CLUSTER_NODES:")]),
     ("handshakes at an arbiter", &[

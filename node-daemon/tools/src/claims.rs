@@ -3,21 +3,12 @@
 use crate::arguments::StateDirectory;
 
 use std::fmt::Write;
-use std::io;
-use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anstream::{print, println};
 use clap::{Args, Subcommand};
-use cluster_mailbox::internal::{Message, ToMessaging, ToObserver};
-use cluster_mailbox::tenure::{HolderListing, Listing, TenureRequest};
-use cluster_mailbox::{Address, Envelope, NodeId, Room, Target};
-use cluster_tenure::State;
-use cluster_transport::connection::Connection;
-
-/// The ring may have to form again before it agrees on anything.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use cluster_client::control::{self, Claims, Control, Holder, TenureState as State};
+use cluster_configuration::program;
 
 /// Options of `claims`.
 #[derive(Debug, Clone, Args)]
@@ -44,106 +35,70 @@ enum Command {
     },
 }
 
-/// Does what the arguments say.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Control(#[from] control::Error),
+    #[error(
+        "node '{node}' holds no claim on resource '{resource}'; `{} claims` lists the names",
+        program::name()
+    )]
+    NoClaim { node: String, resource: String },
+    #[error(
+        "if {resource} is running on {node}, releasing the claim lets it run twice; \
+         check that it is stopped there, then repeat with --force"
+    )]
+    NotForced { node: String, resource: String },
+    #[error("{node} has claimed {resource} again")]
+    ClaimedAgain { node: String, resource: String },
+}
+
+/// Runs the command.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    let result = Session::open(&arguments.state).and_then(|mut session| match &arguments.command {
-        None | Some(Command::List) => session.list().map(|listing| print!("{}", text(&listing))),
-        Some(Command::Release { resource, node, force }) => session.release(resource, node, *force),
-    });
+    let control = Control::at(&arguments.state);
+    let result = match arguments.command.clone() {
+        None | Some(Command::List) => {
+            control.claims().map(|claims| print!("{}", text(&claims))).map_err(Error::from)
+        }
+        Some(Command::Release { resource, node, force }) => {
+            release(&control, resource, node, force)
+        }
+    };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{} claims: {error}", cluster_configuration::program::name());
+            eprintln!("{} claims: {error}", program::name());
             ExitCode::FAILURE
         }
     }
 }
 
-struct Session(Connection);
-
-impl Session {
-    fn open(state: &Path) -> io::Result<Session> {
-        let connection = Connection::open(state, Room::Observer).map_err(|error| {
-            io::Error::other(format!(
-                "failed to connect to the node in {}: {error}; is it running, and may you open its state directory?",
-                state.display()
-            ))
-        })?;
-        connection.set_patience(TIMEOUT)?;
-        Ok(Session(connection))
+fn release(control: &Control, resource: String, node: String, force: bool) -> Result<(), Error> {
+    let holder_in = |claims: Claims| claims.holder(&node).filter(|it| it.holds(&resource)).cloned();
+    let Some(holder) = holder_in(control.claims()?) else {
+        return Err(Error::NoClaim { node, resource });
+    };
+    if !force {
+        return Err(Error::NotForced { node, resource });
     }
-
-    fn send(&mut self, request: TenureRequest) -> io::Result<()> {
-        // Messaging replaces the sender's node id.
-        let from = Address { node: NodeId::from(std::num::NonZeroU32::MIN), room: Room::Observer };
-        let body = Message::from(ToMessaging::Tenure(request))
-            .into_body()
-            .ok_or(io::ErrorKind::InvalidInput)?;
-        self.0.send(&Envelope { from, to: Target::Here(Room::Messaging), body })
+    if holder_in(control.revoke(&holder.name, &resource)?).is_some() {
+        return Err(Error::ClaimedAgain { node, resource });
     }
-
-    fn ask(&mut self, request: TenureRequest) -> io::Result<ToObserver> {
-        let no_answer = |error| {
-            io::Error::other(format!(
-                "no answer from the node: {error}; it may run an older release, or serve another `claims` command"
-            ))
-        };
-        self.send(request).map_err(no_answer)?;
-        loop {
-            let envelope = self.0.receive().map_err(no_answer)?;
-            if let Some(Message::Observer(event)) =
-                Message::from_body(envelope.from.room, Room::Observer, envelope.body)
-            {
-                return Ok(event);
-            }
-        }
+    println!("Released the claims of {node} on {resource}");
+    if holder.tenure.is_some_and(|(_, is_member)| is_member) {
+        println!(
+            "{node} is a member; `crm_resource --refresh -r {resource}` checks that it is stopped there"
+        );
     }
-
-    fn list(&mut self) -> io::Result<Listing> {
-        self.ask(TenureRequest::Sync(1))?;
-        match self.ask(TenureRequest::List)? {
-            ToObserver::Listing(listing) => Ok(listing),
-            _ => Err(io::Error::other("unexpected answer from the node")),
-        }
-    }
-
-    fn release(&mut self, resource: &str, node: &str, force: bool) -> io::Result<()> {
-        let holds = |holder: &HolderListing| {
-            holder.name.eq_ignore_ascii_case(node)
-                && holder.claims.iter().any(|claim| claim.resource == resource)
-        };
-        let Some(holder) = self.list()?.holders.into_iter().find(holds) else {
-            return Err(io::Error::other(format!(
-                "node '{node}' holds no claim on resource '{resource}'; `{} claims` lists the names",
-                cluster_configuration::program::name()
-            )));
-        };
-        if !force {
-            return Err(io::Error::other(format!(
-                "if {resource} is running on {node}, releasing the claim lets it run twice; \
-                 check that it is stopped there, then repeat with --force"
-            )));
-        }
-        self.send(TenureRequest::Revoke { node: holder.name, resource: resource.to_owned() })?;
-        if self.list()?.holders.iter().any(holds) {
-            return Err(io::Error::other(format!("{node} has claimed {resource} again")));
-        }
-        println!("Released the claims of {node} on {resource}");
-        if holder.tenure.is_some_and(|(_, is_member)| is_member) {
-            println!(
-                "{node} is a member; `crm_resource --refresh -r {resource}` checks that it is stopped there"
-            );
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
-fn text(listing: &Listing) -> String {
+fn text(listing: &Claims) -> String {
     let mut out = match listing.not_upgraded.as_slice() {
         [] => "Start gate: on\n".to_owned(),
         nodes => format!("Start gate: off until all nodes are upgraded ({})\n", nodes.join(", ")),
     };
-    for HolderListing { name, tenure, claims } in &listing.holders {
+    for Holder { name, tenure, claims } in &listing.holders {
         // Writing to a string does not fail.
         let _ = writeln!(out, "\n{name}: {}", describe(*tenure, claims.is_empty()));
         for claim in claims {

@@ -3,20 +3,14 @@
 use crate::arguments::StateDirectory;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant, SystemTime};
 use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
-use cluster_incident::exchange::{self, Message, Record, Records, Transport};
+use cluster_client::control::{Control, Error, Failure};
+use cluster_incident::exchange::{Record, Records};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
-use cluster_mailbox::internal::{self, ToMessaging, ToObserver};
-use cluster_mailbox::{Address, Envelope, NodeId, Room, Target};
-use cluster_transport::connection::Connection;
-
-/// For each answer. A ring that is re-forming delivers none.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Options of `why`.
 #[derive(Debug, Clone, Args)]
@@ -68,38 +62,16 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 }
 
 pub(crate) fn read_cluster(state: &Path) -> io::Result<Records> {
-    let error = match query(state) {
+    let error = match Control::at(state).events() {
         Ok(records) => return Ok(records),
         Err(error) => error,
     };
-    let hint = match error.kind() {
-        io::ErrorKind::PermissionDenied => "run this command as root",
-        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => "it is not running",
-        _ => "it may run an older release, or serve another `why` or `claims` command",
-    };
-    let failure = format!("failed to query the node in {}: {error}; {hint}", state.display());
-    let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+    let is_denied = matches!(error, Error::Failed(Failure::PermissionDenied));
     let Some(record) = (!is_denied).then(|| read_node(state)).flatten() else {
-        return Err(io::Error::other(failure));
+        return Err(io::Error::other(error));
     };
-    eprintln!("node-daemon why: {failure}; reading only its own record from disk");
+    eprintln!("node-daemon why: {error}; reading only its own record from disk");
     Ok(Records::from_stored(vec![record]))
-}
-
-/// A node serves one such command at a time, and hangs up on the next.
-fn query(state: &Path) -> io::Result<Records> {
-    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        let result = Session::open(state).and_then(|mut session| exchange::collect(&mut session));
-        let is_busy = |error: &io::Error| {
-            matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof)
-        };
-        if !result.as_ref().is_err_and(is_busy) || Instant::now() > deadline {
-            return result;
-        }
-        std::thread::sleep(Duration::from_millis(500));
-    }
 }
 
 fn read_report(report: &Path) -> io::Result<Records> {
@@ -119,60 +91,6 @@ fn read_node(directory: &Path) -> Option<Record> {
     let (streams, errors) = files::read(&directory.join(files::DIRECTORY));
     errors.iter().for_each(|error| eprintln!("node-daemon why: {error}"));
     Record::from_stored(&streams)
-}
-
-struct Session {
-    connection: Connection,
-    began: (Instant, Duration),
-}
-
-impl Session {
-    fn open(state: &Path) -> io::Result<Session> {
-        let connection = Connection::open(state, Room::Observer)?;
-        connection.set_patience(TIMEOUT)?;
-        let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        Ok(Session { connection, began: (Instant::now(), wall) })
-    }
-}
-
-impl Transport for Session {
-    fn send(&mut self, message: &Message) -> io::Result<()> {
-        // Messaging replaces the sender's node id.
-        let from = Address { node: NodeId::from(std::num::NonZeroU32::MIN), room: Room::Observer };
-        self.connection.send(&Envelope {
-            from,
-            to: Target::Here(Room::Messaging),
-            body: internal::Message::from(ToMessaging::Events(Box::new(message.clone())))
-                .into_body()
-                .ok_or(io::ErrorKind::InvalidInput)?,
-        })
-    }
-
-    fn receive(&mut self) -> io::Result<Option<Message>> {
-        // Changes of the membership arrive here too, and must not extend the wait for ever.
-        let deadline = Instant::now() + TIMEOUT;
-        while Instant::now() < deadline {
-            match self.connection.receive().map(|envelope| {
-                match internal::Message::from_body(
-                    envelope.from.room,
-                    Room::Observer,
-                    envelope.body,
-                ) {
-                    Some(internal::Message::Observer(ToObserver::Events(answer))) => Some(*answer),
-                    _ => None,
-                }
-            }) {
-                Ok(None) => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                result => return result,
-            }
-        }
-        Ok(None)
-    }
-
-    fn now(&self) -> Duration {
-        self.began.1 + self.began.0.elapsed()
-    }
 }
 
 fn lines(report: &Report) -> Vec<String> {

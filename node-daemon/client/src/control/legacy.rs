@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use cluster_control::{MAX_RESPONSE, Request, Response, Socket, calls, exchange};
+use cluster_incident::exchange::Message;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{from_slice, to_vec};
@@ -51,10 +52,7 @@ pub(super) fn request(state: &Path, request: &Request, timeout: Duration) -> io:
             observer.send(&(REVOKE, node, resource))?;
             observer.claims()
         }),
-        Request::Events(query) => observe(state, timeout, |observer| {
-            observer.send(&(EVENTS, to_vec(query)?))?;
-            Ok(Response::Events(from_slice(&observer.receive::<Vec<u8>>(&EVENTS)?)?))
-        }),
+        Request::Events(query) => observe(state, timeout, |observer| observer.events(query)),
     }
 }
 
@@ -100,6 +98,17 @@ impl Observer {
         self.receive::<u64>(&SYNCED)?;
         self.send(&LIST)?;
         self.receive(&LISTING).map(Response::Claims)
+    }
+
+    fn events(&mut self, query: &Message) -> io::Result<Response> {
+        self.send(&(EVENTS, to_vec(query)?))?;
+        loop {
+            match from_slice(&self.receive::<Vec<u8>>(&EVENTS)?)? {
+                // A late answer to an earlier query.
+                Message::Page(page) if *query != Message::Read(page.cursor) => {}
+                answer => return Ok(Response::Events(answer)),
+            }
+        }
     }
 
     fn write_frame(&mut self, bytes: &[u8]) -> io::Result<()> {

@@ -5,6 +5,7 @@ mod legacy;
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 pub use cluster_control::admin::{Answer, Code, Counters, KeyChange, Order, Refused, StagedOrder};
 pub use cluster_control::calls::{
@@ -13,8 +14,8 @@ pub use cluster_control::calls::{
 pub use cluster_control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
 pub use cluster_control::{Claim, Claims, Failure, Holder, TenureState};
 use cluster_control::{Request, Response, Socket, TRANSFER_TIMEOUT, exchange};
+use cluster_incident::exchange::{Message, Records, Transport, collect};
 use nix::sys::socket::{getsockopt, sockopt};
-use serde_json::Value;
 
 /// Why a request to the local node has no result.
 #[derive(Debug, thiserror::Error)]
@@ -107,12 +108,11 @@ impl Control {
         self.claims_after(&Request::Revoke { node: node.to_owned(), resource: resource.to_owned() })
     }
 
-    /// Makes a query of `cluster_incident::exchange`.
-    pub fn events(&self, query: Value) -> Result<Value, Error> {
-        match self.request(&Request::Events(query))? {
-            Response::Events(answer) => Ok(answer),
-            other => Err(unexpected(&other)),
-        }
+    /// The recorded events of all members.
+    pub fn events(&self) -> Result<Records, Error> {
+        let (began, wall) = (Instant::now(), UNIX_EPOCH.elapsed().unwrap_or_default());
+        let mut query = EventQuery { control: self, answer: None, began, wall };
+        collect(&mut query).map_err(|error| error.downcast().unwrap_or_else(|it| self.classify(it)))
     }
 
     fn administer(&self, request: &Request) -> Result<Answer, Error> {
@@ -159,6 +159,33 @@ impl Control {
             ErrorKind::WouldBlock | ErrorKind::TimedOut => Failure::Timeout.into(),
             _ => Error::Io(error),
         }
+    }
+}
+
+struct EventQuery<'c> {
+    control: &'c Control,
+    answer: Option<Message>,
+    began: Instant,
+    wall: Duration,
+}
+
+impl Transport for EventQuery<'_> {
+    fn send(&mut self, query: &Message) -> io::Result<()> {
+        self.answer = match self.control.request(&Request::Events(query.clone())) {
+            Ok(Response::Events(answer)) => Some(answer),
+            Ok(Response::Failed(Failure::Timeout)) | Err(Error::Failed(Failure::Timeout)) => None,
+            Ok(other) => return Err(io::Error::other(unexpected(&other))),
+            Err(error) => return Err(io::Error::other(error)),
+        };
+        Ok(())
+    }
+
+    fn receive(&mut self) -> io::Result<Option<Message>> {
+        Ok(self.answer.take())
+    }
+
+    fn now(&self) -> Duration {
+        self.wall + self.began.elapsed()
     }
 }
 

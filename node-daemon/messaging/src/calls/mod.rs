@@ -1,10 +1,9 @@
 //! Calls between nodes: a local command sends a request to one member over the ring, and gets one answer.
 //!
-//! `protocol` matches answers to requests, and `socket` is how a command reaches its node. The content of a call is
+//! `protocol` matches answers to requests. The content of a call is
 //! opaque here. Messages travel in the group of the tenures, which release 0.1.0 does not join.
 
 mod protocol;
-pub mod socket;
 
 use bytes::Bytes;
 pub use cluster_control::calls::{CallError, Here, MAX_PAYLOAD, MAX_TIMEOUT, Request};

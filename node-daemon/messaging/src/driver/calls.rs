@@ -1,173 +1,74 @@
-//! The I/O of [calls between nodes](crate::calls). Each local caller and each answering process gets a
-//! thread, so that neither can delay the ring.
+//! Runs the [calls](crate::calls) that this node receives. Each answering process gets a thread, so that it cannot
+//! delay the ring.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::os::fd::AsRawFd;
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
-use std::{fs, io, thread};
+use std::{io, thread};
 
-use crate::calls::{
-    Action, Answer, CallError, Here, MAX_MADE, MAX_PAYLOAD, MAX_TIMEOUT, Origin, Request,
-    SUBCOMMAND, socket,
-};
 use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
-use mio::unix::SourceFd;
-use mio::{Events, Interest, Poll, Registry, Token, Waker};
+use cluster_control::Response;
+use cluster_control::calls::text;
+use cluster_control::server::Caller;
+use mio::{Events, Poll, Token, Waker};
 
-use super::NodeSettings;
-use crate::Messaging;
+use super::{NodeSettings, RingLoop};
+use crate::calls::{Action, Answer, CallError, Here, MAX_PAYLOAD, Origin, SUBCOMMAND};
 
 /// The memory of messaging is locked.
 const STACK: usize = 256 << 10;
 /// Most characters of a failed process's error output that are passed on.
 const MAX_REASON: usize = 2000;
 
-/// From a thread to the ring's loop.
-enum Event {
-    Call(u64, Request),
-    CallerDone(u64),
-    Finished(Origin, Answer),
-}
-
-#[derive(Clone)]
-struct Reporter {
-    events: Sender<Event>,
+pub(super) struct CallRunner {
     waker: Arc<Waker>,
+    sender: Sender<(Origin, Answer)>,
+    finished: Receiver<(Origin, Answer)>,
 }
 
-impl Reporter {
-    /// Fails only when the loop has ended.
-    fn send(&self, event: Event) {
-        let _ = self.events.send(event);
-        let _ = self.waker.wake();
+impl CallRunner {
+    pub fn new(waker: Arc<Waker>) -> CallRunner {
+        let (sender, finished) = channel();
+        CallRunner { waker, sender, finished }
+    }
+
+    fn start(&self, origin: Origin, job: Job) -> io::Result<()> {
+        let (sender, waker) = (self.sender.clone(), self.waker.clone());
+        let run = move || {
+            let answer = job.run().unwrap_or_else(|error| Err(not_started(&error)));
+            // These fail only when the loop has exited.
+            let _ = sender.send((origin, answer));
+            let _ = waker.wake();
+        };
+        thread::Builder::new().name("call".to_owned()).stack_size(STACK).spawn(run).map(drop)
     }
 }
 
-pub(super) struct CallHost {
-    listener: UnixListener,
-    path: PathBuf,
-    reporter: Reporter,
-    events: Receiver<Event>,
-    callers: BTreeMap<u64, Sender<Answer>>,
-    next_ticket: u64,
-}
-
-impl CallHost {
-    pub fn open(
-        state: &Path,
-        registry: &Registry,
-        token: Token,
-        waker: Arc<Waker>,
-    ) -> io::Result<CallHost> {
-        let path = socket::path(state);
-        // A stale socket. If it stays, `bind` says so.
-        let _ = fs::remove_file(&path);
-        let listener = UnixListener::bind(&path)?;
-        listener.set_nonblocking(true)?;
-        registry.register(&mut SourceFd(&listener.as_raw_fd()), token, Interest::READABLE)?;
-        let (sender, events) = channel();
-        let reporter = Reporter { events: sender, waker };
-        // Answers to the calls of an earlier run may still arrive.
-        let next_ticket = fastrand::u64(..u64::MAX / 2);
-        Ok(CallHost { listener, path, reporter, events, callers: BTreeMap::new(), next_ticket })
-    }
-
-    pub fn accept(&mut self) {
-        while let Ok((stream, _)) = self.listener.accept() {
-            let refusal = match is_privileged(&stream) {
-                false => Some(CallError::PermissionDenied),
-                true => (self.callers.len() >= MAX_MADE).then_some(CallError::Busy),
-            };
-            if let Some(refusal) = refusal {
-                // A few bytes into an empty buffer: this does not block.
-                let _ = socket::send(&stream, &Answer::Err(refusal));
-                continue;
-            }
-            let (ticket, reporter) = (self.next_ticket, self.reporter.clone());
-            self.next_ticket += 1;
-            let (answer, answers) = channel();
-            match spawn(move || serve_caller(&stream, ticket, &reporter, &answers)) {
-                Ok(()) => drop(self.callers.insert(ticket, answer)),
-                Err(error) => log::warn!("messaging: failed to accept a call: {error}"),
-            }
+impl RingLoop {
+    pub(super) fn serve_calls(&mut self) {
+        for (origin, answer) in self.calls.finished.try_iter() {
+            self.messaging.answer_call(origin, answer);
         }
-    }
-
-    /// Passes what the threads report to messaging, and does what messaging asks for.
-    pub fn serve(&mut self, messaging: &mut Messaging, node: &NodeSettings) {
-        for event in self.events.try_iter() {
-            match event {
-                Event::Call(ticket, request) => messaging.call(ticket, request),
-                Event::CallerDone(ticket) => {
-                    self.callers.remove(&ticket);
-                    messaging.abandon_call(ticket);
-                }
-                Event::Finished(origin, answer) => messaging.answer_call(origin, answer),
-            }
-        }
-        while let Some(action) = messaging.poll_call() {
+        while let Some(action) = self.messaging.poll_call() {
             match action {
                 Action::Answer(ticket, answer) => {
-                    // Its slot is free before the caller can make its next call.
-                    if let Some(caller) = self.callers.remove(&ticket) {
-                        let _ = caller.send(answer);
-                    }
+                    self.control.respond(Caller(ticket), &Response::Call(text(answer)));
                 }
                 Action::Run { origin, timeout, payload } => {
-                    let (job, reporter) = (Job::new(node, payload, timeout), self.reporter.clone());
-                    let run = move || {
-                        let answer = job.run().unwrap_or_else(|error| Err(not_started(&error)));
-                        reporter.send(Event::Finished(origin, answer));
-                    };
-                    if let Err(error) = spawn(run) {
-                        messaging.answer_call(origin, Err(not_started(&error)));
+                    let job = Job::new(&self.running.node, payload, timeout);
+                    if let Err(error) = self.calls.start(origin, job) {
+                        self.messaging.answer_call(origin, Err(not_started(&error)));
                     }
                 }
             }
         }
     }
-}
-
-impl Drop for CallHost {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
-    }
-}
-
-fn spawn(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    thread::Builder::new().name("call".to_owned()).stack_size(STACK).spawn(work).map(drop)
 }
 
 fn not_started(error: &io::Error) -> CallError {
     CallError::Failed(format!("failed to run the request: {error}"))
-}
-
-/// A call runs with the rights of the other node's daemon, so the mode of the directory alone must not grant it.
-fn is_privileged(stream: &UnixStream) -> bool {
-    let peer = rustix::net::sockopt::socket_peercred(stream);
-    peer.is_ok_and(|peer| peer.uid.is_root() || peer.uid == rustix::process::geteuid())
-}
-
-fn serve_caller(stream: &UnixStream, ticket: u64, reporter: &Reporter, answers: &Receiver<Answer>) {
-    let answer = match socket::receive(stream) {
-        Ok(request) => {
-            let timeout = request.timeout.min(MAX_TIMEOUT) + socket::TRANSIT;
-            reporter.send(Event::Call(ticket, request));
-            answers.recv_timeout(timeout).unwrap_or_else(|error| match error {
-                std::sync::mpsc::RecvTimeoutError::Timeout => Err(CallError::Timeout),
-                std::sync::mpsc::RecvTimeoutError::Disconnected => Err(CallError::NoLocalNode),
-            })
-        }
-        Err(error) => Err(CallError::Failed(format!("invalid request: {error}"))),
-    };
-    reporter.send(Event::CallerDone(ticket));
-    // The caller may have been interrupted.
-    let _ = socket::send(stream, &answer);
 }
 
 /// A process that answers a call.

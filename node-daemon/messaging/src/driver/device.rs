@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use cluster_configuration::candidate::Device;
-use cluster_configuration::desk::{Desk, Framing};
+use cluster_control::server::{Framing, Server};
 use cluster_ipc::Place;
 use mio::{Registry, Token, Waker};
 use quorum::Votes;
@@ -84,7 +84,7 @@ pub(super) struct DeviceHost {
     path: Option<PathBuf>,
     /// Of the client in use.
     session: Option<Arc<Mutex<Session>>>,
-    socket: Option<Desk>,
+    socket: Option<Server>,
 }
 
 impl DeviceHost {
@@ -151,7 +151,7 @@ impl DeviceHost {
             if let Some(directory) = path.parent() {
                 DirBuilder::new().recursive(true).mode(0o770).create(directory)?;
             }
-            self.socket = Some(Desk::open(path, Framing::Line, &self.registry, DEVICE_STATUS)?);
+            self.socket = Some(Server::open(path, Framing::Line, &self.registry, DEVICE_STATUS)?);
         }
         Ok(())
     }

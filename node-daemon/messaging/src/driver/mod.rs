@@ -1,12 +1,13 @@
 //! The messaging event loop: the ring's sockets, the node's mailboxes, and corosync clients.
 
+mod admin;
 mod calls;
 mod claims_file;
+mod control;
 mod device;
 mod events;
 pub mod health;
 pub mod logging;
-mod order;
 mod programs;
 mod reload;
 mod ring_time;
@@ -19,7 +20,7 @@ use std::time::{Duration, Instant};
 
 use cluster_configuration::candidate::Loaded;
 use cluster_configuration::keys::{Effect, OwnKeys};
-use cluster_configuration::orders::{Answer, Caller, OrderDesk};
+use cluster_configuration::orders::{Answer, Caller};
 use cluster_configuration::{NodeSettings, SettingsError, directories};
 use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
 use cluster_transport::clock::Clock;
@@ -32,36 +33,29 @@ use quorum::Votes;
 use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
-use self::calls::CallHost;
+use self::calls::CallRunner;
 use self::claims_file::ClaimsFile;
+use self::control::ControlSocket;
 use self::device::DeviceHost;
 use self::health::Pulse;
 use self::programs::Programs;
 use self::reload::Reloading;
 use self::votes_file::VotesFile;
-use crate::report_socket::ReportSocket;
 use crate::{Messaging, RingReport};
 
 /// How long an orderly leave may take.
 const FAREWELL: Duration = Duration::from_millis(200);
-/// Asks for what no administrator asked for.
-const NOBODY: u64 = u32::MAX as u64;
-/// Pieces of mail taken before the ring is looked at again.
+/// The requester of a request that no client has made.
+const NO_CALLER: u64 = 0;
+/// Most messages that are handled before the ring is polled again.
 const BATCH: usize = 512;
-/// Somebody wants to look at the ring.
-const REPORT_SOCKET: Token = Token(FIRST_FREE_TOKEN + 1);
 /// The connection of the quorum device.
-const DEVICE: Token = Token(FIRST_FREE_TOKEN + 2);
+const DEVICE: Token = Token(FIRST_FREE_TOKEN + 1);
 
-/// Somebody orders something; more tokens after it are those of the connections.
-const ORDERS: Token = Token(FIRST_FREE_TOKEN + 3);
-/// `corosync-qdevice-tool` connects; more tokens after it are those of the connections.
+// Listening sockets. The tokens of their connections follow each.
 const DEVICE_STATUS: Token = Token(FIRST_FREE_TOKEN + 32);
-/// A command makes a call.
-const CALLS: Token = Token(FIRST_FREE_TOKEN + 64);
-/// The subsystems in processes of their own; more tokens after it are those of the connections.
+const CONTROL: Token = Token(FIRST_FREE_TOKEN + 64);
 const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
-/// Programs written for corosync; more tokens after it are those of their connections.
 const PROGRAMS: usize = 1 << 40;
 
 /// Messaging on real sockets.
@@ -71,9 +65,8 @@ pub struct RingLoop {
     driver: Driver,
     messaging: Messaging,
     device: DeviceHost,
-    report_socket: ReportSocket,
-    desk: OrderDesk,
-    calls: CallHost,
+    control: ControlSocket,
+    calls: CallRunner,
     subsystem_socket: SubsystemSocket,
     /// None where something else listens at their addresses.
     programs: Option<Programs>,
@@ -157,9 +150,8 @@ impl RingLoop {
         let mut driver = Driver::start_early(node.driver(directory)?)?;
         driver.act_on_endpoint(|endpoint, _| node.configure_endpoint(endpoint))?;
         let waker = Arc::new(Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN))?);
-        let report_socket = ReportSocket::open(&node.state, driver.registry(), REPORT_SOCKET)?;
-        let desk = OrderDesk::open(&node.state, driver.registry(), ORDERS)?;
-        let calls = CallHost::open(&node.state, driver.registry(), CALLS, waker.clone())?;
+        let control = ControlSocket::open(&node.state, driver.registry(), CONTROL)?;
+        let calls = CallRunner::new(waker.clone());
         let subsystem_socket =
             SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
         let programs = Programs::open(node.id.into(), &node.ipc, driver.registry(), PROGRAMS);
@@ -177,8 +169,7 @@ impl RingLoop {
             driver,
             messaging,
             device,
-            report_socket,
-            desk,
+            control,
             calls,
             subsystem_socket,
             programs: programs.ok(),
@@ -239,15 +230,8 @@ impl RingLoop {
             if self.device.is_ready(&ready) {
                 self.messaging.device_ready(self.now());
             }
-            if ready.contains(&REPORT_SOCKET) {
-                let date = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string();
-                self.report_socket.serve(&|| self.report(&date));
-            }
-            if ready.contains(&CALLS) {
-                self.calls.accept();
-            }
+            self.serve_control(&ready)?;
             if !ready.is_empty() {
-                self.take_orders(&ready)?;
                 self.device.serve(&ready, self.running.device.as_ref(), self.messaging.votes());
             }
             self.serve_programs(&ready)?;
@@ -398,7 +382,7 @@ impl RingLoop {
     fn carry(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
         loop {
             self.serve_reloads()?;
-            self.calls.serve(&mut self.messaging, &self.running.node);
+            self.serve_calls();
             let messaging = &mut self.messaging;
             self.driver.act(|node, time| messaging.flush(node, time))?;
             let (mut idle, mut now) = (true, self.now());
@@ -422,6 +406,7 @@ impl RingLoop {
             while let Some((caller, result)) = self.messaging.poll_reply() {
                 self.answer_ruled(Caller(caller), result);
             }
+            self.finish_queries();
             self.carry_to_programs()?;
             if idle {
                 return Ok(());
@@ -453,7 +438,7 @@ impl RingLoop {
 
     fn leave(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {
         let end = Instant::now() + FAREWELL;
-        self.messaging.ask(self.now(), NOBODY, Request::Leave);
+        self.messaging.ask(self.now(), NO_CALLER, Request::Leave);
         while !self.messaging.may_leave() && Instant::now() < end {
             self.carry(mailboxes)?;
             self.driver.turn(Some(Duration::from_millis(10)))?;

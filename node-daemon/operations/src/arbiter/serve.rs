@@ -4,8 +4,8 @@ use std::io::{self, Read};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use cluster_configuration::desk::{Desk, Framing};
 use cluster_configuration::service_manager;
+use cluster_control::server::{Framing, Server};
 use quorum::device::net::server::{Identity, Listener, Notice};
 use quorum::mio::{Events, Poll, Token};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -55,7 +55,7 @@ pub fn serve(
     let mut listener =
         Listener::new(socket, identity, poll.registry(), NETWORK, logger(log)).map_err(failed)?;
     listener.enroll(store.clusters(log)?);
-    let mut desk = open_control(store, &poll).map_err(at(&store.socket()))?;
+    let mut socket = open_control(store, &poll).map_err(at(&store.socket()))?;
     log(&format!("listening on {address}"));
     if let Err(error) = service_manager::notify("READY=1") {
         log(&format!("failed to notify systemd: {error}"));
@@ -68,10 +68,10 @@ pub fn serve(
         }
         let ready: Vec<Token> = events.iter().map(|event| event.token()).collect();
         listener.turn(&ready);
-        for (caller, request) in desk.take(&ready) {
+        for (caller, request) in socket.take(&ready) {
             let answer = answer(store, &mut listener, address.port(), &request, log)
                 .map_err(|error| error.to_string());
-            desk.answer(caller, &serde_json::to_vec(&answer).unwrap_or_default());
+            socket.answer(caller, &serde_json::to_vec(&answer).unwrap_or_default());
         }
     }
 }
@@ -99,10 +99,10 @@ fn raise_descriptor_limit(log: fn(&str)) {
     }
 }
 
-fn open_control(store: &Store, poll: &Poll) -> io::Result<Desk> {
+fn open_control(store: &Store, poll: &Poll) -> io::Result<Server> {
     let path = store.socket();
     path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-    Desk::open(&path, Framing::Line, poll.registry(), CONTROL)
+    Server::open(&path, Framing::Line, poll.registry(), CONTROL)
 }
 
 fn answer(

@@ -6,8 +6,8 @@ use std::net::{TcpListener, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Output};
 
+use cluster_client::control::{Code, Control, StagedOrder};
 use cluster_configuration::edit::{Document, Edit};
-use cluster_configuration::orders::{Code, StagedOrder, give_staged};
 use cluster_configuration::staged::{Staged, Vote};
 
 use crate::bed::{Bed, File, Node, text};
@@ -195,7 +195,7 @@ fn of_two_changes_at_once_one_is_applied() {
     let order = |n: u32| {
         let order = StagedOrder { change: n.into(), trial: false, required: [1, 2].into() };
         let state = bed.home(n).join("state");
-        std::thread::spawn(move || give_staged(&state, &order).unwrap().refused.is_none())
+        std::thread::spawn(move || Control::at(&state).staged(&order).unwrap().refused.is_none())
     };
     let applied = [1, 2].map(order).map(|thread| thread.join().unwrap());
     assert_ne!(applied[0], applied[1]);
@@ -266,7 +266,7 @@ fn a_member_that_is_lost_during_the_vote_leaves_all_unchanged() {
     assert!(Command::new("mkfifo").arg(&staged).status().unwrap().success());
     let order = StagedOrder { change: 7, trial: false, required: [1, 2, 3].into() };
     let state = bed.home(1).join("state");
-    let command = std::thread::spawn(move || give_staged(&state, &order).unwrap());
+    let command = std::thread::spawn(move || Control::at(&state).staged(&order).unwrap());
     bed.until("two votes", || (1..=2).all(|n| bed.home(n).join("corosync.conf.vote").exists()));
     nodes.pop();
     assert_eq!(command.join().unwrap().refused.unwrap().code, Code::TryAgain);

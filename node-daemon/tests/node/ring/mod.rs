@@ -1,9 +1,9 @@
 //! What administrators order of the ring of running nodes: `node-daemon ring`.
 
-mod calls;
 mod change;
 mod check;
 mod classic;
+mod control;
 mod join;
 mod log;
 mod preflight;

@@ -12,8 +12,7 @@ use std::process::ExitCode;
 
 use anstream::{print, println};
 use clap::{Args, Subcommand};
-use cluster_messaging::RingReport;
-use cluster_messaging::report_socket;
+use cluster_client::control::{Control, RingReport};
 use cluster_page::metrics::Ring;
 
 /// What to show or to do.
@@ -82,15 +81,10 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 }
 
 fn show(arguments: &Arguments) -> ExitCode {
-    let report = match report_socket::look(&arguments.state) {
+    let report = match Control::at(&arguments.state).status() {
         Ok(report) => report,
         Err(error) => {
-            let path = report_socket::socket_of(&arguments.state);
-            eprintln!(
-                "{} ring: {}: {error}; is a node running with this state directory, and do you have permission to access it?",
-                cluster_configuration::program::name(),
-                path.display()
-            );
+            eprintln!("{} ring: {error}", cluster_configuration::program::name());
             return ExitCode::FAILURE;
         }
     };
@@ -168,7 +162,7 @@ fn groups(report: &RingReport, out: &mut String) -> std::fmt::Result {
 
 /// The ring of a node as the metrics have it; none if it does not run.
 pub(crate) fn metrics(state: &Path) -> Option<Ring> {
-    report_socket::look(state).ok().map(|report| metrics_of(&report))
+    Control::at(state).status().ok().map(|report| metrics_of(&report))
 }
 
 fn metrics_of(report: &RingReport) -> Ring {

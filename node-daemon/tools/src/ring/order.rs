@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anstream::println;
-use cluster_configuration::orders::{Answer, Code, Order, Refused, give};
+use cluster_client::control::{Answer, Code, Control, Order, Refused};
 
 /// Exit status when it could not be done.
 const FAILURE: u8 = 1;
@@ -74,14 +74,11 @@ pub(super) fn ask(state: &Path, order: &Order) -> Option<Answer> {
             let refused = answer.refused.as_ref();
             refused.is_some_and(|refused| refused.code == Code::TryAgain) && Instant::now() < end
         };
-        match give(state, order) {
+        match Control::at(state).order(order) {
             Ok(answer) if again(&answer) => thread::sleep(PAUSE),
             Ok(answer) => return Some(answer),
             Err(error) => {
-                eprintln!(
-                    "{} ring: no answer: {error}; is a node running with this state directory, and do you have permission to control it?",
-                    cluster_configuration::program::name()
-                );
+                eprintln!("{} ring: {error}", cluster_configuration::program::name());
                 return None;
             }
         }

@@ -2,8 +2,7 @@
 
 use std::fmt::Write;
 
-use cluster_configuration::orders::Order;
-use cluster_messaging::RingReport;
+use cluster_client::control::{Order, RingReport};
 
 use super::super::order;
 use super::{Said, Words, failed, local_state, printed};

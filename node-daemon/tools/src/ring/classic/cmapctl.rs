@@ -6,9 +6,8 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use anstream::println;
+use cluster_client::control::{Code, Counters, Order, RingReport};
 use cluster_configuration::keys::KeyChange;
-use cluster_configuration::orders::{Code, Counters, Order};
-use cluster_messaging::RingReport;
 
 use super::super::order;
 use super::{Said, Words, failed, local_state, printed};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use cluster_messaging::RingReport;
+use cluster_client::control::RingReport;
 
 use super::{Said, Words, escaped, printed};
 

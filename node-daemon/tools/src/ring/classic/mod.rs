@@ -7,8 +7,8 @@ use std::ffi::OsString;
 use std::fmt::Write;
 
 use anstream::{print, println};
+use cluster_client::control::Control;
 use cluster_configuration::directories::local_state;
-use cluster_messaging::report_socket;
 
 mod cfgtool;
 mod cmapctl;
@@ -125,7 +125,7 @@ fn escaped(bytes: &[u8]) -> String {
 
 /// Runs the tool of that name; its exit status.
 pub fn run(name: &str, arguments: &[OsString]) -> u8 {
-    let report = || report_socket::look(&local_state()).ok();
+    let report = || Control::at(&local_state()).status().ok();
     let accepted = match name {
         "corosync-cfgtool" => "i:sbnRLk:a:hH",
         "corosync-cpgtool" => "d:neh",
@@ -176,10 +176,10 @@ fn usage(name: &str) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use cluster_messaging::RingReport;
+    use cluster_client::control::RingReport;
 
     use super::*;
-    use cluster_messaging::{GroupReport, LinkReport, NodeReport};
+    use cluster_client::control::{GroupReport, LinkReport, NodeReport};
 
     fn report() -> RingReport {
         let path = |node, link, connected| LinkReport {

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anstream::{print, println};
-use cluster_messaging::RingReport;
+use cluster_client::control::RingReport;
 use quorum::NodeId;
 use quorum::status::Report;
 

@@ -1,9 +1,8 @@
 //! Handles control requests from administrators and corosync clients.
 
-use crate::reload;
 use cluster_configuration::keys::{Effect, KeyChange};
-use cluster_configuration::orders::{self, Answer, Caller, Code, Counters, Order, StagedOrder};
-use cluster_mailbox::NodeId;
+use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};
+use cluster_control::Response;
 use cluster_services::map::Value;
 use cluster_services::{Client, Code as Outcome, Order as Wanted};
 use cpg::node::NodeEvent;
@@ -13,12 +12,13 @@ use quorum::votes::{Refusal, Request};
 use super::programs::Programs;
 use super::{RingError, RingLoop, Wish, reopened};
 use crate::driver::logging;
+use crate::reload;
 
-/// Callers from this number on are programs, the others are connected with the order desk.
-const PROGRAM: u64 = 1 << 62;
+/// Callers from this number on are corosync clients; the others use the control socket.
+pub(super) const FIRST_CLIENT: u64 = 1 << 62;
 
 fn caller(client: Client) -> Caller {
-    Caller(PROGRAM + client.0)
+    Caller(FIRST_CLIENT + client.0)
 }
 
 /// The same result as client libraries know it.
@@ -39,16 +39,16 @@ fn result(answer: &Answer) -> Outcome {
 impl RingLoop {
     /// Answers an order. A program sees what it has changed from then on.
     pub(super) fn answer(&mut self, caller: Caller, answer: &Answer) {
-        match caller.0.checked_sub(PROGRAM) {
-            None => self.desk.answer(caller, answer),
+        match caller.0.checked_sub(FIRST_CLIENT) {
+            None => self.control.respond(caller, &Response::Admin(answer.clone())),
             Some(client) => self.answer_program(Client(client), result(answer)),
         }
     }
 
     /// Passes on what the votes have decided on a request.
     pub(super) fn answer_ruled(&mut self, caller: Caller, ruling: Result<(), Refusal>) {
-        match caller.0.checked_sub(PROGRAM) {
-            None => self.desk.answer(caller, &ruling.into()),
+        match caller.0.checked_sub(FIRST_CLIENT) {
+            None => self.answer(caller, &ruling.into()),
             Some(client) => {
                 self.answer_program(
                     Client(client),
@@ -65,22 +65,7 @@ impl RingLoop {
         }
     }
 
-    /// Takes what the administrator's tools order.
-    pub(super) fn take_orders(&mut self, ready: &[Token]) -> Result<(), RingError> {
-        for (caller, request) in self.desk.take_requests(ready) {
-            match request {
-                orders::Request::Order(order) => self.obey(caller, order)?,
-                orders::Request::Staged(StagedOrder { change: id, trial, required }) => {
-                    let required = required.into_iter().filter_map(NodeId::new).collect();
-                    let change = reload::Change { id, trial, required };
-                    self.reload_input(reload::Input::RequestChange(caller.0, change));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn obey(&mut self, caller: Caller, order: Order) -> Result<(), RingError> {
+    pub(super) fn execute(&mut self, caller: Caller, order: Order) -> Result<(), RingError> {
         let answer = match order {
             Order::Reload => {
                 self.reload_input(reload::Input::Request(caller.0));
@@ -191,7 +176,7 @@ impl RingLoop {
                 Wanted::ReopenLogs => Order::ReopenLogs,
                 Wanted::Stop => Order::ShutDown,
             };
-            self.obey(caller(client), order)?;
+            self.execute(caller(client), order)?;
         }
         Ok(())
     }
