@@ -14,7 +14,7 @@ const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const JOINS: &str = "node-daemon/join/src/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
-const PULSE: &str = "node-daemon/messaging/src/driver/health.rs";
+const HEALTH: &str = "node-daemon/messaging/src/driver/health.rs";
 
 /// A row's first cell, and the constants behind the numbers in its second cell.
 #[rustfmt::skip]
@@ -91,7 +91,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("token of the web UI; its certificate or key", &[(CREDENTIALS, "MAX_TOKEN:"), (CREDENTIALS, "MAX_PEM:")]),
     ("log lines that wait to be written", &[("node-daemon/src/logging/writer.rs", "MAX_WAITING:")]),
     ("restarts of a failing subsystem", &[("node-daemon/src/supervisor/processes.rs", "MAX_RESTARTS:")]),
-    ("time that a subsystem may be unresponsive", &[(PULSE, "IDLE:"), (PULSE, "BEGINS:"), (PULSE, "SILENT:")]),
+    ("time that a subsystem may be unresponsive", &[(HEALTH, "IDLE:"), (HEALTH, "STARTING:"), (HEALTH, "SILENT:")]),
 ];
 
 fn value_of((file, marker): Constant) -> u64 {

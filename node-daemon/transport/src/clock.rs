@@ -9,20 +9,20 @@ use rustix::time::{ClockId, clock_gettime};
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     began: Instant,
-    /// Whether the time that the process has used is wanted: it is dear to find out.
-    ageing: bool,
+    /// Reading the CPU time costs a system call.
+    reads_cpu: bool,
 }
 
 impl Clock {
     /// A clock that counts from now.
     pub fn start() -> Clock {
-        Clock { began: Instant::now(), ageing: true }
+        Clock { began: Instant::now(), reads_cpu: true }
     }
 
     /// The same clock for subsystems that take part in no election: [`Now::cpu`] stays zero.
     #[must_use]
     pub fn ageless(self) -> Clock {
-        Clock { ageing: false, ..self }
+        Clock { reads_cpu: false, ..self }
     }
 
     /// The instant from which [`Now::elapsed`] counts.
@@ -35,7 +35,7 @@ impl Clock {
         Now {
             elapsed: self.began.elapsed(),
             wall: SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default(),
-            cpu: if self.ageing { used() } else { Duration::ZERO },
+            cpu: if self.reads_cpu { used() } else { Duration::ZERO },
         }
     }
 }

@@ -4,12 +4,12 @@ use cluster_configuration::keys::{Effect, KeyChange};
 use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};
 use cluster_control::Response;
 use cluster_services::map::Value;
-use cluster_services::{Client, Code as Outcome, Order as Wanted};
+use cluster_services::{Client, Code as Outcome, Order as ClientRequest};
 use cpg::node::NodeEvent;
 use mio::Token;
 use quorum::votes::{Refusal, Request};
 
-use super::programs::Programs;
+use super::clients::CorosyncClients;
 use super::{RingError, RingLoop, Wish, reopened};
 use crate::driver::logging;
 use crate::reload;
@@ -37,31 +37,34 @@ fn result(answer: &Answer) -> Outcome {
 }
 
 impl RingLoop {
-    /// Answers an order. A program sees what it has changed from then on.
+    /// A corosync client sees the change before it gets the answer.
     pub(super) fn answer(&mut self, caller: Caller, answer: &Answer) {
         match caller.0.checked_sub(FIRST_CLIENT) {
             None => self.control.respond(caller, &Response::Admin(answer.clone())),
-            Some(client) => self.answer_program(Client(client), result(answer)),
+            Some(client) => self.answer_client(Client(client), result(answer)),
         }
     }
 
-    /// Passes on what the votes have decided on a request.
-    pub(super) fn answer_ruled(&mut self, caller: Caller, ruling: Result<(), Refusal>) {
+    pub(super) fn answer_quorum_request(
+        &mut self,
+        caller: Caller,
+        notification: Result<(), Refusal>,
+    ) {
         match caller.0.checked_sub(FIRST_CLIENT) {
-            None => self.answer(caller, &ruling.into()),
+            None => self.answer(caller, &notification.into()),
             Some(client) => {
-                self.answer_program(
+                self.answer_client(
                     Client(client),
-                    ruling.map_or_else(Outcome::from, |()| Outcome::Ok),
+                    notification.map_or_else(Outcome::from, |()| Outcome::Ok),
                 );
             }
         }
     }
 
-    fn answer_program(&mut self, client: Client, result: Outcome) {
-        self.show_programs();
-        if let Some(programs) = &mut self.programs {
-            programs.answer(client, result);
+    fn answer_client(&mut self, client: Client, result: Outcome) {
+        self.update_view();
+        if let Some(clients) = &mut self.clients {
+            clients.answer(client, result);
         }
     }
 
@@ -73,12 +76,12 @@ impl RingLoop {
             }
             Order::ShutDown => {
                 self.answer(caller, &Answer::default());
-                (self.tell)(Wish::ShutDown);
+                (self.notify_supervisor)(Wish::ShutDown);
                 return Ok(());
             }
             Order::Kill(node) => self.kill(node),
             Order::ReopenLogs => {
-                (self.tell)(Wish::FollowLog);
+                (self.notify_supervisor)(Wish::FollowLog);
                 reopened(logging::configure(&self.running.node.cluster().logging))
             }
             Order::ClearCounters(counters) => {
@@ -91,7 +94,7 @@ impl RingLoop {
             }
             Order::Key(change) => match self.own_keys.change(&self.running.node, &change) {
                 Ok(Effect::CancelWaiting) => return self.ask(caller, Request::CancelWaiting),
-                effect => self.follow(effect)?,
+                effect => self.apply_key_change(effect)?,
             },
             Order::Expected(expected) => return self.ask(caller, Request::SetExpected(expected)),
             Order::CancelWaiting => return self.ask(caller, Request::CancelWaiting),
@@ -109,13 +112,12 @@ impl RingLoop {
         Ok(())
     }
 
-    /// Has the votes decide; the answer comes later.
+    /// The quorum service answers later.
     fn ask(&mut self, caller: Caller, request: Request) -> Result<(), RingError> {
         self.messaging.ask(self.now(), caller.0, request);
         Ok(())
     }
 
-    /// Has a member of the ring end at once.
     fn kill(&mut self, node: u32) -> Answer {
         let ring = self.driver.endpoint().node().protocol().ring();
         let member = ring.and_then(|(_, members)| members.iter().find(|id| id.get() == node));
@@ -130,95 +132,95 @@ impl RingLoop {
         }
     }
 
-    /// Takes what programs ask, and what they order.
-    pub(super) fn serve_programs(&mut self, ready: &[Token]) -> Result<(), RingError> {
+    pub(super) fn serve_clients(&mut self, ready: &[Token]) -> Result<(), RingError> {
         let now = self.now().elapsed;
-        let Some(programs) = &mut self.programs else { return Ok(()) };
-        programs.note(ready);
-        self.unshown |= programs.are_due_to_count(now);
-        if !programs.rest(now) {
-            self.show_programs();
+        let Some(clients) = &mut self.clients else { return Ok(()) };
+        clients.note(ready);
+        self.is_view_stale |= clients.are_due_to_count(now);
+        if !clients.is_idle(now) {
+            self.update_view();
         }
-        if let Some(programs) = &mut self.programs {
-            self.driver.act(|node, time| programs.serve(node, time))?;
+        if let Some(clients) = &mut self.clients {
+            self.driver.act(|node, time| clients.serve(node, time))?;
         }
-        while let Some((client, wanted)) = self.programs.as_mut().and_then(|p| p.poll_order()) {
+        while let Some((client, wanted)) = self.clients.as_mut().and_then(|p| p.poll_order()) {
             let order = match wanted {
-                Wanted::Nodes => {
+                ClientRequest::Nodes => {
                     let report = self.report("");
-                    if let Some(programs) = &mut self.programs {
-                        programs.show_nodes(client, &report);
+                    if let Some(clients) = &mut self.clients {
+                        clients.show_nodes(client, &report);
                     }
                     continue;
                 }
                 // The built-in client is the only one: a second would take its session or unregister its votes.
-                Wanted::Votes(Request::Device(_)) => {
+                ClientRequest::Votes(Request::Device(_)) => {
                     log::warn!(
                         "refused a program's quorum device request: this node has its own client, \
                          and does not need corosync-qdevice"
                     );
-                    self.answer_program(client, Outcome::Access);
+                    self.answer_client(client, Outcome::Access);
                     continue;
                 }
-                Wanted::Votes(request) => {
+                ClientRequest::Votes(request) => {
                     self.ask(caller(client), request)?;
                     continue;
                 }
-                Wanted::Kill { node, reason } => {
+                ClientRequest::Kill { node, reason } => {
                     log::warn!("a corosync client requested that node {node} be killed: {reason}");
                     Order::Kill(node.get())
                 }
-                Wanted::Key { key, value } => {
+                ClientRequest::Key { key, value } => {
                     let shown = |value: Value| (value.type_name().to_owned(), value.to_string());
                     Order::Key(KeyChange { key, value: value.map(shown) })
                 }
-                Wanted::Reload => Order::Reload,
-                Wanted::ReopenLogs => Order::ReopenLogs,
-                Wanted::Stop => Order::ShutDown,
+                ClientRequest::Reload => Order::Reload,
+                ClientRequest::ReopenLogs => Order::ReopenLogs,
+                ClientRequest::Stop => Order::ShutDown,
             };
             self.execute(caller(client), order)?;
         }
         Ok(())
     }
 
-    /// Gives a program what is for it; other events come back.
-    pub(super) fn tell_programs(&mut self, event: NodeEvent) -> Option<NodeEvent> {
-        match (&mut self.programs, event) {
-            (Some(programs), NodeEvent::Client(id, event)) => {
-                programs.group_event(id, event).map(|event| NodeEvent::Client(id, event))
+    /// Returns the event unless it is for a corosync client.
+    pub(super) fn notify_clients(&mut self, event: NodeEvent) -> Option<NodeEvent> {
+        match (&mut self.clients, event) {
+            (Some(clients), NodeEvent::Client(id, event)) => {
+                clients.group_event(id, event).map(|event| NodeEvent::Client(id, event))
             }
             (_, event) => Some(event),
         }
     }
 
-    /// Shows programs the node as it is now, if that is news.
-    fn show_programs(&mut self) {
-        if !std::mem::take(&mut self.unshown) {
+    fn update_view(&mut self) {
+        if !std::mem::take(&mut self.is_view_stale) {
             return;
         }
         let (report, now) = (self.report(""), self.now().elapsed);
-        if let Some(programs) = &mut self.programs {
-            programs.show(&report, now);
+        if let Some(clients) = &mut self.clients {
+            clients.show(&report, now);
         }
     }
 
-    /// Tells programs what the votes say, and sends what there is for them.
-    pub(super) fn carry_to_programs(&mut self) -> Result<(), RingError> {
-        let mut rulings = Vec::new();
-        while let Some(ruling) = self.messaging.poll_ruling() {
-            rulings.push(ruling);
+    /// Sends quorum notifications and other queued output.
+    pub(super) fn flush_clients(&mut self) -> Result<(), RingError> {
+        let mut notifications = Vec::new();
+        while let Some(notification) = self.messaging.poll_ruling() {
+            notifications.push(notification);
         }
-        self.unshown |= self.messaging.take_votes_changed() || !rulings.is_empty();
+        self.is_view_stale |= self.messaging.take_votes_changed() || !notifications.is_empty();
         // The report grows with the cluster, and a new ring is the worst moment to make one for nobody.
-        if self.programs.as_ref().is_some_and(Programs::are_connected) {
-            self.show_programs();
+        if self.clients.as_ref().is_some_and(CorosyncClients::are_connected) {
+            self.update_view();
         }
-        let Some(programs) = &mut self.programs else { return Ok(()) };
-        if !rulings.is_empty() {
+        let Some(clients) = &mut self.clients else { return Ok(()) };
+        if !notifications.is_empty() {
             let has_device = self.messaging.votes().status().device.is_some();
-            rulings.into_iter().for_each(|ruling| programs.ruling(ruling, has_device));
+            notifications
+                .into_iter()
+                .for_each(|notification| clients.notification(notification, has_device));
         }
-        self.driver.act(|node, time| programs.carry_out(node, time))?;
+        self.driver.act(|node, time| clients.flush(node, time))?;
         Ok(())
     }
 }

@@ -9,14 +9,13 @@ use std::time::Duration;
 use cluster_mailbox::{Address, Envelope, HealthAnswer, Room, Target};
 use rustix::process::Pid;
 
-/// Time between two looks.
-const PACE: Duration = Duration::from_secs(1);
-/// Looks in a row at which a subsystem may be found silent and idle. A healthy one answers within milliseconds,
-/// on a busy machine, too: it goes before others, and counts as working while it waits for a processor.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Consecutive checks at which a subsystem may be found silent and idle. A healthy one answers within milliseconds,
+/// on a busy host too: it has priority, and counts as working while it waits for a processor.
 const IDLE: u32 = 3;
-/// The same for one that has not answered yet: it may wait for others to begin.
-const BEGINS: u32 = 10;
-/// Looks in a row at which it may be found silent in any case. The scheduler and the CIB manager may calculate
+/// The same before its first answer: it may wait for other subsystems to start.
+const STARTING: u32 = 10;
+/// Consecutive checks at which it may be found silent in any case. The scheduler and the CIB manager may calculate
 /// for seconds.
 const SILENT: u32 = 40;
 /// Sent in a reply instead of a round number: the subsystem is exiting and is no longer checked. Its final writes may
@@ -39,11 +38,10 @@ pub fn answer(from: Address, asker: Room, round: u64, is_fit: bool) -> Envelope 
     Envelope { from, to: Target::Here(asker), body: HealthAnswer { round, is_fit }.into() }
 }
 
-/// What is known of a subsystem.
 #[derive(Debug, Default)]
-struct Beat {
-    /// It has answered since it came.
-    has_begun: bool,
+struct Tracked {
+    /// It has answered since it connected.
+    has_answered: bool,
     /// It was asked and has not answered.
     is_asked: bool,
     silent: u32,
@@ -52,15 +50,14 @@ struct Beat {
 
 /// See the [module](self).
 #[derive(Debug, Default)]
-pub(super) struct Pulse {
+pub(super) struct HealthChecks {
     round: u64,
     next: Duration,
-    beats: BTreeMap<Room, Beat>,
+    subsystems: BTreeMap<Room, Tracked>,
 }
 
-/// What comes of a look.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Look {
+pub(super) struct Round {
     /// The number of this health check round.
     pub round: u64,
     /// The subsystems to send a health check to.
@@ -69,25 +66,25 @@ pub(super) struct Look {
     pub hang: Vec<Room>,
 }
 
-impl Pulse {
+impl HealthChecks {
     /// Starts tracking a subsystem that has connected.
-    pub fn came(&mut self, room: Room) {
-        if ASKED.contains(&room) {
-            self.beats.insert(room, Beat::default());
+    pub fn connected(&mut self, subsystem: Room) {
+        if ASKED.contains(&subsystem) {
+            self.subsystems.insert(subsystem, Tracked::default());
         }
     }
 
     /// Stops tracking a subsystem that has disconnected.
-    pub fn gone(&mut self, room: Room) {
-        self.beats.remove(&room);
+    pub fn disconnected(&mut self, subsystem: Room) {
+        self.subsystems.remove(&subsystem);
     }
 
     /// Records a health check reply.
-    pub fn answered(&mut self, room: Room, round: u64) {
+    pub fn answered(&mut self, subsystem: Room, round: u64) {
         if round == EXITING {
-            self.gone(room);
-        } else if let Some(beat) = self.beats.get_mut(&room) {
-            *beat = Beat { has_begun: true, ..Beat::default() };
+            self.disconnected(subsystem);
+        } else if let Some(tracked) = self.subsystems.get_mut(&subsystem) {
+            *tracked = Tracked { has_answered: true, ..Tracked::default() };
         }
     }
 
@@ -97,47 +94,50 @@ impl Pulse {
     }
 
     /// Evaluates the replies. `works` reports whether a subsystem that has not replied is busy rather than hung.
-    pub fn look(&mut self, now: Duration, works: impl Fn(Room) -> bool) -> Look {
-        self.next = now + PACE;
+    pub fn check(&mut self, now: Duration, works: impl Fn(Room) -> bool) -> Round {
+        self.next = now + INTERVAL;
         self.round += 1;
-        let mut look = Look { round: self.round, ..Look::default() };
-        for (room, beat) in &mut self.beats {
-            if beat.is_asked {
-                beat.silent += 1;
-                beat.idle = if works(*room) { 0 } else { beat.idle + 1 };
-                let most = if beat.has_begun { IDLE } else { BEGINS };
-                if beat.idle >= most || beat.silent >= SILENT {
-                    look.hang.push(*room);
+        let mut check = Round { round: self.round, ..Round::default() };
+        for (subsystem, tracked) in &mut self.subsystems {
+            if tracked.is_asked {
+                tracked.silent += 1;
+                tracked.idle = if works(*subsystem) { 0 } else { tracked.idle + 1 };
+                let most = if tracked.has_answered { IDLE } else { STARTING };
+                if tracked.idle >= most || tracked.silent >= SILENT {
+                    check.hang.push(*subsystem);
                 }
-            } else if *room == Room::Controller || !beat.has_begun || self.round.is_multiple_of(2) {
+            } else if *subsystem == Room::Controller
+                || !tracked.has_answered
+                || self.round.is_multiple_of(2)
+            {
                 // Being asked costs an idle node processor time; the one that may lead the cluster is worth it.
-                beat.is_asked = true;
-                look.ask.push(*room);
+                tracked.is_asked = true;
+                check.ask.push(*subsystem);
             }
         }
-        self.beats.retain(|room, _| !look.hang.contains(room));
-        look
+        self.subsystems.retain(|subsystem, _| !check.hang.contains(subsystem));
+        check
     }
 }
 
 /// Whether the loop of a subsystem runs, or waits for a processor. To wait for a disk counts, too, but for the
-/// controller: the others may have to read an agent or a file, and would have to again if they were started anew.
-pub(super) fn works(room: Room, process: Option<Pid>) -> bool {
+/// controller: the others may have to read an agent or a file, and would have to again if they were restarted.
+pub(super) fn works(subsystem: Room, process: Option<Pid>) -> bool {
     let state = match process {
         Some(pid) => fs::read_to_string(format!("/proc/{pid}/stat")).ok(),
-        None => thread_of(room),
+        None => thread_of(subsystem),
     };
     match state.as_deref().and_then(state_in) {
         Some('R') => true,
-        Some('D') => room != Room::Controller,
+        Some('D') => subsystem != Room::Controller,
         _ => false,
     }
 }
 
 /// The status line of a thread of this process that runs a subsystem.
-fn thread_of(room: Room) -> Option<String> {
+fn thread_of(subsystem: Room) -> Option<String> {
     let mut threads = fs::read_dir("/proc/self/task").ok()?.flatten().map(|entry| entry.path());
-    let is_it = |name: &str| name.trim_end() == room.name();
+    let is_it = |name: &str| name.trim_end() == subsystem.name();
     let thread = threads
         .find(|path| fs::read_to_string(path.join("comm")).is_ok_and(|name| is_it(&name)))?;
     fs::read_to_string(thread.join("stat")).ok()
@@ -154,56 +154,60 @@ mod tests {
 
     /// At which second each subsystem is found to hang. `answers` says who answers when it is asked.
     fn hang(
-        rooms: &[Room],
+        subsystems: &[Room],
         answers: impl Fn(u64, Room) -> bool,
         works: impl Fn(Room) -> bool,
     ) -> Vec<(u64, Room)> {
-        let mut pulse = Pulse::default();
+        let mut health = HealthChecks::default();
         let mut found = Vec::new();
-        for room in rooms {
-            pulse.came(*room);
+        for subsystem in subsystems {
+            health.connected(*subsystem);
         }
         for second in 0..100 {
-            let look = pulse.look(Duration::from_secs(second), &works);
-            found.extend(look.hang.into_iter().map(|room| (second, room)));
-            for room in look.ask.into_iter().filter(|room| answers(second, *room)) {
-                pulse.answered(room, look.round);
+            let check = health.check(Duration::from_secs(second), &works);
+            found.extend(check.hang.into_iter().map(|subsystem| (second, subsystem)));
+            for subsystem in check.ask.into_iter().filter(|subsystem| answers(second, *subsystem)) {
+                health.answered(subsystem, check.round);
             }
         }
         found
     }
 
     #[test]
-    fn whoever_is_silent_and_idle_hangs_within_seconds_and_nobody_else() {
+    fn a_subsystem_that_is_silent_and_idle_hangs_within_seconds_and_nobody_else() {
         // From the tenth second on two of them do not answer.
         let silent = [Room::Controller, Room::Executor];
-        let found = hang(&ASKED, |second, room| second < 10 || !silent.contains(&room), |_| false);
+        let found = hang(
+            &ASKED,
+            |second, subsystem| second < 10 || !silent.contains(&subsystem),
+            |_| false,
+        );
         assert_eq!(found, [(13, Room::Controller), (14, Room::Executor)]);
     }
 
     #[test]
-    fn whoever_works_has_more_time_and_not_for_ever() {
+    fn a_subsystem_that_works_has_more_time_and_not_for_ever() {
         let found = hang(&[Room::Scheduler], |second, _| second < 10, |_| true);
         assert_eq!(found, [(51, Room::Scheduler)]);
-        let mut pulse = Pulse::default();
-        pulse.came(Room::Scheduler);
+        let mut health = HealthChecks::default();
+        health.connected(Room::Scheduler);
         for second in 0..200 {
-            assert_eq!(pulse.look(Duration::from_secs(second), |_| true).hang, []);
+            assert_eq!(health.check(Duration::from_secs(second), |_| true).hang, []);
             if second % 35 == 0 {
-                pulse.answered(Room::Scheduler, second);
+                health.answered(Room::Scheduler, second);
             }
         }
     }
 
     #[test]
-    fn whoever_begins_has_more_time_and_whoever_ends_may_write_a_slow_disk() {
+    fn a_subsystem_that_begins_has_more_time_and_a_subsystem_that_ends_may_write_a_slow_disk() {
         assert_eq!(hang(&[Room::Cib], |_, _| false, |_| false), [(10, Room::Cib)]);
-        let mut pulse = Pulse::default();
-        pulse.came(Room::Cib);
-        pulse.answered(Room::Cib, 1);
-        pulse.answered(Room::Cib, EXITING);
+        let mut health = HealthChecks::default();
+        health.connected(Room::Cib);
+        health.answered(Room::Cib, 1);
+        health.answered(Room::Cib, EXITING);
         for second in 0..100 {
-            assert_eq!(pulse.look(Duration::from_secs(second), |_| false).hang, []);
+            assert_eq!(health.check(Duration::from_secs(second), |_| false).hang, []);
         }
     }
 

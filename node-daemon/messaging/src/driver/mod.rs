@@ -3,12 +3,12 @@
 mod admin;
 mod calls;
 mod claims_file;
+mod clients;
 mod control;
 mod device;
 mod events;
 pub mod health;
 pub mod logging;
-mod programs;
 mod reload;
 mod ring_time;
 mod view;
@@ -35,16 +35,16 @@ use quorum::votes::Request;
 
 use self::calls::CallRunner;
 use self::claims_file::ClaimsFile;
+use self::clients::CorosyncClients;
 use self::control::ControlSocket;
 use self::device::DeviceHost;
-use self::health::Pulse;
-use self::programs::Programs;
+use self::health::HealthChecks;
 use self::reload::Reloading;
 use self::votes_file::VotesFile;
 use crate::{Messaging, RingReport};
 
-/// How long an orderly leave may take.
-const FAREWELL: Duration = Duration::from_millis(200);
+/// The longest wait for a clean leave.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
 /// The requester of a request that no client has made.
 const NO_CALLER: u64 = 0;
 /// Most messages that are handled before the ring is polled again.
@@ -56,7 +56,7 @@ const DEVICE: Token = Token(FIRST_FREE_TOKEN + 1);
 const DEVICE_STATUS: Token = Token(FIRST_FREE_TOKEN + 32);
 const CONTROL: Token = Token(FIRST_FREE_TOKEN + 64);
 const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
-const PROGRAMS: usize = 1 << 40;
+const COROSYNC_SOCKETS: usize = 1 << 40;
 
 /// Messaging on real sockets.
 pub struct RingLoop {
@@ -68,22 +68,21 @@ pub struct RingLoop {
     control: ControlSocket,
     calls: CallRunner,
     subsystem_socket: SubsystemSocket,
-    /// None where something else listens at their addresses.
-    programs: Option<Programs>,
-    /// What programs see of the node is out of date.
-    unshown: bool,
+    /// `None` if another process listens on corosync's sockets.
+    clients: Option<CorosyncClients>,
+    /// The state that corosync clients see is outdated.
+    is_view_stale: bool,
     /// The node is shutting down because of its `config_version`.
     is_outdated: bool,
-    pulse: Pulse,
+    health: HealthChecks,
     links: events::LinkWatch,
-    /// Keys of the map that administrators have made.
+    /// User-defined cmap keys.
     own_keys: OwnKeys,
     reloading: Reloading,
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
-    /// Whom to tell what messaging cannot do itself.
-    tell: Box<dyn Fn(Wish) + Send>,
+    notify_supervisor: Box<dyn Fn(Wish) + Send>,
 }
 
 /// A request from messaging to the supervisor.
@@ -115,7 +114,6 @@ pub enum RingError {
     System(#[from] io::Error),
 }
 
-/// What came of opening the files of the log anew.
 fn reopened<E: std::fmt::Display>(result: Result<(), E>) -> Answer {
     let errors = result.err().map(|error| error.to_string()).into_iter().collect();
     Answer { errors, ..Answer::default() }
@@ -154,11 +152,12 @@ impl RingLoop {
         let calls = CallRunner::new(waker.clone());
         let subsystem_socket =
             SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
-        let programs = Programs::open(node.id.into(), &node.ipc, driver.registry(), PROGRAMS);
-        let programs = programs.inspect_err(|error| {
+        let clients =
+            CorosyncClients::open(node.id.into(), &node.ipc, driver.registry(), COROSYNC_SOCKETS);
+        let clients = clients.inspect_err(|error| {
             log::warn!("failed to open the corosync IPC sockets: {error}; corosync clients cannot connect to this node");
         });
-        let place = programs.is_ok().then_some(&node.ipc);
+        let place = clients.is_ok().then_some(&node.ipc);
         let mut device = DeviceHost::new(driver.registry(), waker.clone(), place)?;
         if let Some(client) = device.activate(device.client(running.device.as_ref())?) {
             messaging = messaging.with_device(client);
@@ -172,17 +171,17 @@ impl RingLoop {
             control,
             calls,
             subsystem_socket,
-            programs: programs.ok(),
-            unshown: true,
+            clients: clients.ok(),
+            is_view_stale: true,
             is_outdated: false,
-            pulse: Pulse::default(),
+            health: HealthChecks::default(),
             links: events::LinkWatch::default(),
             own_keys: OwnKeys::default(),
             reloading: Reloading::new(waker),
             inbox,
             mailbox,
             clock: clock.ageless(),
-            tell: Box::new(|_| {}),
+            notify_supervisor: Box::new(|_| {}),
         };
         ring.resume_changes()?;
         Ok(ring)
@@ -190,13 +189,13 @@ impl RingLoop {
 
     /// Sets the callback for requests to the supervisor.
     #[must_use]
-    pub fn telling(self, tell: Box<dyn Fn(Wish) + Send>) -> RingLoop {
-        RingLoop { tell, ..self }
+    pub fn telling(self, notify_supervisor: Box<dyn Fn(Wish) + Send>) -> RingLoop {
+        RingLoop { notify_supervisor, ..self }
     }
 
     /// Whether corosync clients can connect to this node.
     pub fn serves_programs(&self) -> bool {
-        self.programs.is_some()
+        self.clients.is_some()
     }
 
     /// The mailbox for sending to messaging.
@@ -212,21 +211,21 @@ impl RingLoop {
         let mut more = false;
         loop {
             let now = self.now();
-            let programs = self.programs.as_ref().and_then(Programs::poll_timeout);
-            let timers = [self.messaging.poll_timeout(), programs].into_iter().flatten();
-            let timer = timers.fold(self.pulse.next(), Duration::min);
+            let clients = self.clients.as_ref().and_then(CorosyncClients::poll_timeout);
+            let timers = [self.messaging.poll_timeout(), clients].into_iter().flatten();
+            let timer = timers.fold(self.health.next(), Duration::min);
             let timer = Some(timer.saturating_sub(now.elapsed));
             let behind = more || self.driver.is_behind() || self.subsystem_socket.is_behind();
             let wait = if behind { Some(Duration::ZERO) } else { timer };
             let ready = self.driver.turn(wait)?;
             self.links.turned(&self.driver, &mut self.messaging);
-            if ready.is_empty() && !behind && self.rests() {
+            if ready.is_empty() && !behind && self.is_idle() {
                 continue; // the ring has only turned
             }
             let _gathering = Gathering::new(mailboxes);
             // Before any mail is passed on: the ring for which it was written may be over.
             self.messaging.look(self.driver.endpoint().node(), self.driver.now());
-            self.hand_out(mailboxes);
+            self.deliver_locally(mailboxes);
             if self.device.is_ready(&ready) {
                 self.messaging.device_ready(self.now());
             }
@@ -234,7 +233,7 @@ impl RingLoop {
             if !ready.is_empty() {
                 self.device.serve(&ready, self.running.device.as_ref(), self.messaging.votes());
             }
-            self.serve_programs(&ready)?;
+            self.serve_clients(&ready)?;
             self.serve_subsystems(&ready, mailboxes)?;
             self.messaging.handle_timeout(self.now());
             more = true;
@@ -252,10 +251,10 @@ impl RingLoop {
                     Err(_) => return self.leave(mailboxes),
                 }
             }
-            if !self.look_after_subsystems(mailboxes) {
+            if !self.check_subsystems(mailboxes) {
                 return Ok(Ending::Failed);
             }
-            self.carry(mailboxes)?;
+            self.drain(mailboxes)?;
             self.stop_if_outdated();
             if let Some(by) = self.messaging.killed_by() {
                 log::error!("Killed by node {by} : Killed by corosync-cfgtool");
@@ -277,24 +276,22 @@ impl RingLoop {
             log::error!(
                 "Received config version ({newer}) is different than my config version ({own})! Exiting"
             );
-            (self.tell)(Wish::ShutDown);
+            (self.notify_supervisor)(Wish::ShutDown);
         }
     }
 
-    /// The present by the ring's clock, so that the votes and the quorum device see a suspended machine's sleep, too.
+    /// By the ring's clock, which includes the time that the host was suspended.
     fn now(&self) -> Now {
         Now { elapsed: self.driver.now().since(cpg::Time::ZERO), ..self.clock.now() }
     }
 
-    /// There is nothing to do but to wait for the ring, or for one who wakes this loop.
-    fn rests(&self) -> bool {
+    fn is_idle(&self) -> bool {
         let (node, now) = (self.driver.endpoint().node(), self.now());
-        let due = self.pulse.next() <= now.elapsed;
-        let programs = self.programs.as_ref().is_none_or(|programs| programs.rest(now.elapsed));
-        !due && programs && !self.driver.has_events() && self.messaging.rests(now, node)
+        let due = self.health.next() <= now.elapsed;
+        let clients = self.clients.as_ref().is_none_or(|clients| clients.is_idle(now.elapsed));
+        !due && clients && !self.driver.has_events() && self.messaging.rests(now, node)
     }
 
-    /// The node as it is now; `date` is the present date as people write it.
     fn report(&self, date: &str) -> RingReport {
         let now = self.driver.now();
         RingReport::of(&self.messaging, self.driver.endpoint(), now, date)
@@ -304,28 +301,29 @@ impl RingLoop {
             .with_keys(self.own_keys.iter())
     }
 
-    /// Asks the subsystems how they are, and ends those that hang. False if one cannot be ended alone.
-    fn look_after_subsystems(&mut self, mailboxes: &Mailboxes) -> bool {
+    /// Kills hung subsystems. False if one is a thread of this process.
+    fn check_subsystems(&mut self, mailboxes: &Mailboxes) -> bool {
         let now = self.now().elapsed;
-        if now < self.pulse.next() {
+        if now < self.health.next() {
             return true;
         }
         // A failure was logged when the device was activated.
         let _ = self.device.listen();
         let subsystem_socket = &self.subsystem_socket;
-        let look = self.pulse.look(now, |room| health::works(room, subsystem_socket.process(room)));
+        let check = self
+            .health
+            .check(now, |subsystem| health::works(subsystem, subsystem_socket.process(subsystem)));
         let from = Address { node: self.running.node.id, room: Room::Messaging };
-        for room in look.ask {
-            let body = HealthQuestion { round: look.round }.into();
-            mailboxes.post(Envelope { from, to: Target::Here(room), body });
+        for subsystem in check.ask {
+            let body = HealthQuestion { round: check.round }.into();
+            mailboxes.post(Envelope { from, to: Target::Here(subsystem), body });
         }
-        look.hang.into_iter().all(|room| {
-            log::error!("messaging: {room} is unresponsive to health checks; killing it");
-            self.subsystem_socket.end(room, mailboxes)
+        check.hang.into_iter().all(|subsystem| {
+            log::error!("messaging: {subsystem} is unresponsive to health checks; killing it");
+            self.subsystem_socket.end(subsystem, mailboxes)
         })
     }
 
-    /// Reads what subsystems in other processes send.
     fn serve_subsystems(
         &mut self,
         ready: &[Token],
@@ -334,14 +332,14 @@ impl RingLoop {
         self.subsystem_socket.turn(ready, mailboxes);
         while let Some(news) = self.subsystem_socket.poll_news() {
             match news {
-                News::Came(room) => {
-                    self.pulse.came(room);
-                    self.messaging.attach(room);
+                News::Came(subsystem) => {
+                    self.health.connected(subsystem);
+                    self.messaging.attach(subsystem);
                 }
-                News::Gone(room) => {
-                    self.pulse.gone(room);
+                News::Gone(subsystem) => {
+                    self.health.disconnected(subsystem);
                     let messaging = &mut self.messaging;
-                    self.driver.act(|node, time| messaging.detach(room, node, time))?;
+                    self.driver.act(|node, time| messaging.detach(subsystem, node, time))?;
                 }
                 News::Mail(sealed) => self.messaging.send_sealed(&sealed),
             }
@@ -349,17 +347,17 @@ impl RingLoop {
         Ok(())
     }
 
-    /// Takes mail. True when it says to stop.
+    /// Returns true for a request to stop.
     fn take(&mut self, mail: Mail, mailboxes: &Mailboxes) -> Result<bool, RingError> {
         match mail {
-            Mail::Attach(room) => {
-                self.pulse.came(room);
-                self.messaging.attach(room);
+            Mail::Attach(subsystem) => {
+                self.health.connected(subsystem);
+                self.messaging.attach(subsystem);
             }
-            Mail::Detach(room) => {
-                self.pulse.gone(room);
+            Mail::Detach(subsystem) => {
+                self.health.disconnected(subsystem);
                 let messaging = &mut self.messaging;
-                self.driver.act(|node, time| messaging.detach(room, node, time))?;
+                self.driver.act(|node, time| messaging.detach(subsystem, node, time))?;
             }
             Mail::Sealed(sealed) => self.messaging.send_sealed(&sealed),
             Mail::Envelope(envelope) => match envelope.body {
@@ -370,7 +368,7 @@ impl RingLoop {
                     mailboxes.post(health::answer(from, asker, asked.round, true));
                 }
                 Body::HealthAnswer(answer) if envelope.to.room() == Room::Messaging => {
-                    self.pulse.answered(envelope.from.room, answer.round);
+                    self.health.answered(envelope.from.room, answer.round);
                 }
                 _ => self.messaging.send(&envelope),
             },
@@ -378,8 +376,8 @@ impl RingLoop {
         Ok(false)
     }
 
-    /// Carries what waits to the ring, and what the ring delivers to the mailboxes.
-    fn carry(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
+    /// Sends queued messages and handles the ring's events, until neither is left.
+    fn drain(&mut self, mailboxes: &Mailboxes) -> Result<(), RingError> {
         loop {
             self.serve_reloads()?;
             self.serve_calls();
@@ -392,7 +390,7 @@ impl RingLoop {
                 if let NodeEvent::ActivateKey(key) = event {
                     self.retire_old_keys(key)?;
                 }
-                let Some(event) = self.tell_programs(event) else { continue };
+                let Some(event) = self.notify_clients(event) else { continue };
                 // A large ring delivers hundreds of events at once, and only time can have changed between them.
                 let time = self.driver.now();
                 if time.since(cpg::Time::ZERO) > now.elapsed + Duration::from_millis(1) {
@@ -402,28 +400,26 @@ impl RingLoop {
                 self.messaging.event(now, event);
                 self.serve_reloads()?;
             }
-            self.hand_out(mailboxes);
+            self.deliver_locally(mailboxes);
             while let Some((caller, result)) = self.messaging.poll_reply() {
-                self.answer_ruled(Caller(caller), result);
+                self.answer_quorum_request(Caller(caller), result);
             }
             self.finish_queries();
-            self.carry_to_programs()?;
+            self.flush_clients()?;
             if idle {
                 return Ok(());
             }
         }
     }
 
-    /// Passes on what messaging has for the subsystems of this node.
-    fn hand_out(&mut self, mailboxes: &Mailboxes) {
+    fn deliver_locally(&mut self, mailboxes: &Mailboxes) {
         while let Some(parcel) = self.messaging.poll_parcel() {
             mailboxes.pass_on(parcel);
         }
     }
 
-    /// Does what follows from a changed key.
-    fn follow(&mut self, effect: Result<Effect, Answer>) -> Result<Answer, RingError> {
-        self.unshown = true;
+    fn apply_key_change(&mut self, effect: Result<Effect, Answer>) -> Result<Answer, RingError> {
+        self.is_view_stale = true;
         match effect {
             Ok(Effect::Configuration(node, answer)) => self.apply_locally((*node, answer)),
             Ok(Effect::ForceGather) => {
@@ -437,10 +433,10 @@ impl RingLoop {
     }
 
     fn leave(mut self, mailboxes: &Mailboxes) -> Result<Ending, RingError> {
-        let end = Instant::now() + FAREWELL;
+        let end = Instant::now() + LEAVE_TIMEOUT;
         self.messaging.ask(self.now(), NO_CALLER, Request::Leave);
         while !self.messaging.may_leave() && Instant::now() < end {
-            self.carry(mailboxes)?;
+            self.drain(mailboxes)?;
             self.driver.turn(Some(Duration::from_millis(10)))?;
         }
         self.messaging.record(cluster_incident::event::Event::Stopped);

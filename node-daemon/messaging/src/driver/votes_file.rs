@@ -9,14 +9,13 @@ use quorum::store::{Directory, Persistent, Store, StoreError};
 
 use crate::VotesStore;
 
-/// After a failure it is tried again this often.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What the votes must remember. A crash before the disk has taken the latest value leaves the one before.
+/// The persistent quorum state. A crash during a write leaves the previous value.
 pub(super) struct VotesFile(Sender<Persistent>);
 
 impl VotesFile {
-    /// Opens the store of a directory, and says what it holds. Only a first start writes before it goes on.
+    /// Returns the stored state too. Only a first start waits for a write.
     pub(super) fn open(directory: &Path) -> Result<(VotesFile, Persistent), StoreError> {
         let mut store = Store::open(directory);
         let remembered = match store.load() {
@@ -29,12 +28,12 @@ impl VotesFile {
             }
             loaded => loaded?,
         };
-        Ok((VotesFile::keep(store), remembered))
+        Ok((VotesFile::persist(store), remembered))
     }
 
-    fn keep<D: Directory + Send + 'static>(store: Store<D>) -> VotesFile {
+    fn persist<D: Directory + Send + 'static>(store: Store<D>) -> VotesFile {
         let (ask, asks) = channel();
-        let work = move || keep(store, &asks);
+        let work = move || persist(store, &asks);
         if let Err(error) = thread::Builder::new().name("votes-file".to_owned()).spawn(work) {
             log::error!(
                 "failed to start the thread that persists quorum state: {error}; continuing in memory"
@@ -46,17 +45,17 @@ impl VotesFile {
 
 impl VotesStore for VotesFile {
     fn save(&mut self, value: &Persistent) -> Result<(), String> {
-        let _ = self.0.send(*value); // without the thread that was told
+        let _ = self.0.send(*value); // a missing thread was logged
         Ok(())
     }
 }
 
-/// Writes the latest value until nobody can give another.
-fn keep<D: Directory>(mut store: Store<D>, asks: &Receiver<Persistent>) {
+/// Writes the latest value until the channel closes.
+fn persist<D: Directory>(mut store: Store<D>, asks: &Receiver<Persistent>) {
     let mut failing: Option<Persistent> = None;
     loop {
         let next = match failing {
-            Some(_) => asks.recv_timeout(AGAIN),
+            Some(_) => asks.recv_timeout(RETRY_INTERVAL),
             None => asks.recv().map_err(|_| RecvTimeoutError::Disconnected),
         };
         let value = match (next, failing) {
@@ -128,7 +127,7 @@ mod tests {
         let (allow, steps) = channel();
         let files = Arc::new(Mutex::new(Vec::new()));
         let mut file =
-            VotesFile::keep(Store::on(Slow { steps, files: files.clone(), refusals: 1 }));
+            VotesFile::persist(Store::on(Slow { steps, files: files.clone(), refusals: 1 }));
         for tracking in 1..=5 {
             assert_eq!(file.save(&Persistent { tracking }), Ok(())); // nothing is written yet
         }

@@ -388,7 +388,7 @@ impl RingLoop {
         self.messaging.reload(self.now(), node.node_names(), section, nodes, device);
         if changes_log(&changed) {
             match logging::configure(&cluster.logging) {
-                Ok(()) => (self.tell)(Wish::FollowLog),
+                Ok(()) => (self.notify_supervisor)(Wish::FollowLog),
                 Err(error) => errors.push(error.to_string()),
             }
         }
@@ -396,7 +396,7 @@ impl RingLoop {
         let warnings = self.reloading.checks.iter().flat_map(|it| (it.quorum_warnings)(node));
         warnings.for_each(|warning| log::warn!("{warning}"));
         errors.iter().for_each(|error| log::error!("{error}"));
-        (self.running, self.unshown) = (loaded, true);
+        (self.running, self.is_view_stale) = (loaded, true);
         self.announce_version();
         Ok(Answer { changed, errors, ..Answer::default() })
     }

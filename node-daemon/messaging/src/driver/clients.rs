@@ -18,31 +18,30 @@ use quorum::votes;
 use super::view;
 use crate::{Messaging, RingReport};
 
-/// Requests of one program that are taken before it is another's turn.
+/// Most requests of one client per turn.
 const TURN: usize = 64;
-/// How often the counters are looked at while a program follows them.
-const COUNTING: Duration = Duration::from_secs(1);
-/// A program for which more bytes wait sends nothing until it has read some: else one that sends as fast as it can
-/// would never catch up.
+/// How often the statistics are sampled while a client tracks them.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// A client with more unread bytes may not send, or a fast sender would never catch up.
 const MAX_UNREAD: usize = 16 << 20;
-/// Most bytes that may wait for all programs together.
+/// Most unread bytes of all clients together.
 const MAX_MEMORY: usize = 512 << 20;
 
 /// See the [module](self).
-pub(super) struct Programs {
+pub(super) struct CorosyncClients {
     me: NodeId,
     services: Services,
     transport: Transport,
     connections: BTreeMap<Client, ConnectionId>,
-    /// Those whose next request is not taken yet.
+    /// Clients under backpressure.
     stalled: BTreeSet<Client>,
     orders: VecDeque<(Client, Order)>,
-    /// When the counters were looked at, if a program has followed them since.
+    /// The last sample of the statistics, while a client tracks them.
     counted: Option<Duration>,
 }
 
-impl Programs {
-    /// Listens where programs look for corosync. Tokens from `first_token` on are its own.
+impl CorosyncClients {
+    /// Listens on corosync's sockets, with the tokens from `first_token` on.
     ///
     /// # Errors
     /// When an address is taken, as by corosync itself.
@@ -51,11 +50,11 @@ impl Programs {
         place: &Place,
         registry: &Registry,
         first_token: usize,
-    ) -> io::Result<Programs> {
+    ) -> io::Result<CorosyncClients> {
         let names = Service::ALL.into_iter().map(Service::name);
         let mut transport = Transport::open(place, names, first_token)?.sharing_memory();
         transport.register(registry)?;
-        Ok(Programs {
+        Ok(CorosyncClients {
             me,
             services: Services::new(me, Messaging::groups()),
             transport,
@@ -70,31 +69,30 @@ impl Programs {
         !self.connections.is_empty()
     }
 
-    /// Takes note of what is ready.
     pub(super) fn note(&mut self, ready: &[Token]) {
         ready.iter().for_each(|token| self.transport.note_token(*token));
     }
 
-    /// Whether [`Programs::serve`] would do nothing now.
-    pub(super) fn rest(&self, now: Duration) -> bool {
+    /// Whether [`CorosyncClients::serve`] would do nothing now.
+    pub(super) fn is_idle(&self, now: Duration) -> bool {
         self.stalled.is_empty() && self.poll_timeout().is_none_or(|at| at > now)
     }
 
-    /// When to call [`Programs::serve`] at the latest.
+    /// When to call [`CorosyncClients::serve`] at the latest.
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         let count = self.services.is_counted().then_some(self.count_at());
         let others = [self.transport.poll_timeout(), self.services.poll_timeout(), count];
         others.into_iter().flatten().min()
     }
 
-    /// Lets programs in, and takes what they ask.
+    /// Accepts connections and handles requests.
     pub(super) fn serve(&mut self, node: &mut Node, time: Time) {
         let now = time.since(Time::ZERO);
         self.services.handle_timeout(now);
         self.services.resume(node, time);
         for client in std::mem::take(&mut self.stalled) {
             match self.connections.get(&client) {
-                Some(id) if self.may_speak(client, *id) => self.transport.again(*id),
+                Some(id) if self.may_send(client, *id) => self.transport.again(*id),
                 Some(_) => drop(self.stalled.insert(client)),
                 None => {}
             }
@@ -126,17 +124,17 @@ impl Programs {
                 News::Gone(id) => self.forget(Client(id.number()), node, time),
             }
         }
-        self.carry_out(node, time);
+        self.flush(node, time);
     }
 
-    fn may_speak(&self, client: Client, id: ConnectionId) -> bool {
+    fn may_send(&self, client: Client, id: ConnectionId) -> bool {
         self.services.takes(client) && self.transport.held(id) <= MAX_UNREAD
     }
 
     fn take(&mut self, id: ConnectionId, node: &mut Node, time: Time) {
         let client = Client(id.number());
         for _ in 0..TURN {
-            if !self.may_speak(client, id) {
+            if !self.may_send(client, id) {
                 self.stalled.insert(client);
                 return;
             }
@@ -151,8 +149,8 @@ impl Programs {
         self.services.disconnect(client, node, time);
     }
 
-    /// Sends what there is for programs, and keeps what they order of the node.
-    pub(super) fn carry_out(&mut self, node: &mut Node, time: Time) {
+    /// Sends queued output, and collects administrative requests.
+    pub(super) fn flush(&mut self, node: &mut Node, time: Time) {
         while let Some(output) = self.services.poll_output() {
             match output {
                 Output::Send { client, channel, packet } => {
@@ -173,14 +171,13 @@ impl Programs {
         self.transport.relieve(MAX_MEMORY);
     }
 
-    /// Something for a connection with the groups; it is given back if it is no program's.
+    /// Returns the event unless it is for a corosync client.
     pub(super) fn group_event(&mut self, id: ClientId, event: cpg::Event) -> Option<cpg::Event> {
         self.services.group_event(self.me, (id, event))
     }
 
-    /// What the votes say of the ring.
-    pub(super) fn ruling(&mut self, ruling: votes::Output, has_device: bool) {
-        match ruling {
+    pub(super) fn notification(&mut self, notification: votes::Output, has_device: bool) {
+        match notification {
             votes::Output::Members { ring, members, joined, left } => {
                 self.services.members(Members { ring: Some(ring), members, joined, left });
             }
@@ -198,15 +195,13 @@ impl Programs {
     }
 
     fn count_at(&self) -> Duration {
-        self.counted.map_or(Duration::ZERO, |at| at + COUNTING)
+        self.counted.map_or(Duration::ZERO, |at| at + SAMPLE_INTERVAL)
     }
 
-    /// Whether the counters are to be looked at.
     pub(super) fn are_due_to_count(&self, now: Duration) -> bool {
         self.services.is_counted() && self.count_at() <= now
     }
 
-    /// The node as it is now.
     pub(super) fn show(&mut self, report: &RingReport, now: Duration) {
         if let Some(status) = &report.quorum {
             self.services.status(status.clone());
@@ -218,17 +213,14 @@ impl Programs {
         }
     }
 
-    /// What a program wants of the node.
     pub(super) fn poll_order(&mut self) -> Option<(Client, Order)> {
         self.orders.pop_front()
     }
 
-    /// Shows a program the nodes that it has asked for.
     pub(super) fn show_nodes(&mut self, client: Client, report: &RingReport) {
         self.services.show(client, &view::nodes(report));
     }
 
-    /// What came of an order.
     pub(super) fn answer(&mut self, client: Client, result: Code) {
         self.services.answer(client, result);
     }
