@@ -5,6 +5,7 @@
 
 mod apply;
 mod bed;
+mod daily;
 mod differential;
 mod directed;
 mod machines;

@@ -71,7 +71,12 @@ impl Constraint {
     #[doc(hidden)]
     pub fn id(&self) -> String {
         match self.is_ban {
-            true if self.is_temporary => format!("cli-ban-{}{TEMPORARY}", self.resource),
+            true if self.is_temporary && self.node.is_empty() => {
+                format!("cli-ban-{}{TEMPORARY}", self.resource)
+            }
+            true if self.is_temporary => {
+                format!("cli-ban-{}.{}{TEMPORARY}", self.resource, self.node)
+            }
             false if self.is_temporary => format!("cli-prefer-{}{TEMPORARY}", self.resource),
             true => format!("cli-ban-{}-on-{}", self.resource, self.node),
             false => format!("cli-prefer-{}", self.resource),

@@ -32,7 +32,9 @@ pub fn fence(
             let lost = forecast.then(&[Event::NodeFails(name.clone())])?;
             forecast = forecast.followed_by(lost);
         }
-        if !forecast.fenced.contains(&name) {
+        if Goal::Clean(name.clone()).require(&forecast).is_err() {
+            pipeline.note(format!("the cluster is not expected to be able to fence {name}"));
+        } else if !forecast.fenced.contains(&name) {
             forecast.fenced.push(name.clone());
         }
         pipeline.affects(forecast.changes.iter().map(|it| &*it.resource));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cluster_client::now;
 use cluster_configuration::program;
 use policy_engine::forecast::{End, Forecast};
-use policy_engine::status::{Instance, InstanceKind, NodeState, Role, State, Status};
+use policy_engine::status::{Instance, InstanceKind, NodeState, Role, Status};
 
 use super::Error;
 
@@ -112,7 +112,12 @@ impl Goal {
                 (id, format!("promoted on {node}"), places(status, id, true).contains(&&**node))
             }
             Goal::Stopped(id) => {
-                (id, "stopped".into(), instances(status, id).all(|it| it.state == State::Stopped))
+                let is_offline = |name: &String| {
+                    status.node(name).is_some_and(|it| it.state == NodeState::Offline)
+                };
+                let is_stopped =
+                    |it: &Instance| !it.may_be_active() && it.unprobed_on.iter().all(is_offline);
+                (id, "stopped".into(), instances(status, id).all(is_stopped))
             }
             Goal::StoppedOn(id, node) => {
                 let mut active = instances(status, id).flat_map(|it| hosts(status, it));
@@ -178,13 +183,22 @@ impl Unmet {
             "a rule, an inherited setting or a failure overrides the setting".to_owned()
         } else if let Some(part) = suspended {
             let state = if part.maintenance { "in maintenance" } else { "unmanaged" };
-            format!("it is {state} (`{program} maintenance off {}` ends that)", self.subject)
+            let whole =
+                status.resources().find(|it| !it.managed && it.instances().any(|it| it == part));
+            let id = whole.map_or(&part.primitive, |it| &it.id);
+            format!("{id} is {state} (`{program} maintenance off {id}` ends that)")
         } else if !status.has_quorum() {
             "this partition has no quorum".to_owned()
         } else if let Some(node) = status.nodes().iter().find(|it| it.state == NodeState::Unclean) {
             format!("{} must be fenced first", node.name)
         } else {
-            let blocked = (forecast.end != End::Stable).then(|| forecast.end.to_string());
+            let is_stuck = match &forecast.end {
+                End::Blocked { changes } => {
+                    changes.iter().any(|change| parts().any(|it| it.name() == change.resource))
+                }
+                end => *end != End::Stable,
+            };
+            let blocked = is_stuck.then(|| forecast.end.to_string());
             let reason =
                 forecast.reason(&self.subject).map(|it| it.trim_end_matches('.').to_owned());
             Vec::from_iter(reason.into_iter().chain(blocked)).join("; ")

@@ -1,5 +1,6 @@
 //! Follows the cluster until a goal holds, or cannot be reached any more.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use cib_model::configuration::TimeSpan;
@@ -100,7 +101,9 @@ impl Pipeline<'_> {
 
     pub(super) fn pending(&self) -> Result<Vec<Pending>, Error> {
         let cib = upgraded(self.status.cib().clone())?;
-        Ok(in_flight(&cib).chain(scheduled(&cib, now())).collect())
+        let (all, mut seen) = (in_flight(&cib).chain(scheduled(&cib, now())), BTreeSet::new());
+        // A monitor stays scheduled while its first run is in flight.
+        Ok(all.filter(|it| seen.insert(summary(std::slice::from_ref(it)))).collect())
     }
 
     /// How long agents may take to set the attributes on which the affected resources depend.

@@ -44,7 +44,7 @@ pub fn relocate(
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        let departure = temporary::scope(pipeline, id, end, |pipeline| {
+        let departure = temporary::scope(pipeline, id, None, end, |pipeline| {
             if from != to {
                 pipeline.commit(&push)?;
                 pipeline.reach(&goal)?;
@@ -116,7 +116,19 @@ impl Move {
             Some(to) if to.state != NodeState::Online => format!("{} is not online", to.name),
             Some(to) if to.standby => format!("{} is in standby", to.name),
             Some(to) if to.maintenance => format!("{} is in maintenance", to.name),
-            _ => reason,
+            // The administrator would look in vain for the bans above.
+            _ => {
+                let is_assumed = |word: &str| {
+                    word.starts_with("cli-ban-")
+                        && status.cib().get_by_id(word.trim_end_matches(',')).is_none()
+                };
+                Vec::from_iter(
+                    reason
+                        .split(' ')
+                        .map(|word| if is_assumed(word) { "for this move" } else { word }),
+                )
+                .join(" ")
+            }
         };
         Err(Error::Impossible { subject: id.to_owned(), wanted, reason })
     }

@@ -1,7 +1,8 @@
 //! `resource restart`: bans a resource until it has stopped.
 
+use std::collections::BTreeSet;
+
 use cluster_client::{Constraint, edit};
-use policy_engine::status::Instance;
 
 use super::relocate::{running_on, swapped_scores};
 use super::{describe, primitives, subject, temporary};
@@ -17,34 +18,44 @@ pub fn restart(
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        let (id, is_replicated) = unit(pipeline, name)?;
+        let id = unit(pipeline, name)?;
         let resource = subject(pipeline, &id)?;
         let node = node.map(|node| pipeline.node(node)).transpose()?.map(|node| node.name);
         let before = pipeline.status.clone();
         let (cib, status) = (before.cib(), before.typed());
-        let lift = temporary::replace(cib, &id, &[]);
-        let mut active = resource.instances().flat_map(|it| hosts(status, it));
-        // A constraint that is left means that an earlier restart was killed, and this one completes it.
-        if !active.any(|host| node.as_ref().is_none_or(|node| node == host)) && lift.is_empty() {
-            return Err(Error::NotRunning { resource: id, node });
-        }
-        let (ban, down) = match node.filter(|_| is_replicated) {
+        let homes = Vec::from_iter(BTreeSet::from_iter(
+            resource.instances().flat_map(|it| hosts(status, it)),
+        ));
+        // A single replica would move if it were banned from its node only.
+        let is_spread = resource.instances().any(|it| it.number > Some(0));
+        let (ban, down) = match node.clone().filter(|_| is_spread) {
             Some(node) => (Constraint::ban(&id, &node), Goal::StoppedOn(id.clone(), node)),
             None => (Constraint::ban_everywhere(&id), Goal::Stopped(id.clone())),
         };
         let end = temporary::end(pipeline);
-        let ban = temporary::replace(cib, &id, &[ban.temporary(end)]);
+        let ban = ban.temporary(end);
+        // Other commands may be restarting other instances.
+        let only = matches!(down, Goal::StoppedOn(..)).then(|| ban.id());
+        let lift = temporary::removal(cib, &id, only.as_deref());
+        // A constraint that is left means that an earlier restart was killed, and this one completes it.
+        if !homes.iter().any(|host| node.as_ref().is_none_or(|node| node == host))
+            && lift.is_empty()
+        {
+            return Err(Error::NotRunning { resource: id, node });
+        }
+        let ban = [&lift[..], &[ban.creation()]].concat();
         let stopped = pipeline.forecast(&ban)?;
         down.require(&stopped)?;
 
-        let up = Goal::as_in(status, &primitives(&resource, Instance::is_running));
+        let undisturbed = final_status(&pipeline.forecast(&lift)?);
+        let up = Goal::as_in(&undisturbed, &primitives(&resource, |_| true));
         let up = Goal::All(vec![up, Goal::Running(id.clone(), 1)]);
         let lifted = [vec![pipeline.configuration(&lift)?], swapped_scores(&stopped)].concat();
         let mut started = stopped.then(&lifted)?;
         // A stopped resource has no stickiness, so it needs a constraint to return to its node.
         let mut homing = None;
-        if let [home] = places(status, &id, false)[..]
-            && !is_replicated
+        if let [home] = homes[..]
+            && !is_spread
             && places(&final_status(&started), &id, false) != [home]
         {
             let prefer = [Constraint::move_to(&id, home).temporary(end)];
@@ -63,7 +74,7 @@ pub fn restart(
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        temporary::scope(pipeline, &id, end, |pipeline| {
+        temporary::scope(pipeline, &id, only.as_deref(), end, |pipeline| {
             pipeline.commit(&ban)?;
             pipeline.reach(&down)?;
             let Some(prefer) = homing else { return Ok(()) };
@@ -75,16 +86,16 @@ pub fn restart(
     })
 }
 
-/// The resource to ban, and whether it is a clone or bundle. Constraints cannot name their parts.
-fn unit(pipeline: &Pipeline<'_>, name: &str) -> Result<(String, bool), Error> {
+/// The resource to ban. Constraints cannot name the parts of a clone or bundle.
+fn unit(pipeline: &Pipeline<'_>, name: &str) -> Result<String, Error> {
     pipeline.resource(name)?;
     let top = edit::resource::top(pipeline.status.cib(), name);
     let Some(top) = top.filter(|it| !matches!(it.name(), "primitive" | "group")) else {
-        return Ok((name.to_owned(), false));
+        return Ok(name.to_owned());
     };
     let whole = top.xml_id().unwrap_or(name).to_owned();
     match top.children().chain([top]).any(|it| it.xml_id() == Some(name)) {
-        true => Ok((whole, true)),
+        true => Ok(whole),
         false => Err(Error::Part { name: name.to_owned(), whole }),
     }
 }

@@ -20,19 +20,25 @@ pub(super) fn end(pipeline: &Pipeline<'_>) -> SystemTime {
 
 /// The edits that replace all temporary constraints on a resource.
 pub(super) fn replace(cib: &Document, resource: &str, new: &[Constraint]) -> Vec<Edit> {
-    let old = location::temporary(cib, resource).into_iter();
-    old.map(location::deletion_by_id).chain(new.iter().map(Constraint::creation)).collect()
+    removal(cib, resource, None).into_iter().chain(new.iter().map(Constraint::creation)).collect()
 }
 
-/// Runs `work`, and then removes the temporary constraints on a resource, whatever the result.
+/// The edits that remove the temporary constraints on a resource: all, or `only` the one with this id.
+pub(super) fn removal(cib: &Document, resource: &str, only: Option<&str>) -> Vec<Edit> {
+    let ids = location::temporary(cib, resource).into_iter();
+    ids.filter(|id| only.is_none_or(|only| only == *id)).map(location::deletion_by_id).collect()
+}
+
+/// Runs `work`, and then commits the [`removal`], whatever the result.
 pub(super) fn scope<T>(
     pipeline: &mut Pipeline<'_>,
     resource: &str,
+    only: Option<&str>,
     end: SystemTime,
     work: impl FnOnce(&mut Pipeline<'_>) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let result = work(pipeline);
-    let mut remove = || pipeline.commit(&replace(pipeline.cluster.status()?.cib(), resource, &[]));
+    let mut remove = || pipeline.commit(&removal(pipeline.cluster.status()?.cib(), resource, only));
     let removed = (1..REMOVAL_ATTEMPTS).fold(remove(), |removed, _| {
         removed.or_else(|_| {
             std::thread::sleep(Duration::from_secs(1));

@@ -122,6 +122,11 @@ fn redis_keeps_its_primary_and_its_data() {
         rejoin: "true",
     };
     redis.check(&cluster, "agent = 'ocf:heartbeat:redis'");
+
+    let old = cluster.machine(cluster.status().unwrap().promoted("db")[0]);
+    old.run("node-daemon resource move db");
+    assert_ne!(redis.replicate(&cluster, 4).name(), old.name());
+    assert!(!old.run("cibadmin -Q -o constraints").contains("cli-"));
 }
 
 const DATA: &str = "/var/lib/postgresql/lab";

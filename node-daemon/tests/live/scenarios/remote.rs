@@ -30,7 +30,7 @@ fn prefer(cluster: &Cluster) {
 }
 
 /// Three nodes, and the machine with `r`.
-fn with_machine() -> Cluster {
+pub fn with_machine() -> Cluster {
     let mut bed = Bed::three();
     bed.devices = Some(fence_device("F", "node1 node2 node3 node4", &[]));
     let cluster = bed.settled();

@@ -10,11 +10,11 @@ const CURRENT: &str = env!("CARGO_BIN_EXE_node-daemon");
 const NODES: [&str; 3] = ["node1", "node2", "node3"];
 
 // Folders in the target directory.
-const PREVIOUS: &str = "previous-release";
+pub const PREVIOUS: &str = "previous-release";
 /// Release 0.1.0 has no start gate and no record of events.
 const WITHOUT_GATE: &str = "releases/3341f3f";
 
-fn binary_of(release: &str) -> PathBuf {
+pub fn binary_of(release: &str) -> PathBuf {
     let binary = format!("{}/../{release}/debug/node-daemon", env!("CARGO_TARGET_TMPDIR"));
     Path::new(&binary).canonicalize().expect("needs earlier releases: run .ci/previous-release")
 }
