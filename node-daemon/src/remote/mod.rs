@@ -1,11 +1,10 @@
 //! A Pacemaker Remote node: it runs resources for a cluster without being a ring member.
 //!
 //! [`node`] is the state machine: cluster nodes control the executor, local clients are proxied to the cluster through
-//! them, and a shutdown waits until the cluster has stopped this node's resources. `daemon` runs it on sockets and
+//! them, and a shutdown waits until the cluster has stopped this node's resources. Its `driver` runs it on sockets and
 //! processes. In a container it may be PID 1 (`first_process`).
 
 mod arguments;
-mod daemon;
 mod first_process;
 mod sbd;
 pub use cluster_subsystems::remote_node as node;
@@ -17,11 +16,19 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
+use cluster_ipc::Place;
 use cluster_operations::check::{Environment, Findings, variables};
+use cluster_subsystems::executor::RealExecutor;
+use cluster_transport::make_private;
 use cpg::configuration::Facility;
+use lrm::driver::DriverConfig;
+use signal_hook::consts::{SIGINT, SIGTERM};
 
+use self::node::driver::{Driver, Settings};
 use crate::logging::{self, Given};
+use crate::wiring::Clock;
 use crate::wiring::memory::{self, Hold};
+use crate::wiring::rooms::{alert_user, journal};
 
 /// The link name under which the program is this daemon; older configurations have underscores.
 pub const LINK_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];
@@ -65,7 +72,7 @@ pub fn run(arguments: &RemoteArguments) -> ExitCode {
     let mut findings = Findings::default();
     variables::check(&environment, variables::Daemon::Remote, &mut findings);
     findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
-    let ended = daemon::Daemon::new(arguments).and_then(daemon::Daemon::run);
+    let ended = serve(arguments);
     let code = match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -76,6 +83,53 @@ pub fn run(arguments: &RemoteArguments) -> ExitCode {
     };
     logging::flush();
     code
+}
+
+fn serve(arguments: &RemoteArguments) -> io::Result<()> {
+    let key = arguments.read_key().map_err(io::Error::other)?;
+    let clock = Clock::start();
+
+    make_private(&arguments.state)?;
+    let place = arguments.place();
+    let scratch = match &place {
+        Place::Namespace => "/run/resource-agents".into(),
+        Place::Directory(_) => arguments.state.join("agents"),
+    };
+    let mut environment = arguments.environment();
+    if place != Place::Namespace {
+        environment.push(("HA_RSCTMP".to_owned(), Some(scratch.clone().into_os_string())));
+    }
+    let config = DriverConfig {
+        paths: lrm::driver::AgentPaths::below(arguments.ocf_root.clone()),
+        environment,
+        journal: Some(journal(&arguments.state, &place)),
+        agent_directory: Some(scratch),
+        secrets: Some(arguments.state.join("secrets")),
+        alert_user: alert_user(),
+        ..DriverConfig::default()
+    };
+    let local = RealExecutor::new(config, clock.began())?;
+    let start_state = arguments.start_state.clone().filter(|state| state != "default");
+    let settings = Settings {
+        key,
+        place,
+        address: arguments.address,
+        port: arguments.port,
+        start_state,
+        clock: Box::new(move || clock.now()),
+        watchdog_timeout: sbd::watchdog_timeout,
+    };
+    let driver = Driver::new(local, settings)?;
+    let waker = driver.stopper()?;
+    let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT])?;
+    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
+        for _ in signals.forever() {
+            if let Err(error) = waker.wake() {
+                log::error!("remote: failed to wake the event loop for shutdown: {error}");
+            }
+        }
+    })?;
+    driver.run()
 }
 
 fn start_log(arguments: &RemoteArguments, environment: &Environment) -> io::Result<()> {

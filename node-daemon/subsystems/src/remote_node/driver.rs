@@ -2,34 +2,31 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::AsRawFd;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_ipc::Place;
-use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
-use cluster_subsystems::clients::Server;
-use cluster_subsystems::executor::RealExecutor;
-use cluster_transport::make_private;
+use cluster_mailbox::{Address, Body, Envelope, NodeId, Now, Outputs, Room, Subsystem, Target};
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
-use lrm::driver::{DriverConfig, run_first};
+use lrm::driver::run_first;
 use lrm::remote::{Connection, PresharedKey, listen};
 use mio::net::TcpListener;
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token, Waker};
-use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::RemoteArguments;
-use super::node::{Output, RemoteNode};
-use crate::wiring::Clock;
-use crate::wiring::rooms::{alert_user, journal};
+use super::{Output, RemoteNode};
+use crate::clients::Server;
+use crate::executor::RealExecutor;
 
 const EXECUTOR: Token = Token(0);
 const LISTENER: Token = Token(1);
 const STOP: Token = Token(2);
 /// Of connections from cluster nodes.
 const FIRST_PEER: usize = 16;
-/// First token for connections of programs on this machine.
-const FIRST_PROGRAM: usize = 1 << 20;
+/// First token for connections of local clients.
+const FIRST_CLIENT: usize = 1 << 20;
 /// Most connections from cluster nodes, those that have not shown the key included. One node is connected
 /// at a time, another while it takes over.
 const MAX_PEERS: usize = 64;
@@ -41,79 +38,74 @@ const EXHAUSTED: Duration = Duration::from_millis(100);
 /// A connection from a cluster node.
 struct Peer {
     connection: Connection,
-    is_known: bool,
+    is_authenticated: bool,
+}
+
+/// The settings of a [`Driver`].
+pub struct Settings {
+    /// The key that cluster nodes must have.
+    pub key: Arc<PresharedKey>,
+    /// Where local clients connect.
+    pub place: Place,
+    /// The address to listen on; `None` for all.
+    pub address: Option<IpAddr>,
+    /// The TCP port.
+    pub port: u16,
+    /// The value of `PCMK_node_start_state`, unless it is the default.
+    pub start_state: Option<String>,
+    /// It must count from the same instant as the executor's.
+    pub clock: Box<dyn Fn() -> Now>,
+    /// Looks up the timeout of this host's watchdog.
+    pub watchdog_timeout: fn() -> Option<Duration>,
 }
 
 /// See the [module](self).
-pub(super) struct Daemon {
+pub struct Driver {
     poll: Poll,
-    clock: Clock,
-    key: std::sync::Arc<PresharedKey>,
+    clock: Box<dyn Fn() -> Now>,
+    watchdog_timeout: fn() -> Option<Duration>,
+    key: Arc<PresharedKey>,
     node: RemoteNode<RealExecutor>,
-    programs: Server,
+    clients: Server,
     listener: Option<TcpListener>,
     peers: BTreeMap<u64, Peer>,
     next_peer: u64,
-    /// Peers that may have more to say than was taken.
+    /// A peer may have unread messages.
     more: bool,
-    /// Where the programs hear from.
+    /// The sender of answers to local clients.
     executor: Address,
 }
 
-impl Daemon {
+impl Driver {
     /// Listens for cluster nodes and local clients.
     ///
     /// # Errors
-    /// When an address is in use, the key is missing, or a system call fails.
-    pub fn new(arguments: &RemoteArguments) -> io::Result<Daemon> {
-        let key = arguments.read_key().map_err(io::Error::other)?;
-        let clock = Clock::start();
+    /// When an address is in use, or a system call fails.
+    pub fn new(local: RealExecutor, settings: Settings) -> io::Result<Driver> {
+        let Settings { key, place, address, port, start_state, clock, watchdog_timeout } = settings;
         let poll = Poll::new()?;
-        make_private(&arguments.state)?;
-        let place = arguments.place();
-        let scratch = match &place {
-            Place::Namespace => "/run/resource-agents".into(),
-            Place::Directory(_) => arguments.state.join("agents"),
-        };
-        let mut environment = arguments.environment();
-        if place != Place::Namespace {
-            environment.push(("HA_RSCTMP".to_owned(), Some(scratch.clone().into_os_string())));
-        }
-        let config = DriverConfig {
-            paths: lrm::driver::AgentPaths::below(arguments.ocf_root.clone()),
-            environment,
-            journal: Some(journal(&arguments.state, &place)),
-            agent_directory: Some(scratch),
-            secrets: Some(arguments.state.join("secrets")),
-            alert_user: alert_user(),
-            ..DriverConfig::default()
-        };
-        let local = RealExecutor::new(config, clock.began())?;
         let registry = poll.registry();
         registry.register(&mut SourceFd(&local.as_raw_fd()), EXECUTOR, Interest::READABLE)?;
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        // A remote node has no number; nobody else hears its envelopes.
+        // A remote node has no id, and its envelopes stay in this process.
         let node = NodeId::new(1).ok_or_else(|| io::Error::other("node id 1 is invalid"))?;
-        let mut programs = Server::new(node, &name, &place, FIRST_PROGRAM)?.on_remote_node();
-        programs.register(registry)?;
-        let mut listener = listen(arguments.address, arguments.port).map_err(|error| {
-            io::Error::new(
-                error.kind(),
-                format!("failed to listen on port {}: {error}", arguments.port),
-            )
+        let mut clients = Server::new(node, &name, &place, FIRST_CLIENT)?.on_remote_node();
+        clients.register(registry)?;
+        let mut listener = listen(address, port).map_err(|error| {
+            io::Error::new(error.kind(), format!("failed to listen on port {}: {error}", port))
         })?;
         registry.register(&mut listener, LISTENER, Interest::READABLE)?;
         log::info!(
             "remote: {name} is listening for cluster connections on {}",
             listener.local_addr()?
         );
-        let start_state = arguments.start_state.clone().filter(|state| state != "default");
-        Ok(Daemon {
-            node: RemoteNode::new(clock.now(), local, start_state, fastrand::u64(..)),
+        Ok(Driver {
+            node: RemoteNode::new(clock(), local, start_state, fastrand::u64(..)),
             poll,
             clock,
+            watchdog_timeout,
             key,
-            programs,
+            clients,
             listener: Some(listener),
             peers: BTreeMap::new(),
             next_peer: 1,
@@ -122,28 +114,27 @@ impl Daemon {
         })
     }
 
+    /// A waker that requests the shutdown. Call it at most once.
+    ///
+    /// # Errors
+    /// When a system call fails.
+    pub fn stopper(&self) -> io::Result<Waker> {
+        Waker::new(self.poll.registry(), STOP)
+    }
+
     /// Runs until a shutdown is requested and the cluster has stopped this node's resources.
     ///
     /// # Errors
     /// When polling fails, or the host lacks a facility that the cluster relies on.
     pub fn run(mut self) -> io::Result<()> {
-        let waker = std::sync::Arc::new(Waker::new(self.poll.registry(), STOP)?);
-        let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT])?;
-        std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-            for _ in signals.forever() {
-                if let Err(error) = waker.wake() {
-                    log::error!("remote: failed to wake the event loop for shutdown: {error}");
-                }
-            }
-        })?;
         if let Err(error) = run_first() {
             log::warn!("remote: failed to raise the executor's scheduling priority: {error}");
         }
         let mut out = Outputs::default();
-        self.programs.start(self.clock.now(), &mut out);
+        self.clients.start((self.clock)(), &mut out);
         let mut events = Events::with_capacity(256);
         loop {
-            if self.carry_out(&mut out)? {
+            if self.drain(&mut out)? {
                 return Ok(());
             }
             let wait = self.wait_time();
@@ -155,14 +146,14 @@ impl Daemon {
                 match event.token() {
                     LISTENER => self.accept(),
                     STOP => self.node.stop(),
-                    Token(FIRST_PROGRAM..) => self.programs.note(event),
+                    Token(FIRST_CLIENT..) => self.clients.note(event),
                     _ => {}
                 }
             }
-            self.hear_peers();
-            let now = self.clock.now();
+            self.read_peers();
+            let now = (self.clock)();
             self.node.turn(now);
-            self.programs.handle_timeout(now, &mut out);
+            self.clients.handle_timeout(now, &mut out);
         }
     }
 
@@ -170,8 +161,8 @@ impl Daemon {
         if self.more {
             return Some(Duration::ZERO);
         }
-        let now = self.clock.now().elapsed;
-        let timers = [self.node.poll_timeout(), self.programs.poll_timeout()];
+        let now = (self.clock)().elapsed;
+        let timers = [self.node.poll_timeout(), self.clients.poll_timeout()];
         let timers = timers.into_iter().flatten().map(|at| at.saturating_sub(now));
         let peers = self.peers.values().filter_map(|peer| peer.connection.wait_time());
         timers.chain(peers).min()
@@ -183,15 +174,15 @@ impl Daemon {
             let socket = match listener.accept() {
                 Ok((socket, _)) if self.peers.len() < MAX_PEERS => socket,
                 Ok((socket, from)) => {
-                    // Who has not shown the key for longest makes room: strangers cannot keep a cluster out.
-                    let stranger = self.peers.iter().find(|(_, peer)| !peer.is_known);
-                    let Some(stranger) = stranger.map(|(id, _)| *id) else {
+                    // Evicting the oldest unauthenticated peer keeps such peers from locking the cluster out.
+                    let oldest = self.peers.iter().find(|(_, peer)| !peer.is_authenticated);
+                    let Some(oldest) = oldest.map(|(id, _)| *id) else {
                         log::warn!(
                             "remote: rejected connection from {from}: the limit of {MAX_PEERS} connected cluster nodes is reached"
                         );
                         continue;
                     };
-                    self.peers.remove(&stranger);
+                    self.peers.remove(&oldest);
                     socket
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
@@ -203,7 +194,7 @@ impl Daemon {
                     continue;
                 }
             };
-            let token = Token(FIRST_PEER + self.next_peer as usize % (FIRST_PROGRAM - FIRST_PEER));
+            let token = Token(FIRST_PEER + self.next_peer as usize % (FIRST_CLIENT - FIRST_PEER));
             let opened = Connection::accepted(socket, &self.key).map_err(io::Error::other);
             let registered = opened.and_then(|mut connection| {
                 let both = Interest::READABLE | Interest::WRITABLE;
@@ -212,7 +203,7 @@ impl Daemon {
             });
             match registered {
                 Ok(connection) => {
-                    self.peers.insert(self.next_peer, Peer { connection, is_known: false });
+                    self.peers.insert(self.next_peer, Peer { connection, is_authenticated: false });
                     self.next_peer += 1;
                 }
                 Err(error) => log::error!("remote: failed to set up a new connection: {error}"),
@@ -220,20 +211,19 @@ impl Daemon {
         }
     }
 
-    /// Takes what cluster nodes have sent.
-    fn hear_peers(&mut self) {
+    fn read_peers(&mut self) {
         self.more = false;
         let peers: Vec<u64> = self.peers.keys().copied().collect();
         for id in peers {
             for turn in 0.. {
                 let Some(peer) = self.peers.get_mut(&id) else { break };
                 let received = peer.connection.receive();
-                if peer.connection.is_open() && !peer.is_known {
-                    peer.is_known = true;
+                if peer.connection.is_open() && !peer.is_authenticated {
+                    peer.is_authenticated = true;
                     self.node.connected(id);
                 }
                 match received {
-                    Ok(Some(text)) => self.node.received(self.clock.now(), id, &text),
+                    Ok(Some(text)) => self.node.received((self.clock)(), id, &text),
                     Ok(None) => break,
                     Err(error) => self.lose(id, &error),
                 }
@@ -252,17 +242,17 @@ impl Daemon {
         if let Err(error) = self.poll.registry().deregister(&mut peer.connection) {
             log::debug!("remote: failed to deregister a closed connection: {error}");
         }
-        if peer.is_known {
-            self.node.closed(self.clock.now(), id);
+        if peer.is_authenticated {
+            self.node.closed((self.clock)(), id);
         }
     }
 
-    /// Does what node and programs want done; true at the end.
-    fn carry_out(&mut self, out: &mut Outputs) -> io::Result<bool> {
+    /// Returns true when the shutdown is complete.
+    fn drain(&mut self, out: &mut Outputs) -> io::Result<bool> {
         loop {
             while let Some((_, body)) = out.envelopes.pop_front() {
-                if let Body::RelayedClient(word) = body {
-                    self.node.program(self.clock.now(), word);
+                if let Body::RelayedClient(message) = body {
+                    self.node.program((self.clock)(), message);
                 }
             }
             let Some(output) = self.node.poll_output() else { return Ok(false) };
@@ -276,7 +266,7 @@ impl Daemon {
                 Output::Answer(answer) => {
                     let to = Target::Here(Room::Clients);
                     let envelope = Envelope { from: self.executor, to, body: answer.into() };
-                    self.programs.handle(self.clock.now(), envelope, out);
+                    self.clients.handle((self.clock)(), envelope, out);
                 }
                 Output::Withdraw => {
                     if let Some(mut listener) = self.listener.take() {
@@ -284,21 +274,21 @@ impl Daemon {
                     }
                 }
                 Output::End => return Ok(true),
-                Output::Unfit(timeout) => check_watchdog(&timeout)?,
+                Output::Unfit(timeout) => check_watchdog(&timeout, self.watchdog_timeout)?,
             }
         }
     }
 }
 
-/// Sees that the watchdog on which the cluster relies is one that this machine has.
-fn check_watchdog(timeout: &str) -> io::Result<()> {
+/// Checks that this host has the watchdog on which the cluster relies.
+fn check_watchdog(timeout: &str, own: fn() -> Option<Duration>) -> io::Result<()> {
     let mut checked = check_own_watchdog(Some(timeout), None);
     if checked.is_err() {
-        checked = check_own_watchdog(Some(timeout), super::sbd::watchdog_timeout());
+        checked = check_own_watchdog(Some(timeout), own());
     }
     match checked {
         Err(mismatch @ WatchdogMismatch::TooShort { .. }) => {
-            // Its end would leave the services here to themselves.
+            // Exiting would leave the resources here unmanaged.
             log::error!("remote: {mismatch}");
             Ok(())
         }
