@@ -101,10 +101,10 @@ codes! {
         "Check the agent's name, and run the check on a host that has the agent.";
     /// A parameter that the agent does not have.
     UnknownParameter = "unknown-parameter", Warning, Note,
-        "Use a parameter that `crm_resource --show-metadata` lists for the agent.";
+        "Use a parameter that `understudy agent describe` lists for the agent.";
     /// An operation that the agent does not have.
     UnknownOperation = "unknown-operation", Warning, Note,
-        "Use an action that `crm_resource --show-metadata` lists for the agent.";
+        "Use an action that `understudy agent describe` lists for the agent.";
     /// A location constraint names a node that does not exist.
     UnknownNode = "unknown-node", Warning, Note,
         "Correct the node's name, or remove the reference to it.";
@@ -143,7 +143,7 @@ codes! {
         "Add a recurring monitor for each role.";
     /// A constraint from a manual move or ban is still there; for `status`, a note once it has expired.
     LeftoverConstraint = "leftover-constraint", Warning, Warning,
-        "Remove the constraint with `crm_resource --clear`.";
+        "Remove the constraint with `understudy resource clear`.";
     /// A location constraint's rule matches no node, or has expired.
     IneffectiveConstraint = "ineffective-constraint", Warning, Note,
         "Correct the rule, or remove the constraint.";
@@ -197,7 +197,7 @@ codes! {
         "Write one number or one ascending range, and combine several tests with `or`.";
     /// A parameter does not have the type that its agent declares.
     ParameterType = "parameter-type", Warning, Note,
-        "Use a value that `crm_resource --show-metadata` describes for the agent.";
+        "Use a value that `understudy agent describe` describes for the agent.";
     /// A parameter contains a variable such as `${NAME}`, which the cluster does not expand.
     UnexpandedVariable = "unexpanded-variable", Warning, Warning,
         "Write the value itself, or `{ env = 'NAME' }` in a policy file.";
