@@ -260,7 +260,7 @@ fn check(rows: &[Row]) {
 
 #[test]
 fn a_healthy_cluster_has_no_findings_and_nothing_unchecked() {
-    let Assessment { health, findings, not_checked, summary } = Case::healthy().assess();
+    let Assessment { health, findings, not_checked, summary, .. } = Case::healthy().assess();
     assert_eq!((health, findings, not_checked), (Health::Ok, vec![], vec![]));
     assert_eq!(
         summary.iter().map(|line| line.text.as_str()).collect::<Vec<_>>(),
