@@ -4,6 +4,7 @@
 //! corosync tool (`crm_simulate`) it acts as that tool.
 
 use std::ffi::OsString;
+use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -150,7 +151,9 @@ fn main() -> ExitCode {
         Some("crm_simulate") => simulate::main_as_tool(args),
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
         _ if args.get(1).is_some_and(|word| word == cluster_messaging::calls::SUBCOMMAND) => {
-            cluster_tools::calls::main()
+            cluster_operations::calls::serve(io::stdin().lock(), io::stdout())
+                .inspect_err(|error| eprintln!("{error}"))
+                .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
         }
         _ if args.get(1).is_some_and(|word| word == cluster_ipc::check::SUBCOMMAND) => {
             drill::check()

@@ -27,8 +27,6 @@ pub mod arbiter;
 mod arguments;
 mod attrd_updater;
 #[doc(hidden)]
-pub mod calls;
-#[doc(hidden)]
 pub mod check;
 mod cibadmin;
 mod cibsecret;

@@ -9,6 +9,7 @@ use cluster_files::AtomicFile;
 use cluster_files::sync_parent;
 
 use super::{Error, Event};
+pub use crate::input::FileError;
 
 /// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
 /// written, and of whether a file was in the way.
@@ -94,16 +95,8 @@ impl Journal {
     }
 }
 
-/// An I/O error with its path.
-#[derive(Debug, thiserror::Error)]
-#[error("{}: {source}", path.display())]
-pub struct FileError {
-    pub path: PathBuf,
-    pub source: io::Error,
-}
-
 pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> FileError {
-    move |source| FileError { path: path.to_owned(), source }
+    FileError::at(path)
 }
 
 pub(crate) fn unless_missing(result: io::Result<()>) -> io::Result<()> {

@@ -3,6 +3,8 @@
 //! A request is the call's name on one line and its JSON on the next. Nodes of different releases call each other, so
 //! the types of a call may only gain fields that have defaults.
 
+mod answer;
+
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::path::Path;
@@ -13,6 +15,8 @@ use cluster_client::control::{CallRequest, Control};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+pub use self::answer::serve;
 
 /// A request that the addressed node answers with the rights and environment of its daemon.
 pub trait Call: Serialize + DeserializeOwned {
@@ -32,7 +36,7 @@ pub trait Call: Serialize + DeserializeOwned {
 
 /// The last line of the answering process's output.
 #[derive(Serialize, Deserialize)]
-pub enum Reply {
+enum Reply {
     /// The call succeeded.
     Answer(Value),
     /// The call failed.
@@ -68,7 +72,7 @@ fn position(error: &serde_json::Error) -> String {
 }
 
 /// Answers a call of type `C`.
-pub fn run<C: Call>(here: &Here, json: &str) -> Reply {
+fn run<C: Call>(here: &Here, json: &str) -> Reply {
     let call = serde_json::from_str::<C>(json);
     let call = call.map_err(|error| format!("invalid request: {}", position(&error)));
     let answer = call.and_then(|call| call.answer(here).map_err(|error| error.to_string()));
