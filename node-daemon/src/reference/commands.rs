@@ -28,7 +28,10 @@ fn words(command: &Command) -> Vec<&str> {
 
 pub(super) fn overview() -> Page {
     let introduction = "`understudy` is a link to the binary `node-daemon`; both names take the same subcommands.\n\
-                        Each has a manual page, such as `man understudy-status`.";
+                        Each has a manual page, such as `man understudy-status`. Bash, zsh and fish complete options,\n\
+                        and the names of resources, nodes and agents.\n\n\
+                        A `DURATION` is written as in a policy file: `500ms`, `90s`, `5m` or `1h30m`. A bare number is\n\
+                        seconds, or milliseconds for the token timeout.";
     let mut page = Page::new("commands.md", "Commands", introduction);
     let program = program();
     let link = |part: &Command| [format!("[`{0}`](commands/{0}.md)", part.get_name()), about(part)];

@@ -9,6 +9,7 @@
 //! | `yaml` | the arguments of each `node-daemon` command in it are valid |
 //! | `text` | none: diagrams, log lines and sample output |
 
+mod dependencies;
 mod limits;
 mod pages;
 mod terminal;

@@ -1,0 +1,61 @@
+//! The dependencies between the workspace's crates. Before you add one, read "Roles" in `node-daemon/README.md`.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
+const ALLOWED: &str = "
+    benches: cib-model lab member cpg lrm node-daemon policy-engine
+    census: cib-model lrm policy-engine
+    client: cib-model control incident ipc policy-engine
+    configuration: cib-model control files ipc mailbox cpg lrm quorum
+    control: incident tenure cpg quorum
+    controller: cib-model census incident mailbox tenure lrm policy-engine quorum
+    drill: cib-model fence-config infrastructure fencing policy-engine
+    failover: cib-model fence-config member tenure fencing lrm policy-engine
+    fence-config: cib-model fencing policy-engine
+    fencing: agent-process
+    health: cib-model incident infrastructure policy-engine quorum
+    infrastructure: cib-model fence-config fencing policy-engine quorum
+    lrm: agent-process
+    mailbox: cib-model incident tenure lrm policy-engine quorum
+    member: files cpg quorum
+    messaging: agent-process configuration control files incident ipc mailbox services transport cpg quorum
+    node-daemon: cib-model client configuration controller files ipc mailbox messaging operations subsystems tools transport cpg fencing lrm policy-engine quorum
+    operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure ipc join policy cpg fencing lrm policy-engine quorum
+    page: cib-model drill health incident infrastructure policy-engine
+    policy-engine: cib-model
+    policy: cib-model census client infrastructure policy-engine
+    services: ipc cpg quorum
+    subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
+    tools: agent-process cib-model client configuration drill files health incident infrastructure ipc operations page policy cpg fencing lrm policy-engine quorum
+    transport: mailbox
+";
+const SHARED: [&str; 2] = ["types", "cib-text"];
+
+fn name(package: &Value) -> &str {
+    package["name"].as_str().unwrap().trim_start_matches("cluster-")
+}
+
+#[test]
+fn the_crates_have_exactly_the_allowed_dependencies() {
+    let output = Command::new(env!("CARGO"))
+        .args(["metadata", "--no-deps", "--offline", "--format-version=1"])
+        .current_dir(crate::pages::root())
+        .output()
+        .unwrap();
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let mut found = BTreeSet::new();
+    for package in metadata["packages"].as_array().unwrap() {
+        let all = package["dependencies"].as_array().unwrap().iter();
+        let ours = all.filter(|it| it["path"].is_string() && it["kind"] != "dev").map(name);
+        found.extend(ours.filter(|to| !SHARED.contains(to)).map(|to| (name(package), to)));
+    }
+    let lines = ALLOWED.lines().filter_map(|line| line.trim().split_once(": "));
+    let allowed =
+        BTreeSet::from_iter(lines.flat_map(|(from, all)| all.split(' ').map(move |to| (from, to))));
+    assert_eq!(&found - &allowed, BTreeSet::new(), "not allowed");
+    assert_eq!(&allowed - &found, BTreeSet::new(), "no longer needed");
+}
