@@ -33,6 +33,7 @@ pub mod roll;
 // Diagnosis.
 pub mod check;
 pub mod drill;
+pub mod page;
 pub mod report;
 pub mod status;
 

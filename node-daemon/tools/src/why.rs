@@ -1,6 +1,5 @@
 //! `why`: the last incident of a node or resource, from the records of all nodes.
 
-use crate::arguments::StateDirectory;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::{fs, io};
@@ -11,6 +10,8 @@ use cluster_client::control::{Control, Error, Failure};
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
+
+use crate::arguments::StateDirectory;
 
 /// Options of `why`.
 #[derive(Debug, Clone, Args)]

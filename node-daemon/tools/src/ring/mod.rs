@@ -5,7 +5,6 @@ pub(crate) mod change;
 pub(crate) mod classic;
 mod order;
 
-use crate::arguments::StateDirectory;
 use std::fmt::Write;
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,6 +13,8 @@ use anstream::{print, println};
 use clap::{Args, Subcommand};
 use cluster_client::control::{Control, RingReport};
 use cluster_page::metrics::Ring;
+
+use crate::arguments::StateDirectory;
 
 /// What to show or to do.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]

@@ -1,7 +1,5 @@
 //! `page`: serves the web UI for a live cluster, a CIB file or a report.
 
-mod serving;
-
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -17,6 +15,7 @@ use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
 use cluster_operations::input::FileError;
 use cluster_operations::installed::advised_timeouts;
+use cluster_operations::page;
 use cluster_operations::report::{self, Report};
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
@@ -113,13 +112,15 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(
-                Board::new("").with_health_check(serving::follow(arguments.state.to_path_buf())?),
+                Board::new("")
+                    .with_health_check(page::follow(arguments.state.to_path_buf(), log_fault)?),
             )
         }
         None => {
             let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
-            let board = board.with_health_check(serving::follow(arguments.state.to_path_buf())?);
+            let board =
+                board.with_health_check(page::follow(arguments.state.to_path_buf(), log_fault)?);
             let board = board.with_drill(cluster_operations::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
@@ -163,6 +164,13 @@ fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, Error> {
     let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
     thread::spawn(move || follow_file(&shown, &path, &votes, time));
     Ok(board)
+}
+
+fn log_fault(fault: Option<&page::Fault>) {
+    match fault {
+        Some(fault) => eprintln!("{}: health checks fail: {fault}", voice().tool),
+        None => eprintln!("{}: this node has quorum", voice().tool),
+    }
 }
 
 fn with_report(board: Board, Report { inputs, records, warnings }: Report) -> Board {

@@ -1,4 +1,4 @@
-//! Collects the facts behind `/health/RESOURCE`.
+//! `page`: collects the facts behind `/health/RESOURCE`.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
@@ -7,11 +7,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster_client::control::{self, Control, RingReport};
-use cluster_client::controller::{Request, payload};
-use cluster_client::{ClientError, Status};
+use cluster_client::controller::{Controller, Request, payload};
+use cluster_client::{ClientError, Cluster, Place, Status};
 use cluster_health::serving::{Answers, QuorumGrace};
 
-use super::voice;
+/// Receives each change of the reason why all health checks fail.
+type OnFault = fn(Option<&Fault>);
+
+const CLIENT: &str = "page";
 
 /// The node is asked at most this often, however many requests arrive.
 const MAX_AGE: Duration = Duration::from_millis(100);
@@ -62,7 +65,7 @@ impl Shared {
         name.clone().filter(|_| facts.is_connected)
     }
 
-    fn sample_on_demand(&self, state: &Path) {
+    fn sample_on_demand(&self, state: &Path, on_fault: OnFault) {
         let (mut grace, start, mut logged) = (QuorumGrace::default(), Instant::now(), None);
         loop {
             drop(self.changed.wait_while(self.lock(), |facts| !facts.is_sample_wanted));
@@ -70,12 +73,7 @@ impl Shared {
             let name = quorate_name(state, &mut grace, at - start);
             let reason = name.as_ref().err().map(ToString::to_string);
             if logged != reason {
-                let text = reason.as_ref().map(|why| format!("health checks fail: {why}"));
-                eprintln!(
-                    "{}: {}",
-                    voice().tool,
-                    text.as_deref().unwrap_or("this node has quorum")
-                );
+                on_fault(name.as_ref().err());
                 logged = reason;
             }
             let mut facts = self.lock();
@@ -86,11 +84,12 @@ impl Shared {
 }
 
 /// Starts following the local node, and returns the function that answers health checks.
-pub(super) fn follow(
+pub fn follow(
     state: PathBuf,
+    on_fault: OnFault,
 ) -> cluster_client::Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static> {
     let shared = Arc::new(Shared::default());
-    let watch = crate::local_node::cluster(voice().tool).watch()?;
+    let watch = Cluster::local().with_name(CLIENT).watch()?;
     let [watcher, reviewer, sampler] = [(); 3].map(|()| Arc::clone(&shared));
     // Interpreting a large CIB is slow. The reviewer skips versions, so that the watch never falls behind.
     let (notify, changes) = sync_channel(1);
@@ -108,7 +107,7 @@ pub(super) fn follow(
             thread::sleep(MAX_AGE);
         }
     });
-    thread::spawn(move || sampler.sample_on_demand(&state));
+    thread::spawn(move || sampler.sample_on_demand(&state, on_fault));
     let start = Instant::now();
     Ok(move |resource: &str, promoted| {
         let node = shared.current_node();
@@ -121,7 +120,7 @@ pub(super) fn follow(
 
 /// Why all health checks fail.
 #[derive(Debug, thiserror::Error)]
-enum Fault {
+pub enum Fault {
     #[error("this node has no quorum")]
     NoQuorum,
     #[error(transparent)]
@@ -162,7 +161,7 @@ fn grace_period(ring: &RingReport) -> Duration {
 /// A remote node has no ring. The controller of the cluster node that it is connected to answers for it.
 fn remote_name() -> Result<String, Fault> {
     let request = Request { system: "crmd", ..Request::default() };
-    let controller = crate::local_node::controller(voice().tool);
+    let controller = Controller::connect(&Place::from_environment(), CLIENT);
     let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request))?;
     let node = payload(&answer).ok_or(Fault::UnknownNode)?;
     let is = |name| node.attribute(name) == Some("true");
