@@ -61,7 +61,7 @@ fn only_an_offline_node_needs_ssh() {
     let _third = bed.start(3);
     bed.until("three nodes", || Status::of(&bed.machine(1)).is_some_and(|it| it.online.len() == 3));
     run(&bed, 0, "cibsecret sync");
-    assert_eq!(bed.machine(3).run("cibsecret get db password"), "xyzzy\n");
+    assert_eq!(run(&bed, 0, "cat ../node3/state/secrets/db/password").trim(), "xyzzy");
     let compare = "diff -r state/secrets ../node3/state/secrets; ls state/secrets/db | xargs";
     let set = "for name in a b c d e; do printf %065536d 1 | cibsecret --local set db $name; done";
     let files = run(&bed, 0, &format!("{set}; cibsecret delete db password; {compare}"));
