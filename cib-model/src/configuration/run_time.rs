@@ -20,6 +20,30 @@ pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
         }
 }
 
+/// Whether a pair is a default from `understudy init` that still has its value. Its id records both.
+fn is_initial_default(pair: Element<'_>) -> bool {
+    let id = pair.xml_id().and_then(|id| id.strip_prefix("understudy-default-"));
+    id.and_then(|id| id.rsplit_once('-'))
+        .is_some_and(|it| Some(it) == pair.attribute("name").zip(pair.attribute("value")))
+}
+
+/// Gives `new` a section for the initial resource defaults of `current`, in its usual place.
+fn add_defaults_section(current: &Document, new: &mut Document) -> Option<ElementId> {
+    const SECTION: &str = "rsc_defaults";
+    current
+        .root()
+        .child("configuration")?
+        .child(SECTION)?
+        .descendants()
+        .find(|it| is_initial_default(*it))?;
+    let parent = new.root().child("configuration").filter(|it| it.child(SECTION).is_none())?;
+    let next = parent.children().skip_while(|it| it.name() != "constraints").nth(1);
+    Some(match (next.map(|it| it.id()), parent.id()) {
+        (Some(next), _) => new.insert_element_before(next, SECTION),
+        (None, parent) => new.append_element(parent, SECTION),
+    })
+}
+
 #[derive(Default)]
 pub(super) struct RunTimeState<'c> {
     /// The patterns of the configuration's `keep`.
@@ -72,8 +96,10 @@ impl RunTimeState<'_> {
             }
     }
 
-    /// Copies the state in `current` that `new` does not set. Returns a description of the operators' part of it.
+    /// Copies the state and the initial defaults in `current` that `new` does not set. Returns a description of the
+    /// operators' part of it.
     pub(super) fn carry_over(&self, current: &Document, new: &mut Document) -> Vec<String> {
+        add_defaults_section(current, new);
         let mut kept = Vec::new();
         let mut moves = Vec::new();
         let index = IdIndex::build(new);
@@ -81,7 +107,9 @@ impl RunTimeState<'_> {
             Some(id) => index.all(id).find(|other| other.name() == owner.name()),
             None => new.root().child("configuration")?.child(owner.name()),
         };
-        for element in current.root().descendants().filter(|element| self.includes(*element)) {
+        for element in
+            current.root().descendants().filter(|it| self.includes(*it) || is_initial_default(*it))
+        {
             let Some(parent) = element.parent() else { continue };
             if let ("nvpair", Some(old_owner)) = (element.name(), parent.parent()) {
                 let name = element.attribute("name");
@@ -142,7 +170,10 @@ fn set_like(old: Element<'_>, new: &mut Document, owner: ElementId) -> ElementId
 /// Values that `keep` selects may be secret, and the cluster's own are of no interest.
 fn describe(pair: Element<'_>, owner: Element<'_>) -> Option<String> {
     let name = pair.attribute("name")?;
-    if is_bookkeeping(pair) || matches!(name, "cluster-name" | "have-watchdog") {
+    if is_bookkeeping(pair)
+        || is_initial_default(pair)
+        || matches!(name, "cluster-name" | "have-watchdog")
+    {
         return None;
     }
     let value = pair.attribute("value").filter(|_| RunTimeState::default().includes(pair));

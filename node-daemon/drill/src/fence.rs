@@ -197,7 +197,10 @@ impl Judge<'_> {
             Some(last) => Cost::measured("fencing", last.duration_ms),
             None => Cost::guessed("fencing", queries.sum()),
         };
-        vec![Cost::measured("fencing delay", delays.sum()), fencing]
+        vec![
+            Cost::measured("fencing delay", delays.sum::<u64>() + attempt.race_delay * 1000),
+            fencing,
+        ]
     }
 }
 

@@ -3,8 +3,10 @@
 #![doc(hidden)]
 #![forbid(unsafe_code)]
 
+mod race;
 mod watchdog;
 
+pub use race::RaceDelay;
 pub use watchdog::check_watchdog;
 
 use std::collections::BTreeMap;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use cib_model::scalar::{is_true, parse_interval_ms};
 use cib_model::{DateTime, Document, Element};
+use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::clock::{Moment, Seconds};
 use fencing::device::Device;
@@ -39,6 +40,7 @@ pub struct Fencers {
     /// Without devices.
     common: Configuration,
     timeout: Seconds,
+    race_delay: RaceDelay,
     environment: Environment,
     /// The targets whose fencing may switch another node, with the reason.
     misdirected: OnceLock<BTreeMap<NodeName, String>>,
@@ -51,6 +53,8 @@ pub struct Attempt<'f> {
     pub answer: Answer,
     /// The sum of the configured delays.
     pub delay: Delay,
+    /// The part of it that is `understudy-fence-race-delay`, in seconds.
+    pub race_delay: u64,
     /// The devices that act. A target that is fenced without any is reset by its watchdog.
     pub used: Vec<&'f Device>,
 }
@@ -98,6 +102,7 @@ impl Fencers {
                 .collect(),
             common,
             timeout: timeout.map_or(TIMEOUT, Seconds),
+            race_delay: RaceDelay::read(cib, now),
             environment: environment.clone(),
             misdirected: OnceLock::new(),
         }
@@ -126,6 +131,7 @@ impl Fencers {
         let refused = |decision| Attempt {
             answer: Answer { decision, assumed: Vec::new() },
             delay: Delay::default(),
+            race_delay: 0,
             used: Vec::new(),
         };
         let Ok(target) = NodeName::new(request.target) else {
@@ -167,13 +173,20 @@ impl Fencers {
             }
             false => "the fence devices work (`drill` tests them)",
         };
+        let may_race = (may_share_quorum || self.shares_quorum())
+            && self.nodes.iter().any(|it| it == request.target);
+        let race_delay = match request.members {
+            [node] if may_race => self.race_delay.before(node, request.target).into(),
+            _ => 0,
+        };
         let delays = played.tried.iter().map(|(device, _)| agents::delay(device, &target));
         Attempt {
             answer: Answer {
                 decision: unknown.map_or(Decision::Yes, Decision::Unknown),
                 assumed: vec![assumed.to_owned()],
             },
-            delay: delays.fold(Delay::default(), |sum, it| Delay {
+            race_delay,
+            delay: delays.fold(Delay { min: race_delay, max: race_delay }, |sum, it| Delay {
                 min: sum.min + it.min,
                 max: sum.max + it.max,
             }),

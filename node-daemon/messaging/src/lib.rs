@@ -80,7 +80,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::internal::Addressed;
+use cluster_mailbox::internal::{Addressed, ToFencer};
 use cluster_mailbox::{
     Address, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
 };
@@ -172,6 +172,8 @@ pub struct Messaging {
     /// Sequence number of the ring this node was in when it was looked at last.
     present: Option<u64>,
     votes_changed: bool,
+    /// `two_node`, as the fencer knows it.
+    is_quorum_shared: bool,
     reload_ordered: bool,
     /// `None` unless the owner takes part in reloads.
     reloads: Option<reloading::Host>,
@@ -219,6 +221,7 @@ impl Messaging {
             membership,
             present: None,
             votes_changed: false,
+            is_quorum_shared: false,
             reload_ordered: false,
             reloads: None,
             killed_by: None,
@@ -289,6 +292,9 @@ impl Messaging {
         if room.has_group() {
             self.connections.insert(Speaker::Room(room), Connection::Wanted);
         }
+        if room == Room::Fencer && self.is_quorum_shared {
+            self.notify(ToFencer::SharedQuorum(true));
+        }
         if self.membership.sequence > 0 {
             self.tell(room, self.membership.clone());
         }
@@ -316,6 +322,12 @@ impl Messaging {
     fn tell_all(&mut self) {
         self.tenures.gate.set_membership(&self.membership);
         self.record_quorum();
+        let is_shared = self.votes.settings().two_node;
+        if std::mem::replace(&mut self.is_quorum_shared, is_shared) != is_shared
+            && self.attached.contains(&Room::Fencer)
+        {
+            self.notify(ToFencer::SharedQuorum(is_shared));
+        }
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
         }

@@ -3,6 +3,9 @@
 use std::net::IpAddr;
 use std::path::Path;
 
+use cib_model::operation::Operation;
+use cluster_client::cib::{Cib, CibError};
+use cluster_client::edit::Edit;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::edit::Document;
 use cluster_join::{Scope, Token};
@@ -15,6 +18,19 @@ use crate::{keygen, token};
 
 /// corosync's port for the first link.
 pub const DEFAULT_PORT: u16 = 5405;
+
+/// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
+/// yields to preferences.
+const DEFAULTS: [[&str; 5]; 2] = [
+    ["rsc_defaults", "meta_attributes", "rsc_defaults-meta_attributes", "resource-stickiness", "1"],
+    [
+        "crm_config",
+        "cluster_property_set",
+        "cib-bootstrap-options",
+        "understudy-fence-race-delay",
+        "10s",
+    ],
+];
 
 #[derive(Debug)]
 pub struct Options {
@@ -41,6 +57,8 @@ pub enum Error {
     NotPreshared,
     #[error("the token is for port {0}; give `token --generate` and `init` the same --port")]
     TokenPort(u16),
+    #[error("failed to set the cluster's defaults: {0}; run this command again")]
+    Defaults(#[from] CibError),
     #[error("the cluster is running, but accepts no joins: {0}")]
     Listener(#[from] token::Error),
     #[error(transparent)]
@@ -108,7 +126,8 @@ fn finish(
 ) -> Result<Outcome, Error> {
     runner::start_messaging(host)?;
     runner::enable(host, report)?;
-    runner::start_node(host, &host.node)?;
+    let status = runner::start_node(host, &host.node)?;
+    set_defaults(host, status.cib())?;
     journal.commit()?;
     let node = Node::new(&host.settings()?, true);
     let member = token::Member { state: host.state.clone(), has_systemd: host.has_systemd };
@@ -117,6 +136,30 @@ fn finish(
     }
     let issue = || member.issue(options.tokens, token::DEFAULT_LIFETIME, Scope::Any);
     Ok(Outcome { node, issued: (options.tokens > 0).then(issue).transpose()? })
+}
+
+fn set_defaults(host: &Host, cib: &cib_model::Document) -> Result<(), CibError> {
+    let mut data = cib_model::Document::new("configuration");
+    for [section, kind, set_id, name, value] in DEFAULTS {
+        // An administrator may have set it since an interrupted run.
+        if cib.elements().any(|it| it.attribute("name") == Some(name)) {
+            continue;
+        }
+        let section = data.append_element(data.root_id(), section);
+        let set = data.append_element(section, kind);
+        data.set_attribute(set, "id", set_id);
+        // `apply` recognizes a default by this id.
+        let id = format!("understudy-default-{name}-{value}");
+        let pair = data.append_element(set, "nvpair");
+        for (key, text) in [("id", &*id), ("name", name), ("value", value)] {
+            data.set_attribute(pair, key, text);
+        }
+    }
+    Cib::connect(&runner::place(host), "init")?.apply(&[Edit::new(
+        Operation::Modify,
+        "configuration",
+        data,
+    )])
 }
 
 fn configuration(

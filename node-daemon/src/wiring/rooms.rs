@@ -26,7 +26,6 @@ use lrm::remote::KEY_FILE;
 use mio::event::Event;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
-use quorum::options::Section;
 
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
 use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence};
@@ -165,9 +164,6 @@ pub fn run(
             let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
             let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_utc_offset(utc_offset());
-            let both = |section: &Section| section.two_node && !section.auto_tie_breaker;
-            let shared = node.quorum_section().is_ok_and(|(section, _)| both(&section));
-            let fencer = fencer.with_shared_quorum(shared);
             inside.run(
                 me,
                 clock,

@@ -109,6 +109,8 @@ pub enum ToExecutor {
 
 #[derive(Debug, Clone)]
 pub enum ToFencer {
+    /// Whether both sides of a split keep quorum (`two_node`). Precedes the first membership to which it applies.
+    SharedQuorum(bool),
     /// Sent when the fencer starts, and on each change.
     Tenures(Summary),
 }

@@ -42,6 +42,7 @@ enum Wire {
     ProbeDeleted(String),
     Cleanup { session: u64, is_complete: bool },
     ListedNodes(Vec<NodeName>),
+    SharedQuorum(bool),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -100,6 +101,7 @@ impl Message {
             Message::Controller(ToController::Cleanup { session, is_complete }) => {
                 Wire::Cleanup { session, is_complete }
             }
+            Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
             Message::Messaging(ToMessaging::ListedNodes(nodes)) => Wire::ListedNodes(nodes),
             Message::Executor(ToExecutor::Progress(stamp)) => Wire::Gate(Gate::Progress(stamp)),
             Message::Executor(ToExecutor::Decided { key, refusal }) => {
@@ -168,6 +170,7 @@ impl Wire {
             Wire::Execute { place, operation, terms } => {
                 ToExecutor::Execute { place, operation, terms: Some(terms) }.into()
             }
+            Wire::SharedQuorum(is_shared) => ToFencer::SharedQuorum(is_shared).into(),
             Wire::SubsystemDown(room) => ToClients::SubsystemDown(room).into(),
             Wire::SubsystemUp(room) => ToClients::SubsystemUp(room).into(),
             Wire::PeersExited(nodes) => ToAttributes::PeersExited(nodes).into(),

@@ -125,6 +125,11 @@ fn a_split_needs_a_winner() {
     two("resource.power.params.pcmk_delay_max = '9s'", "not checked: random");
     two("options.priority-fencing-delay = '15s'\nresource.web.meta.priority = 1", "ok: 15 s");
     two("options.fencing-enabled = false", "broken: split brain");
+    two("options.understudy-fence-race-delay = '10s'", "ok: lead of 10 s");
+    two(
+        "options.understudy-fence-race-delay = '9s'\nresource.power.params.pcmk_delay_base = 'b:9s'",
+        "ok: lead of 9 s",
+    );
     check(split, &[TWO, POWER, ALL, "assume.quorum-device = 'ffsplit'"], "ok");
     check(split, &[THREE, POWER, ALL], "ok");
     check(split, &[THREE, POWER, NOT_B], "broken: when b is cut off");

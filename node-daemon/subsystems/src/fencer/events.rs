@@ -86,7 +86,7 @@ fn delay(line: &str) -> Option<Event> {
     let watchdog = || "waiting for its watchdog (stonith-watchdog-timeout)".to_owned();
     let (target, reason) = match line.split(' ').collect::<Vec<_>>()[..] {
         ["Delaying", _, _, "targeting", target, "using", device, "for", time, ..] => {
-            let options = "pcmk_delay_base, pcmk_delay_max or priority-fencing-delay";
+            let options = "pcmk_delay_base, pcmk_delay_max, priority-fencing-delay or understudy-fence-race-delay";
             (target, format!("device {device} waits {time} as configured ({options})"))
         }
         ["Waiting", _, "for", target, "to", "self-fence", ..] => (target, watchdog()),

@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::{DateTime, Document};
+use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::executor::CallId;
 use fencing::fencer::{Configuration, Fencer, Input, Notification, Output, Request, Response};
@@ -80,6 +81,7 @@ pub struct FencerRoom<A> {
     mark: Option<BootMark>,
     /// Quorum here does not mean that nodes out of reach have lost it.
     quorum_is_shared: bool,
+    race_delay: RaceDelay,
     /// The configuration has been read.
     is_configured: bool,
     /// What was last said of a watchdog time that does not fit.
@@ -143,6 +145,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             quorum: Quorum::Never,
             mark: None,
             quorum_is_shared: false,
+            race_delay: RaceDelay::default(),
             is_configured: false,
             complaint: None,
         })
@@ -210,6 +213,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         let own = self.own_watchdog;
         let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
         let read = configuration::read(document, &self.name, own, date);
+        self.race_delay = RaceDelay::read(document, date);
         let wait = read.recheck_by.and_then(|epoch| {
             Duration::from_secs(u64::try_from(epoch).ok()?).checked_sub(now.wall)
         });
@@ -271,13 +275,22 @@ impl<A: FenceAgents> FencerRoom<A> {
             let result = result_of(&Outcome::invalid(1, "too many pending fencing requests"));
             return out.reply(from, FenceAnswer::Ended { token, result });
         }
-        let (request, then_monitor) = match translate(task) {
+        let (mut request, then_monitor) = match translate(task) {
             Ok(translated) => translated,
             Err(reason) => {
                 let result = result_of(&Outcome::invalid(2, reason));
                 return out.reply(from, FenceAnswer::Ended { token, result });
             }
         };
+        if let Request::Fence(order) = &mut request
+            && order.delay == 0
+            && order.action != Action::On
+            && self.quorum_is_shared
+            && self.members.len() <= 1
+            && self.names.values().any(|name| name == order.target.as_str())
+        {
+            order.delay = self.race_delay.before(&self.name, order.target.as_str()).into();
+        }
         self.call(now, &client, Call { from, token, then_monitor }, request);
     }
 
@@ -490,7 +503,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
         let body = match Message::from_body(envelope.from.room, Room::Fencer, envelope.body) {
             Some(Message::Plain(body)) => body,
             Some(Message::Fencer(message)) => {
-                let ToFencer::Tenures(summary) = message;
+                let summary = match message {
+                    ToFencer::SharedQuorum(is_shared) => return self.quorum_is_shared = is_shared,
+                    ToFencer::Tenures(summary) => summary,
+                };
                 if self.tickets.tenures.replace(summary).is_none() {
                     self.tickets.send_nodes(out);
                 }

@@ -87,6 +87,10 @@ impl Setting<'_> {
         if let Some(kind) = options.get(name) {
             return self.invalid(*kind, name);
         }
+        // The table is also printed in imitation of Pacemaker, which lacks this option.
+        if name == "understudy-fence-race-delay" {
+            return self.invalid(Kind::Duration, name);
+        }
         if let Some(key) = name.strip_prefix(configuration::Suppression::OPTION) {
             let error = key.strip_prefix(':').unwrap_or_default().parse::<Suppression>().err()?;
             return Some(
