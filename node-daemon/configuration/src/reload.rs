@@ -2,11 +2,7 @@
 //!
 //! This reads the file and checks its links; [`candidate`](crate::candidate) validates the rest.
 
-use std::collections::BTreeSet;
-
-use cpg::configuration::{
-    ClusterConfiguration, ConfigurationMap, ConfiguredNode, Crypto, reload as merge_keys,
-};
+use cpg::configuration::{ClusterConfiguration, ConfigurationMap, Crypto, reload as merge_keys};
 use cpg::endpoint::Endpoint;
 
 use crate::orders::Answer;
@@ -25,10 +21,25 @@ impl NodeSettings {
         &self,
         file: &ConfigurationMap,
     ) -> Result<(NodeSettings, Answer), SettingsError> {
+        let (new, answer) = self.merged_with_any_address(file)?;
+        let own = self.cluster.local_node();
+        if !own.addresses.keys().any(|link| stays(&self.cluster, &new.cluster, own.id, *link)) {
+            let text =
+                format!("node {}: all its addresses would change. {DELETE_AND_RECREATE}", own.id);
+            return Err(SettingsError::Reload(text));
+        }
+        Ok((new, answer))
+    }
+
+    /// For a staged change, which may replace the only address of a node that has no connection.
+    pub(crate) fn merged_with_any_address(
+        &self,
+        file: &ConfigurationMap,
+    ) -> Result<(NodeSettings, Answer), SettingsError> {
         let merged = merge_keys(&self.map, file);
         let mut notices = merged.notices;
         let cluster = resolve(&merged.map, self.given_name.as_deref())?;
-        check_links(&self.cluster, &cluster)?;
+        check_id(&self.cluster, &cluster)?;
         let map = keep_protection(&self.map, merged.map, &self.cluster, &cluster, &mut notices);
         let cluster = resolve(&map, self.given_name.as_deref())?;
         let answer = Answer { changed: merged.changed, notices, ..Answer::default() };
@@ -51,50 +62,29 @@ fn keep_protection(
     new_map.with_values_of(old_map, &["totem.secauth", "totem.crypto_cipher", "totem.crypto_hash"])
 }
 
-/// Nodes find each other over what stays while other links come, go and move; at every node the same ones
-/// have to stay.
-fn check_links(
-    old: &ClusterConfiguration,
-    new: &ClusterConfiguration,
-) -> Result<(), SettingsError> {
+fn check_id(old: &ClusterConfiguration, new: &ClusterConfiguration) -> Result<(), SettingsError> {
     let (me, mine) = (old.local_node(), new.local_node());
     if me.id != mine.id {
         let text = format!("this node's nodeid cannot be changed to {} at run-time", mine.id);
         return Err(SettingsError::Reload(text));
     }
-    let moved = both(old, new).find(|(before, now)| before.addresses != now.addresses);
-    match moved {
-        Some((node, _)) if staying(old, new).is_empty() => Err(SettingsError::Reload(format!(
-            "node {}: {DELETE_AND_RECREATE}; at least one link must keep its addresses on all nodes",
-            node.id
-        ))),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
 const DELETE_AND_RECREATE: &str = "To reconfigure an interface it must be deleted and recreated. A \
-    working interface needs to be available to corosync at all times";
+    working interface needs to be available to corosync at all times. `understudy node set-address NAME ADDRESS` \
+    changes an address; undo the edit first";
 
-/// Nodes that are in both lists.
-fn both<'a>(
-    old: &'a ClusterConfiguration,
-    new: &'a ClusterConfiguration,
-) -> impl Iterator<Item = (&'a ConfiguredNode, &'a ConfiguredNode)> {
-    new.nodes.iter().filter_map(|now| {
-        old.nodes.iter().find(|known| known.id == now.id).map(|before| (before, now))
-    })
-}
-
-/// Links that are the same before and after at all nodes that are there before and after.
-fn staying(old: &ClusterConfiguration, new: &ClusterConfiguration) -> BTreeSet<u8> {
-    let links = new.local_node().addresses.keys().copied();
-    let same = |link: &u8| {
-        both(old, new).all(|(before, now)| {
-            let address = now.addresses.get(link);
-            address.is_some() && before.addresses.get(link) == address
-        })
-    };
-    links.filter(same).collect()
+/// Whether a node keeps its address on a link.
+fn stays(
+    old: &ClusterConfiguration,
+    new: &ClusterConfiguration,
+    id: cpg::NodeId,
+    link: u8,
+) -> bool {
+    let [before, after] =
+        [old, new].map(|it| it.nodes.iter().find(|node| node.id == id)?.addresses.get(&link));
+    before.is_some() && before == after
 }
 
 /// Checks that every connected node remains reachable over a link that the reload leaves unchanged.
@@ -106,11 +96,12 @@ pub fn check_reach(
     old: &ClusterConfiguration,
     new: &ClusterConfiguration,
 ) -> Result<(), SettingsError> {
-    let staying = staying(old, new);
     for (id, links) in endpoint.link_states() {
         let listed = new.nodes.iter().any(|node| node.id == id);
         let connected = || links.iter().filter(|link| link.connected).map(|link| link.link);
-        if listed && connected().next().is_some() && !connected().any(|l| staying.contains(&l)) {
+        let is_unchanged =
+            |link| [id, old.local_node().id].iter().all(|end| stays(old, new, *end, link));
+        if listed && connected().next().is_some() && !connected().any(is_unchanged) {
             let over: Vec<u8> = connected().collect();
             return Err(SettingsError::Reload(format!(
                 "node {id} is reachable only over link {over:?}, which this reload would change. \

@@ -226,7 +226,7 @@ impl Staged {
         for target in &self.targets {
             content = read(self.new_file(target))?;
         }
-        running.merged(&read_replacement(&self.configuration, &content)?)
+        running.merged_with_any_address(&read_replacement(&self.configuration, &content)?)
     }
 
     /// The change whose installation was interrupted.

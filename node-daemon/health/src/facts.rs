@@ -92,6 +92,8 @@ pub enum Host {
     Node,
     /// A node that has rejected packets, and has had no answer from any peer.
     RejectsPeers,
+    /// A node whose host has none of its addresses in the ring, which are these.
+    LacksAddresses(Vec<String>),
     /// Only an arbiter, and whether that answers.
     Arbiter(Probe<()>),
     /// Neither a cluster node nor an arbiter.

@@ -8,6 +8,7 @@ mod setup;
 mod adopt;
 mod arbiter;
 mod drill;
+mod nodes;
 mod package;
 mod remedies;
 mod ring;

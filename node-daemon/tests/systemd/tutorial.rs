@@ -73,7 +73,7 @@ fn the_listings_work_and_failed_joins_do_no_harm() {
 
 /// The test of a fence device, and step 5.
 fn fail_over(lab: &Lab, [anna, bert, cleo]: &[Machine; 3]) {
-    bert.run("stonith_admin --reboot cleo");
+    bert.run("understudy node fence cleo --yes");
     assert_eq!(lab.fence_device().targets()[0], "cleo");
     cleo.until_online("anna bert cleo");
 
@@ -82,9 +82,8 @@ fn fail_over(lab: &Lab, [anna, bert, cleo]: &[Machine; 3]) {
         bert.run("crm_resource --resource shop-ip --locate --quiet")
     };
     let first = holder();
-    bert.run(&listing("shop --move"));
+    bert.run(&listing("resource move shop"));
     assert_ne!(holder(), first);
-    bert.run(&listing("shop --clear"));
 
     let victim = lab.machine(holder().trim());
     let witness = if victim.name() == "anna" { bert } else { anna };

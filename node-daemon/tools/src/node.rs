@@ -1,11 +1,14 @@
 //! `node`: commands that act on one node of the cluster.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use cluster_client::control::Control;
 use cluster_configuration::directories::local_state;
-use cluster_operations::node::{confirm_down, fence, online, standby};
+use cluster_operations::node::{
+    NewAddress, confirm_down, fence, online, replace, set_address, standby,
+};
 
 use crate::pipeline::Common;
 
@@ -52,6 +55,34 @@ enum Command {
         #[command(flatten)]
         common: Common,
     },
+    /// Give a node that is down a new host, and print the join command for it
+    Replace {
+        /// A cluster node that is fenced, shut down or confirmed down
+        node: String,
+        /// Exit after printing the command, without waiting for the new host
+        #[arg(long)]
+        no_wait: bool,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Change a node's address in the ring, while it runs or after it has lost the old one
+    SetAddress {
+        /// A cluster node
+        node: String,
+        /// Its new IP address or host name
+        address: String,
+        /// Number of the link, if there are several
+        #[arg(long, value_name = "NUMBER")]
+        link: Option<u8>,
+        /// Do not wait until an offline node is back
+        #[arg(long)]
+        no_wait: bool,
+        /// corosync.conf or its directory, if the node on this host is stopped
+        #[arg(long, value_name = "PATH", default_value = cluster_operations::setup::DEFAULT_DIRECTORY)]
+        config: PathBuf,
+        #[command(flatten)]
+        common: Common,
+    },
 }
 
 /// Runs a subcommand.
@@ -67,6 +98,23 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             let action = if *off { "Power off" } else { "Reboot" };
             let question = (!yes).then(|| format!("{action} {node} without a clean shutdown?"));
             common.run("node fence", question, |options, events| fence(node, *off, options, events))
+        }
+        Command::Replace { node, no_wait, common } => {
+            common.run("node replace", None, |options, events| {
+                replace(node, &local_state(), !no_wait, options, events)
+            })
+        }
+        Command::SetAddress { node, address, link, no_wait, config, common } => {
+            let new = NewAddress {
+                node,
+                address,
+                link: *link,
+                state: &local_state(),
+                config,
+                wait: !no_wait,
+            };
+            common
+                .run("node set-address", None, |options, events| set_address(&new, options, events))
         }
         Command::ConfirmDown { nodes, yes, common } => {
             let question = (!yes).then(|| {

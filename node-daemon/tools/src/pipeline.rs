@@ -57,6 +57,7 @@ impl Common {
             is_cancelled: &|| interrupt.has_arrived(),
         };
         let (mut forecast, mut notes) = (json!(null), Vec::new());
+        let mut join = None;
         let mut report = |event: Event<'_>| {
             let text = match event {
                 Event::Forecast(new) => {
@@ -67,12 +68,16 @@ impl Common {
                     notes.push(note.clone());
                     format!("note: {note}\n")
                 }
+                Event::Join(command) => {
+                    join = Some(command.to_owned());
+                    format!("Run this on the new host:\n\n    {command}\n\n")
+                }
                 Event::Observed(change) => format!("{change}\n"),
                 Event::Waiting(outstanding) => format!("waiting for {outstanding}\n"),
             };
             if !self.json {
                 let _ = stdout().write_all(text.as_bytes());
-            } else if question.is_some() && !self.dry_run {
+            } else if question.is_some() && !self.dry_run || join.is_some() {
                 let _ = stderr().write_all(text.as_bytes());
             }
         };
@@ -92,7 +97,10 @@ impl Common {
             };
         let has_succeeded = matches!(outcome, "reached" | "dry_run");
         if self.json {
-            let document = json!({ "outcome": outcome, "message": message, "forecast": forecast, "notes": notes });
+            let mut document = json!({ "outcome": outcome, "message": message, "forecast": forecast, "notes": notes });
+            if let Some(command) = join {
+                document["join"] = json!(command);
+            }
             let _ = writeln!(stdout(), "{document:#}");
         } else if has_succeeded {
             let _ = writeln!(stdout(), "{message}.");
@@ -115,6 +123,8 @@ fn outcome_of(error: &Error) -> &'static str {
         | (_, Error::Failed { .. } | Error::Client(_) | Error::Policy(_) | Error::Control(_)) => {
             "failed"
         }
+        (Error::Ring(error), _) if error.is_in_doubt() => "failed",
+        (Error::Token(_), _) => "failed",
         _ => "refused",
     }
 }

@@ -68,6 +68,8 @@ pub enum Edit {
         /// Its UDP port; by default 5405 plus its number.
         port: Option<u16>,
     },
+    /// Changes a node's addresses on these links.
+    SetAddresses(String, BTreeMap<u8, String>),
     /// Removes the link with this number.
     RemoveLink(u8),
     /// Sets `totem.token`, in milliseconds.
@@ -154,6 +156,7 @@ impl Document {
             Edit::GiveVote(node) => new.remove(&new.node(node)?.key("quorum_votes"))?,
             Edit::RemoveNodes(nodes) => new.remove_nodes(nodes)?,
             Edit::AddLink { link, addresses, port } => new.add_link(*link, addresses, *port)?,
+            Edit::SetAddresses(node, addresses) => new.set_addresses(node, addresses)?,
             Edit::RemoveLink(link) => new.remove_link(*link)?,
             Edit::SetToken(token) => new.set_token(*token)?,
             Edit::SetDevice(device) => new.set_device(device)?,
@@ -162,7 +165,11 @@ impl Document {
         }
         if !matches!(
             edit,
-            Edit::AddLink { .. } | Edit::RemoveLink(_) | Edit::SetToken(_) | Edit::Version
+            Edit::AddLink { .. }
+                | Edit::SetAddresses(..)
+                | Edit::RemoveLink(_)
+                | Edit::SetToken(_)
+                | Edit::Version
         ) {
             new.adjust_votes()?;
         }

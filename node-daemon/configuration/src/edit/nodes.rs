@@ -189,6 +189,28 @@ impl Document {
         port.map_or(Ok(()), |port| self.set(&format!("totem.interface.{link}.mcastport"), port))
     }
 
+    pub(super) fn set_addresses(
+        &mut self,
+        label: &str,
+        addresses: &BTreeMap<u8, String>,
+    ) -> Result<(), EditError> {
+        let (node, mut others) = (self.node(label)?, self.nodes());
+        others.retain(|other| *other != node);
+        // The name and the id must not follow the address.
+        if node.host_name().is_some() {
+            self.ensure_name(&node)?;
+        }
+        if self.map().get(&node.key("nodeid")).is_none() {
+            return Err(EditError(format!("node {} has no nodeid; add it and reload", node.name)));
+        }
+        for (link, address) in addresses {
+            self.check_link(*link)?;
+            check_address(&others, *link, address)?;
+            self.set(&node.key(&address_key(*link)), address)?;
+        }
+        Ok(())
+    }
+
     /// Several links need named nodes.
     fn ensure_name(&mut self, node: &Node) -> Result<(), EditError> {
         match (self.map().get(&node.key("name")), node.host_name()) {
@@ -201,13 +223,18 @@ impl Document {
         }
     }
 
-    pub(super) fn remove_link(&mut self, link: u8) -> Result<(), EditError> {
+    fn check_link(&self, link: u8) -> Result<(), EditError> {
         let links = self.links();
         if !links.contains(&link) {
             let links = links.iter().map(u8::to_string).collect::<Vec<_>>().join(", ");
             return Err(EditError(format!("there is no link {link}; the links are: {links}")));
         }
-        if links.len() == 1 {
+        Ok(())
+    }
+
+    pub(super) fn remove_link(&mut self, link: u8) -> Result<(), EditError> {
+        self.check_link(link)?;
+        if self.links().len() == 1 {
             return Err(EditError(format!("link {link} is the only link; add another first")));
         }
         for node in self.nodes() {

@@ -27,7 +27,7 @@ pub(super) fn check(facts: &Facts) -> Vec<Finding> {
 fn no_node(facts: &Facts) -> Option<Finding> {
     let program = facts.program;
     Some(match &facts.host {
-        Host::Node | Host::RejectsPeers => return None,
+        Host::Node | Host::RejectsPeers | Host::LacksAddresses(_) => return None,
         Host::Unconfigured => {
             let reason = format!(
                 "Create a cluster with `{program} init`, or run the `{program} join` command that `{program} token` \

@@ -21,6 +21,8 @@ pub(super) fn check(membership: &Membership, facts: &Facts, out: &mut Vec<Findin
     out.extend(if membership.quorate {
         let votes = facts.environment.votes.clone().or_else(|| implied_votes(membership));
         votes.and_then(|votes| at_risk(membership, &votes, facts.program))
+    } else if let Host::LacksAddresses(addresses) = &facts.host {
+        Some(lost_address(&membership.local, addresses, facts.program))
     } else if facts.host == Host::RejectsPeers {
         Some(wrong_key())
     } else {
@@ -57,6 +59,15 @@ fn wrong_key() -> Finding {
                   node's key or encryption settings probably differ from the others'.";
     let advice = "Copy the authkey and corosync.conf of a running node, and restart this one. Show the sender";
     no_quorum(reason.to_owned()).fix(advice, &JOURNAL)
+}
+
+fn lost_address(node: &str, addresses: &[String], program: &str) -> Finding {
+    let reason = format!(
+        "This host does not have {}, which corosync.conf gives {node}, so it reaches no other node. Restore the \
+         address, or run `{program} node set-address {node} ADDRESS` on another node and then here.",
+        addresses.join(" or ")
+    );
+    no_quorum(reason).fix("Show this host's addresses", &["ip", "-brief", "address"])
 }
 
 fn lost(membership: &Membership, program: &str) -> Finding {

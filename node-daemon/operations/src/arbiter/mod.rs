@@ -23,6 +23,10 @@ pub use store::{DEFAULT, Store};
 use crate::setup::FileError;
 use crate::setup::files::at;
 
+/// Advice for when a former node has the cluster's certificate.
+pub const REVOKE_CERTIFICATE: &str = "To revoke it, run `understudy ring remove-device` if the cluster has \
+    the device, then `understudy arbiter forget` on the arbiter, and join the arbiter again.";
+
 /// The most bytes that are read of a certificate request or a key.
 const MAX_INPUT: u64 = 1 << 16;
 

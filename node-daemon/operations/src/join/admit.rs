@@ -10,7 +10,7 @@ use cluster_client::control::Control;
 use cluster_configuration::edit::{Document, Edit, EditError};
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::{NodeSettings, SettingsError};
-use cluster_join::{Bytes, Session};
+use cluster_join::{Bytes, Scope, Session};
 use cpg::configuration::Crypto;
 use quorum::device::net::{TLS_FILE, TlsMode};
 
@@ -18,7 +18,7 @@ use super::messages::{
     Admitted, Application, Content, Offer, PROMPT, Place, RELEASE, Started, Welcome,
 };
 use crate::calls::Here;
-use crate::ring::{self, Change};
+use crate::ring::{self, Change, Ring};
 use crate::setup::files::at;
 use crate::setup::{FileError, InvalidName, host, wait_for};
 
@@ -51,6 +51,10 @@ pub(crate) enum Error {
          replaces that node, use the token from `understudy node replace {0}`"
     )]
     NameTaken(String),
+    #[error("the token is for the new host of node {0}; use --node {0}")]
+    OtherNode(String),
+    #[error("node {0} is running, so it cannot be replaced")]
+    Running(String),
     #[error("node {node} did not enter the ring; check that it and all members reach each other on UDP port {}", ports.join(" or "))]
     Unreachable { node: String, ports: Vec<String> },
     #[error("{0}. The cluster has removed the node again.")]
@@ -84,6 +88,13 @@ pub(crate) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, Er
     let application: Application = session.channel.receive(PROMPT)?;
     let name = host::name(&application.name)?;
     check_addresses(&application.addresses, &links)?;
+
+    if let Scope::Replacement(node) = session.scope.clone() {
+        return match node == name {
+            true => replace(session, here, &settings, &application),
+            false => Err(Error::OtherNode(node)),
+        };
+    }
 
     let mut configuration = read(&here.configuration)?;
     let current = Document::parse(&configuration.bytes.0)?;
@@ -120,6 +131,37 @@ pub(crate) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, Er
     // Ends when the node has its vote and closes the connection.
     let _ = session.channel.receive::<()>(STEP_TIMEOUT);
     Ok(format!("node {name} was added to the ring"))
+}
+
+/// The node keeps its entry and its vote. Its addresses change first, which is harmless while it is offline.
+fn replace(
+    session: &mut Session<'_>,
+    here: &Here,
+    settings: &NodeSettings,
+    Application { name, addresses }: &Application,
+) -> Result<String, Error> {
+    let mut wanted = members(here)?;
+    let mut ring = Ring::open(&here.state).map_err(ring::Error::from)?;
+    let node = ring.node(name).map_err(ring::Error::from)?;
+    if ring.is_member(node.id) {
+        return Err(Error::Running(node.name));
+    }
+    wanted.push(node.id);
+    ring.skipped.push(node.id);
+    let addresses = node.addresses.into_keys().zip(addresses.iter().map(IpAddr::to_string));
+    let staged =
+        ring.stage(&Edit::SetAddresses(node.id.to_string(), addresses.collect()).into())?;
+    let bytes = Bytes(staged.check()?.configuration.into());
+    let offer = offer(here, settings, Content { bytes, ..read(&here.configuration)? })?;
+    session.spend()?;
+    let warnings = staged.commit()?.warnings;
+    session.channel.send(&offer)?;
+    let Started {} = session.channel.receive(STEP_TIMEOUT)?;
+    if !await_ring(&here.state, |members| wanted.iter().all(|id| members.contains(id))) {
+        return Err(unreachable(name, settings));
+    }
+    session.channel.send(&Admitted { warnings })?;
+    Ok(format!("node {name} has a new host"))
 }
 
 /// Waits as long as a node may take to enter the ring, until the ids of the members satisfy the condition.

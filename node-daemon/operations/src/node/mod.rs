@@ -2,15 +2,21 @@
 
 mod confirm_down;
 mod fence;
+mod replace;
+mod set_address;
 
 pub use confirm_down::confirm_down;
 pub use fence::fence;
+pub use replace::replace;
+pub use set_address::{NewAddress, set_address};
+
+use std::time::{Duration, Instant};
 
 use policy_engine::status::{Instance, NodeState};
 
 use crate::pipeline::goal::Goal;
 use crate::pipeline::settings::Change;
-use crate::pipeline::{self, Error, Events, Options, Outcome};
+use crate::pipeline::{self, Error, Event, Events, Options, Outcome};
 
 const STANDBY: &str = "standby";
 
@@ -42,4 +48,25 @@ pub fn online(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<O
             format!("{} is out of standby{caveat}", node.name)
         })
     })
+}
+
+/// Polls for something that an administrator or the network has to bring about.
+fn wait_until(
+    goal: &str,
+    timeout: Duration,
+    options: &Options<'_>,
+    events: Events<'_>,
+    is_reached: impl Fn() -> Result<bool, Error>,
+) -> Result<(), Error> {
+    events(Event::Waiting(goal));
+    let start = Instant::now();
+    while !is_reached()? {
+        if (options.is_cancelled)() {
+            return Err(Error::Interrupted);
+        } else if start.elapsed() >= timeout {
+            return Err(Error::TimedOut(goal.to_owned()));
+        }
+        std::thread::sleep(Duration::from_millis(250));
+    }
+    Ok(())
 }

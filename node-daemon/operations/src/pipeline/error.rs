@@ -55,6 +55,10 @@ pub enum Error {
     #[error(transparent)]
     Policy(#[from] cluster_policy::Error),
     #[error(transparent)]
+    Ring(#[from] crate::ring::Error),
+    #[error(transparent)]
+    Token(#[from] crate::token::Error),
+    #[error(transparent)]
     Forecast(#[from] policy_engine::forecast::Error),
     #[error(transparent)]
     Control(#[from] cluster_client::control::Error),
@@ -73,6 +77,12 @@ pub enum Error {
 impl From<CibError> for Error {
     fn from(error: CibError) -> Error {
         Error::Client(error.into())
+    }
+}
+
+impl From<crate::ring::Cause> for Error {
+    fn from(cause: crate::ring::Cause) -> Error {
+        Error::Ring(cause.into())
     }
 }
 

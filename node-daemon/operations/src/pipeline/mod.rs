@@ -50,6 +50,8 @@ pub enum Event<'e> {
     Forecast(&'e Forecast),
     /// Something that the forecast does not show.
     Note(String),
+    /// The command to run on a new host. It contains a token.
+    Join(&'e str),
     /// The cluster has changed.
     Observed(&'e cluster_client::Change),
     /// Nothing has changed for a while, and this is outstanding.
@@ -71,7 +73,7 @@ pub enum Outcome {
 /// One operation in progress.
 pub(crate) struct Pipeline<'p> {
     pub options: &'p Options<'p>,
-    events: Events<'p>,
+    pub events: Events<'p>,
     pub cluster: Cluster,
     /// The latest status that was read.
     pub status: Status,

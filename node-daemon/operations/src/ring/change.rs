@@ -1,6 +1,7 @@
 //! The subcommands of `ring` that make a single change.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::PathBuf;
 
 use cluster_configuration::edit::{Document, Edit};
@@ -47,6 +48,20 @@ pub enum Event {
     NotRevoked {
         node: String,
     },
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::Revoked { node, tokens } => {
+                write!(f, "Revoked {tokens} join token(s) on {node}")
+            }
+            Event::NotRevoked { node } => write!(
+                f,
+                "{node} runs an older release: run `understudy token --revoke` there, or its join tokens give the new key"
+            ),
+        }
+    }
 }
 
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_client::control::{self, Answer, Code, Control, RingReport, StagedOrder};
-use cluster_configuration::edit::{Document, Edit, EditError};
+use cluster_configuration::edit::{Document, Edit, EditError, Node};
 use serde::{Deserialize, Serialize};
 
 pub use self::change::{Difference, Event, Options, Outcome, Request, change};
@@ -77,6 +77,12 @@ pub enum Cause {
     /// The risks.
     #[error("{}\nUse --force to go on anyway.", .0.join("\n"))]
     NeedsForce(Vec<String>),
+    #[error("the cluster has several links; choose one with --link")]
+    AmbiguousLink,
+    #[error("{address} has not answered on UDP port {port}; check the route and the firewall")]
+    Unreachable { address: String, port: u16 },
+    #[error(transparent)]
+    File(#[from] crate::setup::FileError),
     #[error("a node is given twice")]
     DuplicateNode,
     #[error("the ring is not encrypted, so no key may be sent over it")]
@@ -126,7 +132,7 @@ fn describe((name, error): &(String, CallError)) -> String {
 
 impl Error {
     /// Whether nodes may have applied the change.
-    pub(crate) fn is_in_doubt(&self) -> bool {
+    pub fn is_in_doubt(&self) -> bool {
         !matches!(self, Error::Refused(_))
     }
 }
@@ -148,6 +154,8 @@ pub(crate) struct Ring {
     pub report: RingReport,
     /// The local node's `corosync.conf`.
     pub file: Document,
+    /// Offline nodes that a change leaves out.
+    pub skipped: Vec<u32>,
 }
 
 impl Ring {
@@ -157,14 +165,22 @@ impl Ring {
         let text = calls::ask(state, &name, &Read, CALL_TIMEOUT);
         let file =
             Document::parse(text.map_err(|error| Cause::Nodes(vec![(name, error)]))?.as_bytes())?;
-        Ok(Ring { state: state.to_owned(), report, file })
+        Ok(Ring { state: state.to_owned(), report, file, skipped: Vec::new() })
     }
 
-    fn name(&self, id: u32) -> String {
+    /// The entry of a node, by name or id, with the name under which the cluster knows it.
+    pub fn node(&self, label: &str) -> Result<Node, Cause> {
+        let known = self.report.nodes.iter().find(|node| node.name.eq_ignore_ascii_case(label));
+        let mut node = self.file.node(&known.map_or(label.to_owned(), |it| it.node.to_string()))?;
+        node.name = self.name(node.id);
+        Ok(node)
+    }
+
+    pub fn name(&self, id: u32) -> String {
         name_of(&self.report, id)
     }
 
-    fn is_member(&self, id: u32) -> bool {
+    pub fn is_member(&self, id: u32) -> bool {
         self.report.ring.as_ref().is_some_and(|ring| ring.members.contains(&id))
     }
 
@@ -186,7 +202,7 @@ impl Ring {
     }
 
     /// The id of this key or else of the local node's; `None` if its file turns encryption off.
-    fn key_id(&self, key: Option<Vec<u8>>) -> Result<Option<u8>, Cause> {
+    pub fn key_id(&self, key: Option<Vec<u8>>) -> Result<Option<u8>, Cause> {
         Ok(self.ask(&[self.report.node], &KeyId(key))?.pop().flatten())
     }
 
@@ -198,7 +214,7 @@ impl Ring {
         self.clone().stage(&Edit::Version.into())?.check().map(drop)
     }
 
-    fn stage(self, change: &Change) -> Result<Staged, Error> {
+    pub fn stage(self, change: &Change) -> Result<Staged, Error> {
         if change.key.is_some() || !change.files.is_empty() {
             self.check_encrypted()?;
         }
@@ -211,7 +227,8 @@ impl Ring {
             return Err(Cause::RemovesItself.into());
         }
         let listed = self.report.nodes.iter().map(|node| node.node);
-        let nodes: Vec<u32> = listed.filter(|id| !removed(id)).collect();
+        let nodes: Vec<u32> =
+            listed.filter(|id| !removed(id) && !self.skipped.contains(id)).collect();
         // Versions that differ beforehand become equal.
         let highest = self.read(&nodes)?.iter().map(Document::version).max().unwrap_or(0);
         let (id, version) = (fastrand::u64(..), highest.saturating_add(1));

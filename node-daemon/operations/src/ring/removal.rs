@@ -121,9 +121,9 @@ fn resolve(
     let (mut nodes, mut left_over) = (Vec::<Node>::new(), BTreeSet::new());
     for label in labels {
         let known = ring.report.nodes.iter().find(|node| node.name.eq_ignore_ascii_case(label));
-        let id = known.map(|node| node.node.to_string());
+
         let in_cib = status.node(label).filter(|node| !node.remote && known.is_none());
-        match (ring.file.node(id.as_ref().unwrap_or(label)), in_cib) {
+        match (ring.node(label), in_cib) {
             (Ok(node), _) if nodes.iter().any(|other| other.id == node.id) => {}
             (Ok(mut node), _) => {
                 let recorded = status.nodes().iter().find(|it| it.id == node.id.to_string());

@@ -1,5 +1,7 @@
 //! Finds out why no cluster is seen from this host.
 
+use std::io::ErrorKind;
+use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
@@ -27,7 +29,16 @@ pub(super) fn without_daemons(config: &Path, timeout: Duration) -> Host {
 /// The counters are never reset, so rejected packets count only until the first answer to a ping.
 pub(super) fn of_report(report: &RingReport) -> Host {
     let has = |key| report.counters.iter().any(|(name, count)| name == key && *count > 0);
-    if has("stats.link.rx_refused") && !has("stats.link.pongs_rx") {
+    let own = report.nodes.iter().filter(|node| node.node == report.node);
+    let own = Vec::from_iter(own.flat_map(|node| &node.addresses).map(|(_, it)| it.clone()));
+    let is_missing = |text: &String| {
+        text.parse().is_ok_and(|ip: IpAddr| {
+            UdpSocket::bind((ip, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+        })
+    };
+    if !own.is_empty() && own.iter().all(is_missing) {
+        Host::LacksAddresses(own)
+    } else if has("stats.link.rx_refused") && !has("stats.link.pongs_rx") {
         Host::RejectsPeers
     } else {
         Host::Node

@@ -183,3 +183,25 @@ fn undoing_a_rename_does_not_rewind_a_value_whose_name_has_the_id_by_chance() {
     cluster.apply(DB).unwrap();
     assert_eq!(["db-site", "pg-site"].map(|it| cluster.value(it)), [Some("2"), None]);
 }
+
+#[test]
+fn the_defaults_of_init_stay_until_a_file_sets_them() {
+    let (mut cluster, name) = (Cluster::adopted(""), "resource-stickiness");
+    let pair = format!("<nvpair id='understudy-default-{name}-1' name='{name}' value='1'/>");
+    cluster.merge("configuration", &format!("<configuration><rsc_defaults><meta_attributes id='d'>{pair}</meta_attributes></rsc_defaults></configuration>"));
+    for (line, value) in [
+        ("", Some("1")),
+        ("resource-defaults.priority = 2", Some("1")),
+        ("resource-defaults.resource-stickiness = 7", Some("7")),
+        ("", None),
+    ] {
+        let text = format!("{DB}{line}");
+        cluster.apply(&text).unwrap();
+        assert_eq!(cluster.value(name), value, "{line}");
+        assert!(
+            !cluster.plan(&text).has_changes()
+                && !cluster.plan(&cluster.export(true)).has_changes(),
+            "{line}"
+        );
+    }
+}

@@ -53,7 +53,11 @@ impl Hosts {
     /// Standard output, or standard error if the command fails.
     fn run(&self, n: u32, line: &str) -> Result<String, String> {
         let mut command = self.machine.command(PROGRAM);
-        command.args(line.split_whitespace()).arg("--state").arg(self.path(n, "state"));
+        command.args(line.split_whitespace());
+        match line.starts_with("node ") {
+            true => command.env("UNDERSTUDY_STATE_DIRECTORY", self.path(n, "state")),
+            false => command.arg("--state").arg(self.path(n, "state")),
+        };
         command.env("UNDERSTUDY_IPC_DIRECTORY", self.path(n, "state"));
         command.env("PCMK_authkey_location", self.path(n, "remote-key"));
         command.stdin(File::open(self.path(n, "stdin")).map_or(Stdio::null(), Stdio::from));
@@ -197,6 +201,11 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o400);
     assert!(hosts.read(3, "etc/corosync.conf").contains(key.to_str().unwrap()));
     assert!(!hosts.read(2, "state/join.log").contains(token.trim()));
+
+    let line = format!("node set-address n3 {}", hosts.address(203));
+    assert_fails(hosts.run(3, &line), "choose one with --link");
+    hosts.run(3, &format!("{line} --link 1")).unwrap();
+    assert!(hosts.read(1, "etc/corosync.conf").contains(&hosts.address(203)));
     hosts.assert_never_lost_quorum();
 }
 
@@ -258,4 +267,60 @@ fn a_join_keeps_quorum_without_the_votes_of_the_device() {
     hosts.join(4, 1, &tokens[2]).unwrap();
     hosts.expect_votes(4, (5, 4, false));
     hosts.assert_never_lost_quorum();
+}
+
+#[test]
+#[ignore = "waits for real nodes to join"]
+fn hosts_with_a_preshared_token_may_start_before_init_and_repeat() {
+    let hosts = &Hosts::new(4);
+    let generate =
+        |options| hosts.run(9, &format!("token --generate --port {PORT} {options}")).unwrap();
+    let [token, arbiter, expired] = ["--count 2", "--arbiter", "--valid-for 1s"].map(generate);
+    assert_fails(hosts.join(2, 1, &expired), "has expired");
+    assert_fails(hosts.join(2, 1, &format!("{token} --wait 1ms")), "Check that `init` has run");
+    assert_fails(
+        hosts.set_up(1, &format!("init --name lab --port {PORT} --token {expired}")),
+        "has expired",
+    );
+    assert_fails(hosts.set_up(1, &format!("init --name lab --token {token}")), "is for port 25405");
+
+    let file = hosts.machine.folder().join("tokens");
+    fs::write(&file, token.clone() + &arbiter).unwrap();
+    let provision = |n| {
+        let options = format!("--token-file {} --if-needed --json", file.display());
+        let output = match n {
+            1 => hosts.set_up(1, &format!("init --name lab --port {PORT} {options}")),
+            _ => hosts.join(n, 1, &options),
+        };
+        serde_json::from_str::<Value>(&output.unwrap()).unwrap()["changed"].clone()
+    };
+    std::thread::scope(|scope| {
+        for n in [3, 2, 1] {
+            scope.spawn(move || assert_eq!(provision(n), true));
+        }
+    });
+    hosts.expect_votes(3, (3, 3, false));
+    assert_eq!([1, 2, 3].map(provision), [false; 3]);
+    assert_fails(hosts.set_up(1, "init --name shop --if-needed"), "of another cluster");
+    assert_fails(hosts.join(4, 1, &token), "already been used");
+    assert_fails(hosts.join(4, 1, &generate("")), "not valid on");
+    assert_fails(hosts.join(4, 1, &arbiter), "only for an arbiter");
+    assert_fails(
+        hosts.join(4, 2, &hosts.run(2, "token --arbiter -q").unwrap()),
+        "only for an arbiter",
+    );
+
+    let open = hosts.token(2);
+    hosts.run(3, "ring rotate-key --dry-run").unwrap();
+    let output = hosts.run(3, "ring rotate-key").unwrap();
+    assert!(
+        output.contains("1 join token(s) on n1") && output.contains("2 join token(s) on n2"),
+        "{output}"
+    );
+    assert_fails(hosts.join(4, 2, &open), "revoked");
+
+    hosts.run(3, "ring shut-down").unwrap();
+    cluster_lab::wait_until("n3 has stopped", || hosts.run(3, "ring stats").is_err());
+    assert_eq!(provision(3), false);
+    assert_fails(hosts.join(3, 9, &format!("{token} --if-needed")), "already has the files");
 }

@@ -63,7 +63,10 @@ fn a_file_that_cannot_be_used_changes_nothing_and_is_refused_with_its_place() {
     let moved = std::fs::read_to_string(&file).unwrap().replace("127.0.0.1\n", "127.0.0.9\n");
     std::fs::write(&file, moved).unwrap();
     let said = text(&bed.ring(1, &["reload"]).stderr);
-    assert!(said.contains("must be deleted and recreated"), "{said}");
+    assert!(
+        said.contains("must be deleted and recreated") && said.contains("node set-address"),
+        "{said}"
+    );
     bed.write(1, &File { links: &[1], ..File::default() });
     let said = text(&bed.ring(1, &["reload"]).stderr);
     assert!(said.contains("must be deleted and recreated"), "{said}");

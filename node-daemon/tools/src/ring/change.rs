@@ -7,7 +7,8 @@ use clap::{Args, Subcommand};
 use cluster_configuration::edit::Edit;
 use cluster_configuration::program;
 
-use cluster_operations::ring::{self, Difference, Event, Outcome, Request, removal};
+use cluster_operations::arbiter::REVOKE_CERTIFICATE;
+use cluster_operations::ring::{self, Difference, Outcome, Request, removal};
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(super) enum Command {
@@ -103,23 +104,13 @@ fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
         Command::RemoveDevice { options } => (Request::Edit(Edit::RemoveDevice), options),
     };
     let options = ring::Options { state: state.to_owned(), request, dry_run };
-    let outcome = ring::change(&options, &mut |event| println!("{}", describe(&event)))?;
+    let outcome = ring::change(&options, &mut |event| println!("{event}."))?;
     print(&outcome);
     if removes_device && !dry_run {
         let (program, name) = (program::name(), outcome.cluster);
         println!("If the server is an arbiter, run `{program} arbiter forget {name}` there.");
     }
     Ok(())
-}
-
-pub(crate) fn describe(event: &Event) -> String {
-    match event {
-        Event::Revoked { node, tokens } => format!("Revoked {tokens} join token(s) on {node}."),
-        Event::NotRevoked { node } => format!(
-            "{node} runs an older release: run `{} token --revoke` there, or its join tokens give the new key.",
-            program::name()
-        ),
-    }
 }
 
 fn show_removal(event: removal::Event) {
@@ -143,9 +134,6 @@ fn show_removal(event: removal::Event) {
         }
     }
 }
-
-pub(crate) const REVOKE_CERTIFICATE: &str = "To revoke it, run `understudy ring remove-device` if the cluster has \
-    the device, then `understudy arbiter forget` on the arbiter, and join the arbiter again.";
 
 fn print(outcome: &Outcome) {
     for difference in &outcome.differences {

@@ -1,5 +1,7 @@
 //! `arbiter --join` and the arbiter's other commands.
 
+use std::os::unix::fs::MetadataExt;
+
 use cluster_lab::{Daemon, Signal, TIMEOUT, wait_until};
 use serde_json::Value;
 
@@ -37,6 +39,7 @@ fn a_certificate_request_enrolls_its_cluster_until_it_is_forgotten() {
     assert!(!hosts.path(ARBITER, "").exists());
     start_server(&hosts);
     assert_fails(hosts.run(ARBITER, "arbiter"), "already running");
+    assert_eq!(hosts.path(ARBITER, "state/lock").metadata().unwrap().mode() & 0o077, 0);
 
     let request = hosts.path(ARBITER, "request.pem");
     std::fs::write(&request, include_str!("arbiter-request.pem")).unwrap();
@@ -82,4 +85,9 @@ fn an_arbiter_joins_before_the_second_node_and_keeps_its_cluster() {
     // The first cluster keeps trying with its revoked certificate.
     assert_eq!(status(&hosts)["nodes"].as_array().unwrap().len(), 1);
     hosts.assert_never_lost_quorum();
+
+    hosts.run(1, "ring remove-device").unwrap();
+    assert!(hosts.path(2, "etc/arbiter.pem").exists());
+    hosts.run(1, "ring remove-node n2").unwrap();
+    assert!(!hosts.path(2, "etc/arbiter.pem").exists());
 }
