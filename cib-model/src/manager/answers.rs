@@ -81,7 +81,12 @@ impl<H: Host> Manager<H> {
 
     /// Whether a join may yet undo what is changed, or was.
     fn is_open(&self) -> bool {
-        self.unity.is_open() && !H::planted(Mutation::AcknowledgeOpen)
+        self.awaits_join() && !H::planted(Mutation::AcknowledgeOpen)
+    }
+
+    /// A certified replica wins a later join, so it need not wait for a manager that may stay stopped.
+    pub(super) fn awaits_join(&self) -> bool {
+        self.unity.is_open() && !(self.certified && self.unity.lacks_only_stopped())
     }
 
     fn must_be_durable(&self, number: u64) -> bool {

@@ -245,7 +245,7 @@ impl<H: Host> Manager<H> {
         } else if self.unity.is_minority() {
             self.certified = false;
         }
-        if !self.unity.is_open() {
+        if !self.awaits_join() {
             // The certificate that they rest on has to be durable, too.
             for (number, updates) in std::mem::take(&mut self.open) {
                 self.wait_for_disk(now, number, self.saves, updates);

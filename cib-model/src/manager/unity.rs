@@ -99,6 +99,11 @@ impl Unity {
         2 * self.united.len() >= self.configured
     }
 
+    /// Whether the only members that are not in sync have no manager, as when only their messaging runs.
+    pub(super) fn lacks_only_stopped(&self) -> bool {
+        self.is_quorate() && self.has_kept_up() && self.group.is_subset(&self.united)
+    }
+
     /// Whether the ring is one with quorum.
     pub(super) fn is_quorate(&self) -> bool {
         self.settled && self.quorate

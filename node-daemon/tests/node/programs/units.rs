@@ -116,3 +116,23 @@ fn the_units_do_not_restart_what_would_fail_again_or_disarm_sbd() {
     assert_eq!(setting(include_str!("../../../understudy-messaging.service"), "Restart"), "no");
     assert!(!node.contains("/sbd"), "sbd's settings must not count while it is disabled");
 }
+
+#[test]
+#[ignore = "needs namespaces"]
+fn the_configuration_changes_while_another_node_runs_only_messaging() {
+    let (_lab, [first, second]) = machines();
+    let start = |machine: &Machine| {
+        machine.spawn("node", &format!("{PROGRAM} run --state /run/understudy"))
+    };
+    let nodes = [&first, &second].map(|machine| {
+        machine.run("rm -rf /etc/default/*");
+        logged(&start_messaging(machine), "started messaging and quorum");
+        start(machine)
+    });
+    wait_for_output(&first, "crm_mon -1", "Online: [ node1 node2 ]");
+    stop(&nodes[1]);
+    first.run("crm_attribute --name cluster-delay --update 61s");
+    start(&second);
+    wait_for_output(&second, "crm_mon -1", "Online: [ node1 node2 ]");
+    wait_for_output(&second, "crm_attribute --name cluster-delay --query", "61s");
+}
