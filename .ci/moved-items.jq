@@ -10,21 +10,28 @@ def moved($old):
     | $new.paths[.id | tostring] // empty
     | {$id, path, kind};
 
-# Every number in an item's `inner` is an id.
-def shifted($by):
-    def keys_shifted: with_entries(.key |= (tonumber + $by | tostring));
+def standard_traits: .paths | to_entries[] | select(.value.kind == "trait" and .value.path[0] == "core");
+
+# Every number in an item's `inner` is an id. The standard traits get those of $host, because each may exist only once.
+def shifted($by; $host):
+    ([$host | standard_traits | {(.value.path | join("::")): (.key | tonumber)}] | add) as $by_path
+    | ([standard_traits | {(.key): $by_path[.value.path | join("::")]}] | add) as $shared
+    | def id_shifted: $shared[tostring] // . + $by;
+    def key_shifted: .key |= (tonumber + $by | tostring);
+    def entries(f): with_entries(select($shared[.key] | not) | key_shifted | .value |= f);
     def crate_shifted: if .crate_id == 0 then . else .crate_id += $by end;
-    def item_shifted: .id += $by | .links = {} | .inner |= walk(if type == "number" then . + $by else . end);
+    def item_shifted: .id += $by | .links = {} | .inner |= walk(if type == "number" then id_shifted else . end);
     {
-        index: .index | with_entries(.value |= (item_shifted | crate_shifted)) | keys_shifted,
-        paths: .paths | with_entries(.value |= crate_shifted) | keys_shifted,
-        external_crates: .external_crates | keys_shifted
+        index: .index | entries(item_shifted | crate_shifted),
+        paths: .paths | entries(crate_shifted),
+        external_crates: .external_crates | with_entries(key_shifted)
     };
 
 def inlined($old; $other):
     [moved($old)] as $moved
     | (([.index, .paths | keys[] | tonumber] | max) + 100000) as $by
-    | ($other | shifted($by)) as $other
+    | . as $host
+    | ($other | shifted($by; $host)) as $other
     | reduce ($other.paths | to_entries[] | select(.value.crate_id == 0) | . as {$key, $value}
         | $moved[] | select(.path == $value.path and .kind == $value.kind) | [.id, $key]) as [$use, $target]
         (.; .index[$use | tostring].inner.use.id = ($target | tonumber))
