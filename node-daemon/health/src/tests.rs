@@ -420,7 +420,7 @@ fn resources_and_settings() {
             &[], &["runs 2 of 3 instances", "never-dbs-on-cleo"]),
         ("disabled", |c| { c.stop("db"); c.meta("dbs", "target-role", "Stopped") }, &[],
             &["$ understudy resource start dbs"]),
-        ("unmanaged", |c| c.meta("web", "is-managed", "false"), &[(Warning, ResourceUnmanaged)], &["-p is-managed -v true"]),
+        ("unmanaged", |c| c.meta("web", "is-managed", "false"), &[(Warning, ResourceUnmanaged)], &["$ understudy maintenance off web"]),
         ("maintenance mode", |c| c.options.push(("maintenance-mode", "true")), &[(Warning, Maintenance)], &[]),
         ("stop all", |c| { c.history.clear(); c.options.push(("stop-all-resources", "true")) }, &[(Warning, StopAllResources)], &[]),
         ("move", |c| c.constraints = r#"<rsc_location id="cli-prefer-web" rsc="web" node="cleo" score="INFINITY"/>"#.into(),

@@ -71,7 +71,7 @@ impl Case {
         });
         perform(lab, self.first);
         let command = command?;
-        let outcome = node.sh(&format!("timeout {} {command}", DEADLINE.as_secs()));
+        let outcome = node.sh(&format!("timeout {} {command} <<<yes", DEADLINE.as_secs()));
         let report = format!("`{command}` exited with {:?}:\n{}", outcome.status, outcome.text());
         match self.shows {
             Some(cause) if Regex::new(cause).unwrap().is_match(&outcome.text()) => Ok(()),
