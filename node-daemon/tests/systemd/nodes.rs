@@ -15,7 +15,8 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     let (lab, hosts) = setup::boot(["n1", "n2", "arbiter", "spare"]);
     let [n1, n2, arbiter, spare] = &hosts;
     setup::install_binary(&hosts);
-    n1.run("understudy init --name shop --address 10.78.0.1 --tokens 0");
+    arbiter.run("understudy token --generate --arbiter >/share/token");
+    n1.run("understudy init --name shop --address 10.78.0.1 --token-file /share/token");
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet")));
     n1.write("/share/shop.toml", POLICY);
     n1.run("understudy apply /share/shop.toml --yes");
@@ -33,10 +34,9 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     n1.until_online("n1 n2");
     assert_eq!(device.targets(), ["n2"]);
 
-    arbiter.run(&format!(
-        "understudy arbiter --join n1 {}",
-        n1.run("understudy token --arbiter --quiet")
-    ));
+    for output in ["is now the arbiter", "nothing was changed"] {
+        arbiter.exits(0, "understudy arbiter --join 10.78.0.1 --token-file /share/token", output);
+    }
     n2.exits(1, "understudy node replace n1", "is not down");
     n2.exits(1, "understudy node replace n7", "no node named n7");
     n2.run("journalctl --cursor-file /root/cursor -n 1");
@@ -58,6 +58,8 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     n1.power_on();
     arbiter.until("understudy arbiter status | grep -E '10.78.0.1 .* no$'");
     n1.exits(2, "understudy ring status", "members 1\n");
+    n1.until("understudy status --json | grep 'fail authentication'");
+    n1.exits(1, &join, "another key");
     n1.power_off();
 
     spare.exits(1, &join.replace("--node n1", ""), "use --node n1");

@@ -22,8 +22,11 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// Become the arbiter of HOST's cluster, with a token from `token --arbiter` (- reads it from standard input)
-    #[arg(long, num_args = 2, value_names = ["HOST", "TOKEN"], action = clap::ArgAction::Set)]
+    #[arg(long, num_args = 1..=2, value_names = ["HOST", "TOKEN"], action = clap::ArgAction::Set)]
     join: Option<Vec<String>>,
+    /// With --join: read the token from the first line of this file
+    #[arg(long, value_name = "FILE", requires = "join")]
+    token_file: Option<PathBuf>,
     /// With --join: the name or address at which the nodes reach this host [default: the one that HOST sees]
     #[arg(long, value_name = "NAME", requires = "join")]
     address: Option<String>,
@@ -91,10 +94,25 @@ pub fn run(arguments: &Arguments) -> ExitCode {
                     eprintln!("The server is not running. {}", arbiter::how_to_start(store));
                 }
             }
-            (None, Some([member, token])) => {
+            (None, Some([member, token @ ..])) => {
+                let token = match (token, &arguments.token_file) {
+                    ([text], None) => token::read(text)?,
+                    ([], Some(path)) => token::read_file(path)?.remove(0),
+                    _ => clap::Error::raw(
+                        clap::error::ErrorKind::WrongNumberOfValues,
+                        "--join needs either TOKEN or --token-file\n",
+                    )
+                    .exit(),
+                };
                 let (member, address) = (member.clone(), arguments.address.clone());
-                let contact = Contact { member, token: token::read(token)?, wait: arguments.wait };
-                print_joined(arbiter::join(store, &contact, address, &mut |it| show(it, false))?);
+                let contact = Contact { member, token, wait: arguments.wait };
+                match arbiter::join(store, &contact, address, &mut |it| show(it, false))? {
+                    Some(joined) => print_joined(joined),
+                    None => println!(
+                        "This host already serves {}; nothing was changed.",
+                        contact.member
+                    ),
+                }
             }
             (None, _) => {
                 let address = (arguments.listen, arguments.port).into();

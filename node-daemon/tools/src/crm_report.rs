@@ -13,7 +13,11 @@ use super::{exit, source};
 
 pub fn command() -> Command {
     tool("crm_report", "Collect logs, configuration and state from a cluster for troubleshooting")
-        .arg(value("from", 'f', "Start of the period to collect, such as \"2026-02-03 04:05\""))
+        .arg(value(
+            "from",
+            'f',
+            "Required: start of the period, such as \"2026-02-03 04:05\", or 2h for two hours ago",
+        ))
         .arg(value("to", 't', "End of the period to collect (default: now)"))
         .arg(value("nodes", 'n', "Nodes to collect from (default: all cluster nodes)"))
         .arg(flag("single-node", 'S', "Collect from the local node only"))
@@ -33,7 +37,7 @@ pub fn command() -> Command {
         .arg(long_value("dest", "Name of the archive, without the extension"))
         .arg(long_value("state", "State directory of the node, if not the default"))
         .arg(long_value("config", "Directory of corosync.conf, if not the default"))
-        .arg(Arg::new("name").num_args(0..=1).value_name("DEST"))
+        .arg(Arg::new("name").num_args(0..=1).value_name("DEST").help("The same as --dest"))
 }
 
 /// Runs the tool with these arguments and returns its exit code.
@@ -60,9 +64,15 @@ pub fn run(arguments: &[OsString]) -> u8 {
 type Failed = (u8, String);
 
 fn seconds(matches: &ArgMatches, option: &str) -> Result<Option<i64>, Failed> {
-    let date = text(matches, option).map(|text| DateTime::parse(text, source::now())).transpose();
-    let date = date.map_err(|error| (exit::USAGE, format!("--{option}: {error}")))?;
-    Ok(date.map(|date| date.epoch().max(0)))
+    let (Some(text), now) = (text(matches, option), source::now()) else { return Ok(None) };
+    let time = match (DateTime::parse(text, now), crate::arguments::duration(text)) {
+        (_, Ok(ago)) if text.ends_with(char::is_alphabetic) => {
+            now.epoch().saturating_sub_unsigned(ago.as_secs())
+        }
+        (Ok(date), _) => date.epoch(),
+        (Err(error), _) => return Err((exit::USAGE, format!("--{option}: {error}"))),
+    };
+    Ok(Some(time.max(0)))
 }
 
 fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {

@@ -27,9 +27,9 @@ pub struct Arguments {
     /// Accept a pre-shared token from `token --generate`; - reads it from standard input. May be repeated
     #[arg(long, value_name = "TOKEN")]
     token: Vec<String>,
-    /// Accept the pre-shared tokens in this file, one per line
+    /// Accept the pre-shared tokens in this file, one per line. May be repeated
     #[arg(long, value_name = "FILE")]
-    token_file: Option<PathBuf>,
+    token_file: Vec<PathBuf>,
     /// UDP port of the first link, and TCP port for joins; each further link has the next one (default: 5405)
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65528))]
     port: Option<u16>,
@@ -84,8 +84,10 @@ impl HostArguments {
 /// Runs `init`.
 pub fn run(arguments: &Arguments) -> ExitCode {
     exit(command_name!("init"), || {
-        let mut preshared =
-            arguments.token_file.as_deref().map_or(Ok(Vec::new()), token::read_file)?;
+        let mut preshared = Vec::new();
+        for path in &arguments.token_file {
+            preshared.extend(token::read_file(path)?);
+        }
         for text in &arguments.token {
             preshared.push(token::read(text)?);
         }

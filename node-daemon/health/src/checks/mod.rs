@@ -14,7 +14,7 @@ use cib_model::{Document, Element};
 use policy_engine::report::monitor::{Monitored, monitor_with_status};
 use policy_engine::status::Status;
 
-use crate::{Assessment, Code, Facts, Finding, Health, Probe, Severity, Summary};
+use crate::{Assessment, Code, Facts, Finding, Health, Host, Probe, Severity, Summary};
 
 /// The cluster option in which `roll` describes its progress.
 pub const ROLL_SUMMARY: &str = "understudy-roll-summary";
@@ -56,6 +56,12 @@ pub fn assess(facts: &Facts) -> Assessment {
         (None, None) => {}
     }
     nodes::check_absent(facts, current, &mut findings);
+    if matches!(facts.host, Host::RejectsPeers | Host::LacksAddresses(_))
+        && facts.membership.known().is_some_and(|it| !it.quorate)
+    {
+        // The fault is on this host, and the others are probably running.
+        findings.iter_mut().filter(|it| it.code == Code::NodeOffline).for_each(|it| it.fix = None);
+    }
     findings.sort_by_key(|finding| (Reverse(finding.severity), finding.code));
     Assessment {
         health: findings.first().map_or(Health::Ok, |worst| worst.severity.health()),

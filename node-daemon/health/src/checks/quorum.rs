@@ -57,7 +57,8 @@ fn no_quorum(reason: String) -> Finding {
 fn wrong_key() -> Finding {
     let reason = "No node has answered since messaging started, and received packets fail authentication: this \
                   node's key or encryption settings probably differ from the others'.";
-    let advice = "Copy the authkey and corosync.conf of a running node, and restart this one. Show the sender";
+    let advice = "Unless `node replace` has locked this host out, copy the authkey and corosync.conf of a running \
+                  node, and restart this one. Show the sender";
     no_quorum(reason.to_owned()).fix(advice, &JOURNAL)
 }
 

@@ -8,7 +8,7 @@ use cluster_join::{Bytes, Channel, Kind};
 use super::messages::{Enrollment, Introduction, Outcome};
 use super::store::{Locked, Store};
 use super::{Error, control};
-use crate::join::Contact;
+use crate::join::{Contact, resolve};
 use crate::setup::{Event, addresses};
 use crate::systemd::{self, ARBITER_UNIT};
 
@@ -30,12 +30,20 @@ pub struct Joined {
 }
 
 /// Makes this host the arbiter of a cluster. The nodes reach it at `address`, or else at the one that the member sees.
+/// `None` for a repeat with a pre-shared token, which would otherwise wait for a member that no longer listens.
 pub fn join(
     store: &Store,
     contact: &Contact,
     address: Option<String>,
     report: &mut dyn FnMut(Event),
-) -> Result<Joined, Error> {
+) -> Result<Option<Joined>, Error> {
+    if contact.token.is_preshared()
+        && let Some(server) = control::status(store)?
+        && resolve(&contact.member)
+            .any(|ip| server.nodes.iter().any(|it| it.address.to_canonical() == ip))
+    {
+        return Ok(None);
+    }
     let mut channel = contact.connect(Kind::Arbiter, report)?;
     let introduction: Introduction = channel.receive(TIMEOUT)?;
     let cluster = &introduction.cluster;
@@ -55,7 +63,7 @@ pub fn join(
     match outcome {
         Ok(Outcome::Added { device_votes, expected_votes, warnings }) => {
             warnings.into_iter().map(Event::Warning).for_each(report);
-            Ok(Joined { cluster: cluster.clone(), device_votes, expected_votes })
+            Ok(Some(Joined { cluster: cluster.clone(), device_votes, expected_votes }))
         }
         Ok(Outcome::InDoubt(reason)) => Err(Error::InDoubt { cluster: cluster.clone(), reason }),
         Err(error) => match undo(store, &locked, cluster, &steps) {

@@ -63,6 +63,9 @@ pub enum Error {
         "this node is configured, but reaches no other node; repair that, and run this command again"
     )]
     NotInRing,
+    #[error("this host runs that node with another key than the cluster's, as after `node replace`. To join again, \
+         stop understudy-messaging here, and delete its files:\n    rm -r {}", .0.join(" "))]
+    LockedOut(Vec<String>),
     #[error("this node is in the ring, but has no vote yet: {0}\nRun this command again.")]
     NoVote(ring::Error),
     #[error(transparent)]
@@ -105,6 +108,12 @@ pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
     }
     let existing = host.existing_node(options.host.if_needed);
     if let Some(settings) = existing.filter(|it| has_node(it, &options.contact.member)) {
+        let report = Control::at(&host.state).status().ok().filter(|it| !it.quorate);
+        if report.is_some_and(|it| {
+            crate::status::host::of_report(&it) == cluster_health::Host::RejectsPeers
+        }) {
+            return Err(Error::LockedOut(host.cluster_files()));
+        }
         return Ok(Outcome {
             node: Node::new(&settings, false),
             votes: None,
@@ -130,10 +139,11 @@ fn has_node(settings: &NodeSettings, host: &str) -> bool {
     let nodes = &settings.cluster().nodes;
     let is_listed =
         |address| nodes.iter().flat_map(|it| it.addresses.values()).any(|it| *it == address);
-    nodes.iter().any(|node| node.name.as_deref() == Some(host))
-        || (host.trim_matches(['[', ']']), 0)
-            .to_socket_addrs()
-            .is_ok_and(|mut all| all.any(|it| is_listed(it.ip())))
+    nodes.iter().any(|node| node.name.as_deref() == Some(host)) || resolve(host).any(is_listed)
+}
+
+pub(crate) fn resolve(host: &str) -> impl Iterator<Item = IpAddr> {
+    (host.trim_matches(['[', ']']), 0).to_socket_addrs().into_iter().flatten().map(|it| it.ip())
 }
 
 /// The part of the exchange that changes nothing on this host.

@@ -68,7 +68,7 @@ pub fn set_address(
         }
         if !names.is_empty() {
             events(Event::Note(format!(
-                "{} cannot be reached; unless that is done, run `{} node set-address {name} {address} --link {}` there too",
+                "this change does not reach {}; if you have not yet, run `{} node set-address {name} {address} --link {}` there",
                 names.join(", "),
                 program::name(),
                 plan.link
@@ -90,7 +90,7 @@ pub fn set_address(
     Ok(if options.dry_run {
         Outcome::DryRun
     } else {
-        Outcome::Reached(format!("{name} has the address {address}"))
+        Outcome::Reached(format!("The members have the address {address} for {name}"))
     })
 }
 

@@ -8,7 +8,7 @@ use cluster_configuration::program;
 pub enum Error {
     #[error("there is no {kind} named {name}{}", .nearest.as_ref().map(|it| format!("; did you mean {it}?")).unwrap_or_default())]
     Unknown { kind: &'static str, name: String, nearest: Option<String> },
-    #[error("{0} is a node, not a resource; see `{p} node --help`", p = program::name())]
+    #[error("{0} is a node, not a resource; name the resource first, or see `{p} node --help`", p = program::name())]
     IsNode(String),
     #[error("{0} is a resource, not a node; see `{p} resource --help`", p = program::name())]
     IsResource(String),

@@ -115,11 +115,15 @@ impl Host {
         if Control::at(&self.state).status().is_ok() {
             return Err(Error::OtherCluster);
         }
+        let found = self.cluster_files();
+        if found.is_empty() { Ok(()) } else { Err(Error::ExistingFiles(found)) }
+    }
+
+    pub fn cluster_files(&self) -> Vec<String> {
         let files = [self.configuration(), self.key_file()].into_iter();
         let files = files.filter(|path| path.symlink_metadata().is_ok());
         let found = files.chain(self.stored_cib().map(|directory| directory.join("*")));
-        let found: Vec<String> = found.map(|path| path.display().to_string()).collect();
-        if found.is_empty() { Ok(()) } else { Err(Error::ExistingFiles(found)) }
+        found.map(|path| path.display().to_string()).collect()
     }
 
     pub fn roll_back(&self, journal: Journal, cause: Error) -> Error {

@@ -27,7 +27,7 @@ pub(super) fn without_daemons(config: &Path, timeout: Duration) -> Host {
 }
 
 /// The counters are never reset, so rejected packets count only until the first answer to a ping.
-pub(super) fn of_report(report: &RingReport) -> Host {
+pub(crate) fn of_report(report: &RingReport) -> Host {
     let has = |key| report.counters.iter().any(|(name, count)| name == key && *count > 0);
     let own = report.nodes.iter().filter(|node| node.node == report.node);
     let own = Vec::from_iter(own.flat_map(|node| &node.addresses).map(|(_, it)| it.clone()));

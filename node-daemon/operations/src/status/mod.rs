@@ -1,6 +1,6 @@
 //! Collects the facts from a file, or from the daemons of this node.
 
-mod host;
+pub(crate) mod host;
 pub(crate) mod processes;
 
 use std::collections::BTreeSet;

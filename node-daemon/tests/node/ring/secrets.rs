@@ -7,8 +7,7 @@ use cluster_lab::Status;
 use crate::PROGRAM;
 use crate::bed::{Bed, Node};
 
-const REPORT: &str =
-    "node-daemon report --from \"$(date -d '1 min ago' '+%F %T')\" --logfile $PWD/large.log";
+const REPORT: &str = "node-daemon report --from 1m --logfile $PWD/large.log";
 
 /// Two running nodes of `configured`, with a resource. Their `ssh` only records its destination.
 fn cluster(configured: u32, totem: &str) -> (Bed, [Node; 2]) {

@@ -126,7 +126,10 @@ pub fn plan(plan: &Plan) -> String {
             .stranded
             .iter()
             .map(|stranded| stranded.reason.as_ref().unwrap_or(&stranded.resource));
-        section(&mut out, "Will not run", stranded);
+        let caveat =
+            "(an agent may set its promotion score once it runs, which a plan cannot predict)";
+        let caveat = stranded.clone().any(|it| it.contains("master-")).then_some(caveat);
+        section(&mut out, "Will not run", stranded.map(String::as_str).chain(caveat));
     }
     section(&mut out, "Conflicts with run-time state", &plan.conflicts);
     section(&mut out, "Run-time state that stays", &plan.kept);
