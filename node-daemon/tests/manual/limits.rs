@@ -49,7 +49,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("valid join tokens of a node", &[(JOINS, "MAX_TOKENS:")]),
     ("connections for a join that have not shown a token", &[(JOINS, "MAX_UNAUTHENTICATED:"), (JOINS, "HELLO_TIMEOUT:")]),
     ("file that a join copies; all of them, in base64", &[
-        ("node-daemon/tools/src/setup/admit.rs", "MAX_FILE:"),
+        ("node-daemon/operations/src/join/admit.rs", "MAX_FILE:"),
         ("node-daemon/join/src/channel.rs", "MAX_MESSAGE:"),
     ]),
     ("socket buffers", &[("cpg/src/driver/load.rs", "SOCKET_BUFFER:")]),
