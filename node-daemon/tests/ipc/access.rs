@@ -139,6 +139,10 @@ fn no_user_can_lock_root_out() {
             assert_eq!(admitted.len(), if gid == haclient { 256 } else { 0 });
             let idle: Vec<UnixStream> =
                 (0..4200).map(|_| UnixStream::connect(&socket).unwrap()).collect();
+            // The node closes the oldest of them. On a busy host, the backlog takes longer than a handshake may.
+            let mut evicted = &idle[4000];
+            evicted.set_read_timeout(Some(PATIENCE)).unwrap();
+            std::io::copy(&mut evicted, &mut std::io::sink()).unwrap();
             let error = Client::connect(&place, Endpoint::CibWrite).unwrap_err();
             assert!(format!("{error:?}").contains(refusal), "{error:?}");
             (admitted, idle)
