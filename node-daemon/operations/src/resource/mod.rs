@@ -138,14 +138,15 @@ pub fn cleanup(
         // The probes may rightly find that an unmanaged resource has been stopped by hand.
         pipeline.reach(&Goal::All(Vec::new()))?;
         let status = &pipeline.status;
-        let recurred = status.failures().iter().find(|failure| {
+        let recurred = status.failures().iter().filter(|failure| {
             let primitive = without_number(&failure.resource);
             erased
                 .iter()
                 .any(|it| without_number(&it.resource) == primitive && it.node == failure.node)
         });
-        if let Some(failure) = recurred {
-            let (subject, reason) = (failure.resource.clone(), failure.to_string());
+        if let Some(failure) = recurred.clone().next() {
+            let subject = failure.resource.clone();
+            let reason = Vec::from_iter(recurred.map(ToString::to_string)).join("; ");
             return Err(Error::Failed { subject, wanted: "free of failures".to_owned(), reason });
         }
         let state = name.map(|name| format!("; {}", describe(status.typed(), name)));
