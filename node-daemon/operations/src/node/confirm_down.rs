@@ -21,6 +21,7 @@ pub fn confirm_down(
     options: &Options<'_>,
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
+    super::await_link_timeouts(control);
     pipeline::run(options, events, |pipeline| {
         let nodes: Vec<Node> =
             names.iter().map(|name| pipeline.node(name)).collect::<Result<_, _>>()?;

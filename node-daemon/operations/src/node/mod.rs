@@ -12,6 +12,7 @@ pub use set_address::{NewAddress, set_address};
 
 use std::time::{Duration, Instant};
 
+use cluster_client::control::{Control, RingReport};
 use policy_engine::status::{Instance, NodeState};
 
 use crate::pipeline::goal::Goal;
@@ -69,4 +70,15 @@ fn wait_until(
         std::thread::sleep(Duration::from_millis(250));
     }
     Ok(())
+}
+
+/// The links to a node count as connected for some seconds after it has left, which would refuse a valid request.
+fn await_link_timeouts(control: &Control) {
+    let is_in_flux = |report: RingReport| {
+        let Some(ring) = &report.ring else { return true };
+        report.links.iter().any(|link| link.connected && !ring.members.contains(&link.node))
+    };
+    crate::setup::wait_for(Duration::from_secs(15), || {
+        (!control.status().is_ok_and(is_in_flux)).then_some(())
+    });
 }

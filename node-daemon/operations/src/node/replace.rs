@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use cluster_client::NodeState;
+use cluster_client::control::Control;
 use cluster_configuration::edit::Edit;
 use cluster_configuration::program;
 use policy_engine::forecast;
@@ -24,6 +25,7 @@ pub fn replace(
     options: &Options<'_>,
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
+    super::await_link_timeouts(&Control::at(state));
     pipeline::run(options, events, |pipeline| {
         let name = &pipeline.node(name)?.name;
         let mut ring = Ring::open(state)?;

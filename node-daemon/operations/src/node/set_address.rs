@@ -44,6 +44,7 @@ pub fn set_address(
     options: &Options<'_>,
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
+    super::await_link_timeouts(&Control::at(new.state));
     let mut ring = match Ring::open(new.state) {
         Err(Cause::LocalNode(control::Error::NotRunning { .. })) => {
             return Ok(edit_file(new, options.dry_run, events)?);
