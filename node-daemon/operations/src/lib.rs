@@ -1,4 +1,4 @@
-//! Administrative operations on a cluster and its hosts. `cluster-tools` parses their command lines and prints.
+//! Administrative operations on a cluster and its hosts. `cluster-tools` parses their arguments and prints the results.
 //!
 //! **Internal to `node-daemon`.**
 //!
