@@ -17,7 +17,7 @@ pub fn dot(selected: &Selected<'_, '_>, all: bool, numbers: bool) -> String {
         .actions
         .ids()
         .map(|id| {
-            let mut name = name(graph, id);
+            let mut name = name(graph, id).replace('\\', r"\\").replace('"', "\\\"");
             if numbers {
                 let _ = write!(name, " ({})", graph.actions[id].number);
             }
