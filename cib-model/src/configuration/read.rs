@@ -108,7 +108,14 @@ pub(super) fn without_status(cib: &Document) -> Document {
 /// The configuration in a schema from 3.0 on. It is upgraded no further than necessary, because 4.0 drops resources
 /// that Pacemaker 2 still runs.
 pub(super) fn modernised(cib: &Document) -> Result<(Document, Vec<String>), Error> {
-    let mut cib = without_status(cib);
+    // Unlike `without_status`, a clone has the line numbers for errors.
+    let configuration = cib.root().child("configuration").map(Element::id);
+    let others =
+        cib.root().child_nodes().map(|node| node.id()).filter(|id| Some(*id) != configuration);
+    let mut cib = cib.clone();
+    others.for_each(|id| cib.remove(id));
+    trial::remove(&mut cib);
+    stage::remove(&mut cib);
     let failed = |error: crate::schema::UpgradeError| Error::new(error.to_string());
     let claim = claimed(&cib).map_err(failed)?;
     let mut notes = Vec::new();
@@ -191,8 +198,8 @@ impl<'d> Reader<'d> {
     ) -> Result<Option<T>, Error> {
         let invalid = |text| {
             Error::new(format!(
-                "the CIB is invalid: line {}: <{}> has {name}={text:?}",
-                element.line(),
+                "the CIB is invalid: {}<{}> has {name}={text:?}",
+                crate::document::line_prefix(element.line()),
                 element.name()
             ))
         };

@@ -178,8 +178,8 @@ impl Reader<'_> {
     pub(super) fn rule(&mut self, element: Element<'_>) -> Result<Rule, Error> {
         if element.ancestors().nth(MAX_DEPTH).is_some() {
             return Err(Error::new(format!(
-                "line {}: rules are nested too deeply",
-                element.line()
+                "{}rules are nested too deeply",
+                crate::document::line_prefix(element.line())
             )));
         }
         let mut table = match self.id(element) {

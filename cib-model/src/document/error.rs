@@ -2,6 +2,11 @@
 
 use thiserror::Error;
 
+/// The start of a message about an element. One that was not parsed from text has no line.
+pub(crate) fn line_prefix(line: u32) -> String {
+    if line == 0 { String::new() } else { format!("line {line}: ") }
+}
+
 /// Error for XML that is malformed, unsupported or over a limit. Displayed as `line L, column C: problem; remedy`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {kind}")]

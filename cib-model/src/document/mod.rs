@@ -41,6 +41,7 @@ mod write;
 
 pub use characters::is_name;
 pub use element::{Ancestors, Attributes, ChildNodes, Children, Descendants, Element, Node, Slot};
+pub(crate) use error::line_prefix;
 pub use error::{ParseError, ParseErrorKind};
 pub use guard::ParseLimits;
 pub use names::Name;

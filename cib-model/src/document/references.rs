@@ -44,7 +44,7 @@ impl<'d> IdIndex<'d> {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReferenceError {
     /// No element with the same tag name has this id.
-    #[error("line {line}: no <{name}> has id '{id_ref}'; id-ref must name one of the same kind")]
+    #[error("{}no <{name}> has id '{id_ref}'; id-ref must name one of the same kind", super::line_prefix(*line))]
     Missing {
         /// Line of the referring element.
         line: u32,
@@ -54,7 +54,7 @@ pub enum ReferenceError {
         id_ref: String,
     },
     /// Several elements with the same tag name have this id.
-    #[error("line {line}: several <{name}> have id '{id_ref}'; ids must be unique")]
+    #[error("{}several <{name}> have id '{id_ref}'; ids must be unique", super::line_prefix(*line))]
     Ambiguous {
         /// Line of the referring element.
         line: u32,

@@ -6,7 +6,7 @@ use crate::document::Element;
 
 /// An invalid element or attribute found while reading the typed model.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("line {line}: <{element}{}>: {problem}", id.as_ref().map(|id| format!(" id={id:?}")).unwrap_or_default())]
+#[error("{}<{element}{}>: {problem}", crate::document::line_prefix(*line), id.as_ref().map(|id| format!(" id={id:?}")).unwrap_or_default())]
 pub struct ModelError {
     /// Line of the element.
     pub line: u32,

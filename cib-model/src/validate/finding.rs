@@ -37,7 +37,7 @@ impl Finding {
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "line {}: <{}", self.line, self.name)?;
+        write!(f, "{}<{}", crate::document::line_prefix(self.line), self.name)?;
         if let Some(id) = &self.xml_id {
             write!(f, " id={id:?}")?;
         }
@@ -118,7 +118,7 @@ pub enum Problem {
         value: String,
     },
     /// Another element has the same id.
-    #[error("id {id:?} is already used in line {first_line}: ids must be unique")]
+    #[error("id {id:?} is already used{}: ids must be unique", if *first_line == 0 { String::new() } else { format!(" in line {first_line}") })]
     DuplicateId {
         /// The id that both elements have.
         id: String,
