@@ -5,30 +5,23 @@
 //! mistake gives the message that operators know, and derives the settings of ring, links, quorum
 //! and logging.
 
-mod address;
-mod encoding;
-mod grammar;
-mod keys;
 mod logging;
-mod map;
 mod nodes;
 mod quorum;
-mod reload;
 mod resolve;
 mod timing;
 
-pub use address::WrittenAddress;
 #[doc(hidden)]
-pub use encoding::decode;
-pub use grammar::ParseError;
-pub use keys::{Value, ValueError};
+pub use corosync_conf::decode;
+pub use corosync_conf::{
+    ConfigurationMap, Entry, FIXED_KEYS, ParseError, Reload, Value, ValueError, WrittenAddress,
+    reload,
+};
 pub use logging::{
     Debug, Facility, LogTarget, Logging, LoggingError, Priority, Subsystem, Timestamp,
 };
-pub use map::{ConfigurationMap, Entry};
 pub use nodes::{ConfiguredNode, IpVersion, LocalHost, Names};
 pub use quorum::{QuorumDevice, QuorumSection};
-pub use reload::{FIXED_KEYS, Reload, reload};
 pub use resolve::{ClusterConfiguration, Crypto, Interface, Transport};
 pub use timing::TotemTiming;
 

@@ -43,7 +43,7 @@ pub mod demo;
 // Shared by the operations.
 pub mod calls;
 pub mod fencing_events;
-pub mod input;
+pub use cluster_input as input;
 pub mod installed;
 pub mod peers;
 pub mod shell;

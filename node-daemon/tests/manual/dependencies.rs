@@ -13,18 +13,20 @@ const ALLOWED: &str = "
     configuration: cib-model control files ipc mailbox cpg lrm quorum
     control: incident tenure cpg quorum
     controller: cib-model census incident mailbox tenure lrm policy-engine quorum
+    cpg: corosync-conf
     drill: cib-model fence-config infrastructure fencing policy-engine
     failover: cib-model fence-config member tenure fencing lrm policy-engine
     fence-config: cib-model fencing policy-engine
     fencing: agent-process
     health: cib-model incident infrastructure policy-engine quorum
     infrastructure: cib-model fence-config fencing policy-engine quorum
+    input: cib-model corosync-conf incident infrastructure quorum
     lrm: agent-process
     mailbox: cib-model incident tenure lrm policy-engine quorum
     member: files cpg quorum
     messaging: agent-process configuration control files incident ipc mailbox services transport cpg quorum
     node-daemon: cib-model client configuration controller files ipc mailbox messaging operations subsystems tools transport cpg fencing lrm policy-engine quorum
-    operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure ipc join policy cpg fencing lrm policy-engine quorum
+    operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy-engine
     policy-engine: cib-model
     policy: cib-model census client infrastructure policy-engine

@@ -58,7 +58,7 @@ const ROWS: &[(&str, &[Constant])] = &[
         (PARSER, ", attributes_per_element: "),
     ]),
     ("CIB file for `simulate`, `survey` and `page`", &[
-        ("node-daemon/operations/src/input.rs", "LARGEST:"),
+        ("node-daemon/input/src/file.rs", "LARGEST:"),
         ("node-daemon/tools/src/simulate/input.rs", " nodes: "),
     ]),
     ("instances of a clone; replicas of a bundle", &[

@@ -173,7 +173,7 @@ fn log_fault(fault: Option<&page::Fault>) {
     }
 }
 
-fn with_report(board: Board, Report { inputs, records, warnings }: Report) -> Board {
+fn with_report(board: Board, Report { inputs, records, warnings, .. }: Report) -> Board {
     warnings.iter().for_each(|warning| eprintln!("{}: {warning}", voice().tool));
     let listed = inputs
         .iter()

@@ -1,12 +1,10 @@
-//! Collects the data for troubleshooting from all nodes into one archive, and reads such archives.
+//! Collects the data for troubleshooting from all nodes into one archive.
 //!
 //! Each node gets a directory. Values whose names suggest a secret are masked. Other secrets may be missed, so only
 //! the owner can read the result, and it does not cross an unencrypted ring.
 
-mod archive;
 pub mod calls;
 mod collect;
-mod read;
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read};
@@ -19,9 +17,10 @@ use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
 use cluster_files::AtomicFile;
+use cluster_input::archive::{self, Member};
+pub use cluster_input::report::{Input, Report, open};
 
 pub use self::collect::Selection;
-pub use self::read::{Input, Report, open};
 use crate::input::FileError;
 use crate::peers::{self, Unreachable, is_file_name};
 use crate::shell::{self, quoted};
@@ -159,9 +158,10 @@ fn fetch_with_shell(options: &Options, node: &str) -> Result<Vec<u8>, shell::Err
 }
 
 /// Writes the regular files of a tar archive, with `directory` in place of its top directory.
-fn unpack(part: impl Read, directory: &Path) -> io::Result<()> {
+fn unpack(mut part: impl Read, directory: &Path) -> io::Result<()> {
     let mut files = 0..MAX_PART_FILES;
-    let is_archive = archive::entries(part, MAX_PART_BYTES, &mut |name, _, content| {
+    let is_archive = archive::entries(&mut part, MAX_PART_BYTES, &mut |name, member| {
+        let Member::File(_, content) = member else { return Ok(()) };
         files.next().ok_or_else(|| io::Error::other("the node sent too many files"))?;
         let parts = Vec::from_iter(name.components().filter(|part| *part != Component::CurDir));
         if !parts.iter().all(|part| matches!(part, Component::Normal(_))) {

@@ -1,25 +1,28 @@
 //! Reads input files, which may be compressed, up to a limit.
 
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+
+use crate::archive::BLOCK;
+use crate::compression::{Compression, Zstd, decoder};
 
 /// An I/O error with its file.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {error}", path.display())]
 pub struct FileError {
     pub path: PathBuf,
-    pub error: std::io::Error,
+    pub error: io::Error,
 }
 
 impl FileError {
     /// For `map_err`.
-    pub fn at(path: &Path) -> impl Fn(std::io::Error) -> FileError + Copy {
+    pub fn at(path: &Path) -> impl Fn(io::Error) -> FileError + Copy {
         move |error| FileError { path: path.to_owned(), error }
     }
 }
 
 /// The message of an I/O error, without the OS error number.
-pub fn cause(error: &std::io::Error) -> String {
+pub fn cause(error: &io::Error) -> String {
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or(&text).to_owned()
 }
@@ -27,36 +30,51 @@ pub fn cause(error: &std::io::Error) -> String {
 /// Most bytes that are read of a file, decompressed: enough for 64 nodes with 6400 resources and all their history.
 pub const LARGEST: usize = 256 << 20;
 
-/// Reads a file, decompressing `bzip2` if needed; `-` is standard input.
+/// Reads a file, decompressed; `-` is standard input.
 ///
 /// # Errors
 /// On an I/O error, or when the content exceeds [`LARGEST`].
-pub fn read(path: &Path) -> std::io::Result<Vec<u8>> {
-    let bytes = if path == Path::new("-") {
-        bounded(std::io::stdin().lock(), 0)?
-    } else {
-        let file = std::fs::File::open(path)?;
-        let length = file.metadata().map_or(0, |about| about.len());
-        bounded(file, usize::try_from(length).unwrap_or(LARGEST))?
+pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+    bounded(decoder(open(path)?)?)
+}
+
+/// Decompresses only zstd, whose process needs a source that another thread can own.
+pub(crate) fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+    let file: Box<dyn Read + Send> = match path == Path::new("-") {
+        true => Box::new(io::stdin()),
+        false => Box::new(std::fs::File::open(path)?),
     };
-    decompressed(bytes)
+    let (start, file) = peek(file)?;
+    Ok(match Compression::of(&start) {
+        Some(Compression::Zstd) => Box::new(Zstd::spawn(file)?),
+        _ => Box::new(file),
+    })
 }
 
-/// The content of a file that may be compressed with bzip2.
-pub fn decompressed(bytes: Vec<u8>) -> std::io::Result<Vec<u8>> {
-    if bytes.starts_with(b"BZh") {
-        return bounded(bzip2::read::MultiBzDecoder::new(&bytes[..]), bytes.len());
+/// The first block of a stream, and the whole stream.
+pub(crate) fn peek(mut from: impl Read) -> io::Result<(Vec<u8>, impl Read)> {
+    let mut start = Vec::new();
+    from.by_ref().take(BLOCK).read_to_end(&mut start)?;
+    // A terminal reports the end of the input only once.
+    let rest = from.take(if start.len() as u64 == BLOCK { u64::MAX } else { 0 });
+    Ok((start.clone(), io::Cursor::new(start).chain(rest)))
+}
+
+/// A reader that passes the result of each read through a function.
+pub(crate) struct Checked<R, F>(pub R, pub F);
+
+impl<R: Read, F: FnMut(io::Result<usize>) -> io::Result<usize>> Read for Checked<R, F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.1(self.0.read(buffer))
     }
-    Ok(bytes)
 }
 
-/// `length` is an estimate.
-fn bounded(from: impl Read, length: usize) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(length.min(LARGEST) + 1);
+pub(crate) fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
     from.take(LARGEST as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > LARGEST {
         let text = format!("the input is larger than {} MiB", LARGEST >> 20);
-        return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, text));
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
     }
     Ok(bytes)
 }

@@ -1,0 +1,66 @@
+//! Opens the files that commands are given: CIBs, policies and reports. Their form is recognised by content.
+//!
+//! **Internal to `node-daemon`.**
+
+#![doc(hidden)]
+#![forbid(unsafe_code)]
+
+pub mod archive;
+mod compression;
+mod file;
+mod members;
+pub mod report;
+mod text;
+pub mod votes;
+
+use std::io::{self, Read};
+use std::path::Path;
+
+pub use compression::Compression;
+pub use file::{FileError, LARGEST, cause, read};
+use members::{Budget, Members};
+pub use report::Report;
+
+pub enum Input {
+    /// Also text of no known form, so that the XML parser reports the error.
+    Xml(Vec<u8>),
+    Toml(Vec<u8>),
+    Report(Report),
+}
+
+/// The messages do not name the file.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{}", cause(.0))]
+    Io(#[from] io::Error),
+    #[error("this is {form}, not a CIB; {advice}")]
+    Unsupported { form: &'static str, advice: &'static str },
+    #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml{}", .warning.as_ref().map(|it| format!(" ({it})")).unwrap_or_default())]
+    NoCib { warning: Option<String> },
+    #[error("{0} and {1} are of different clusters; pass the folder or archive of one of them")]
+    SeveralClusters(String, String),
+}
+
+/// Opens a file or a folder; `-` is standard input.
+pub fn open(path: &Path) -> Result<Input, Error> {
+    if path != Path::new("-") && path.is_dir() {
+        let budget = Budget::new();
+        let mut members = Members::new(&budget);
+        members.add_folder(path, Path::new(""))?;
+        return Ok(Input::Report(Report::new(members)?));
+    }
+    from_reader(path, file::open(path)?)
+}
+
+/// `name` only decides which parser gets a text of no known form, such as an empty one.
+pub fn from_reader(name: &Path, from: impl Read) -> Result<Input, Error> {
+    let budget = Budget::new();
+    let (start, content) = file::peek(compression::decoder(budget.packed(from))?)?;
+    if !archive::is_tar(&start) {
+        text::refuse_zip(&start)?;
+        return text::recognise(name, file::bounded(content)?);
+    }
+    let mut members = Members::new(&budget);
+    members.add_archive(Path::new(""), &mut { content })?;
+    Ok(Input::Report(Report::new(members)?))
+}
