@@ -62,6 +62,8 @@ record! {
             tie_breaker: String,
             /// Whether every node has a watchdog.
             watchdog: bool,
+            /// The version of Pacemaker that the cluster runs, such as `2.1.5`. Without it, the cluster runs Understudy.
+            pacemaker: String,
         }
         lists {
             /// Tickets to treat as granted.

@@ -121,6 +121,20 @@ impl Configuration {
         secrets: SecretLookup<'_>,
         on_conflict: OnConflict,
     ) -> Result<Rendered, Error> {
+        self.render_for(current, secrets, on_conflict, None, &|_| {})
+    }
+
+    /// For older software: the schema is above `newest` only if the configuration needs that, and `translate` respells
+    /// the configuration's own settings before they get their ids.
+    #[doc(hidden)]
+    pub fn render_for(
+        &self,
+        current: Option<&Document>,
+        secrets: SecretLookup<'_>,
+        on_conflict: OnConflict,
+        newest: Option<Schema>,
+        translate: &dyn Fn(&mut Document),
+    ) -> Result<Rendered, Error> {
         let (mut base, mut notes) = match current {
             Some(cib) => modernised(cib)?,
             None => (empty(), Vec::new()),
@@ -134,6 +148,7 @@ impl Configuration {
         }
         let mut writer = Writer::new(&base);
         writer.configuration(self, &base)?;
+        translate(&mut writer.cib);
         let counterparts = ids::adopt(&mut writer.cib, &base, &state);
         let names =
             writer.secrets.iter().filter_map(|(pair, _)| setting_name(writer.cib.element(*pair)));
@@ -166,9 +181,10 @@ impl Configuration {
             state.includes(*it) && !RunTimeState::default().includes(*it) && !applied.contains(key)
         });
         let agent_state = &state.agents | &listed.map(|(key, _)| key).collect();
+        let claim = current.and_then(|cib| claimed(cib).ok());
         let schema = match self.validate {
             Some(false) => Schema::None,
-            _ => writer.choose_schema(current.and_then(|cib| claimed(cib).ok()))?,
+            _ => writer.choose_schema(claim.into_iter().chain(newest).min())?,
         };
         let Writer { mut cib, origins, replaced, .. } = writer;
         cib.set_attribute(cib.root_id(), "validate-with", schema.name());

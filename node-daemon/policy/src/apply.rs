@@ -10,7 +10,6 @@ use policy_engine::lint::Code;
 use crate::assume::Assumed;
 use crate::effects::{Effects, departures};
 use crate::plan::absence;
-use crate::policy::for_scheduler;
 use crate::store::{commit, epoch};
 use crate::{Applied, Error, Plan, Store};
 
@@ -62,7 +61,8 @@ impl Plan {
     /// Checks that [`Plan::cib`] may replace the cluster's configuration.
     ///
     /// # Errors
-    /// When the policy is for another cluster or contradicts an agent, or a secret is missing.
+    /// When the policy is for another cluster or contradicts an agent, a secret is missing, or the cluster's version
+    /// cannot load the result.
     pub fn check_cib(&self) -> Result<(), Error> {
         let mut findings = self.verification.findings.iter().map(|it| &it.lint);
         match findings.find(|it| it.code == Code::OtherCluster) {
@@ -72,6 +72,7 @@ impl Plan {
     }
 
     fn check_rendered(&self, rendered: &Rendered) -> Result<(), Error> {
+        self.proposal.target.check(&rendered.cib)?;
         if let Some(secret) = rendered.unresolved.iter().find(|secret| !secret.is_kept) {
             let message =
                 format!("{}, and the cluster has no value for it", absence(&secret.source));
@@ -169,8 +170,8 @@ impl Plan {
 
     pub(crate) fn replan(&self, current: &Document) -> Result<Effects, Error> {
         let Rendered { cib, renames, .. } = self.render_again(current)?;
-        let before = for_scheduler(current)?;
+        let before = self.proposal.target.for_scheduler(current)?;
         let assumed = Assumed::new(&self.proposal, &before, &renames, self.proposal.now());
-        Effects::of(&before, &for_scheduler(&cib)?, &renames, &assumed)
+        Effects::of(&before, &self.proposal.target.for_scheduler(&cib)?, &renames, &assumed)
     }
 }

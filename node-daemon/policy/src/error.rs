@@ -39,7 +39,9 @@ pub enum Error {
     Cancelled,
     /// The stop stage could be neither finished nor undone, for this reason. Applying a policy again, or
     /// [`undo_stop_stage`](crate::undo_stop_stage), ends it.
-    #[error("{0}; the change may be unfinished, with resources stopped: see `status`")]
+    #[error(
+        "{0}; the change may be unfinished, with resources stopped: apply the new or the old configuration again"
+    )]
     Unfinished(String),
     /// The commit failed on every attempt, because the CIB's status changed each time between reading the CIB and
     /// committing.
@@ -55,4 +57,7 @@ pub enum Error {
     /// The change cannot be applied as a trial, because the cluster could not safely revert it, for this reason.
     #[error("cannot try this change: {0}; nothing was applied")]
     NoTrial(&'static str),
+    /// The cluster's version of Pacemaker cannot load the configuration, for this reason.
+    #[error("{0}")]
+    Unsupported(String),
 }

@@ -16,6 +16,8 @@ mod policy;
 mod proposal;
 mod stop;
 mod store;
+#[doc(hidden)]
+pub mod target;
 mod trial;
 mod verify;
 mod wait;
@@ -31,7 +33,7 @@ pub use stop::undo_stop_stage;
 pub use store::Store;
 pub use verify::{Finding, Verification, verify};
 #[doc(hidden)]
-pub use wait::poll;
+pub use wait::{Activity, poll};
 
 // Crates whose types appear in public signatures.
 pub use {cib_model, cluster_client, policy_engine};

@@ -6,11 +6,11 @@ use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
 use cluster_census::census;
-use cluster_client::{in_flight, scheduled, summary};
+use cluster_client::summary;
 
 use crate::policy::for_scheduler;
 use crate::store::{epoch, wall_clock};
-use crate::wait::poll;
+use crate::wait::{Activity, follow, pending};
 use crate::{Error, Store};
 
 /// A change that has been committed.
@@ -58,11 +58,17 @@ impl Applied {
         let trial_left =
             self.deadline.and_then(|deadline| u64::try_from(deadline - epoch(Duration::ZERO)).ok());
         let limit = timeout.saturating_add(Duration::from_secs(trial_left.unwrap_or(0)));
-        poll(store, limit, self.later_transitions, self.utc_offset, |cib| self.observe(cib))
+        follow(store, limit, self.later_transitions, self.utc_offset, |cib, activity| {
+            self.observe(cib, activity)
+        })
     }
 
     /// The outcome so far, and whether there is nothing left to wait for.
-    fn observe(&self, cib: &Document) -> Result<(Outcome, bool), Error> {
+    fn observe(
+        &self,
+        cib: &Document,
+        activity: Option<Activity>,
+    ) -> Result<(Outcome, bool), Error> {
         if self.deadline.is_some()
             && cib.root().child("configuration").and_then(trial::deadline) == self.deadline
         {
@@ -78,8 +84,7 @@ impl Applied {
             return Ok((outcome, false));
         }
         let mut upgraded = for_scheduler(cib)?;
-        let mut pending = scheduled(&upgraded, self.now());
-        pending.extend(in_flight(&upgraded));
+        let pending = pending(&upgraded, self.now(), activity);
         let outcome = match self.deadline.and_then(|deadline| trial::Outcome::read(cib, deadline)) {
             Some(trial::Outcome::Reverted(cause)) => {
                 // A resource that an incomplete revert keeps stopped is missing, not disabled.

@@ -14,9 +14,8 @@ use serde::Serialize;
 
 use crate::assume::{Assumed, option};
 use crate::effects::{Effects, StopStage, after_maintenance};
-use crate::policy::for_scheduler;
 use crate::proposal::Proposal;
-use crate::verify::{lost_in_upgrade, mask};
+use crate::verify::mask;
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
 /// The effects of applying a policy to one version of a cluster's configuration.
@@ -93,8 +92,8 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         proposal,
     };
     let expectations = checks::expectations(&policy.configuration);
-    let before = for_scheduler(current)?;
-    let after = for_scheduler(&plan.rendered.cib)?;
+    let before = plan.proposal.target.for_scheduler(current)?;
+    let after = plan.proposal.target.for_scheduler(&plan.rendered.cib)?;
     plan.lint(policy, &before, &after, context)?;
     policy.assumptions(&after, context)?.validate(&after, context.now)?;
     let assumed = Assumed::new(&plan.proposal, &before, &plan.rendered.renames, context.now);
@@ -115,6 +114,10 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         plan.verification
             .notes
             .extend((!down.is_empty()).then(|| format!("enabled, but not running: {down}")));
+    }
+    if plan.has_changes() || !expectations.is_empty() {
+        let caveat = plan.proposal.target.caveat();
+        plan.verification.notes.extend(caveat.map(|it| it + " (`plan --save-cib` writes the CIB)"));
     }
     if let Some(stage) = Stage::read(current) {
         let resources = Vec::from_iter(stage.resources).join(", ");
@@ -157,14 +160,14 @@ impl Plan {
             .into_iter()
             .chain(secrets_left_behind(&self.rendered))
             .collect();
+        let target = &self.proposal.target;
         self.verification =
-            Verification::lint(policy, after, Some(&self.rendered), context, renamed)?;
+            Verification::lint(policy, target, after, Some(&self.rendered), context, renamed)?;
         self.existing_findings = std::mem::take(&mut self.verification.findings);
         if self.has_changes() {
             let assumptions = policy.assumptions(after, context)?;
-            let mut known =
-                lint_all(before, context.now, &assumptions, context.agents, &context.ring);
-            known.extend(lost_in_upgrade(&self.current));
+            let known = lint_all(before, context.now, &assumptions, context.agents, &context.ring);
+            let known = target.lint(&self.current, known);
             let is_new = |Finding { lint: new, .. }: &mut Finding| {
                 !known.iter().any(|old| {
                     (old.code, &old.subject, &old.message) == (new.code, &new.subject, &new.message)

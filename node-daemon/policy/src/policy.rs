@@ -1,11 +1,12 @@
 use cib_model::configuration::{
-    self, Configuration, ExportOptions, KeyPath, Positions, Rendered, SecretLookup, trial,
+    self, Configuration, ExportOptions, KeyPath, OnConflict, Positions, Rendered, SecretLookup,
 };
 use cib_model::{Document, schema};
 use cluster_infrastructure::{Environment, Votes};
 use policy_engine::forecast::{Assumptions, settle};
 use policy_engine::lint::Suppression;
 
+use crate::target::Target;
 use crate::{Context, Error, checks};
 
 /// A declarative cluster configuration, together with the source text from which it was parsed.
@@ -53,6 +54,7 @@ impl Policy {
         let policy = Policy::from(Configuration::from_toml(&text)?);
         let policy = Policy { source: Source::Toml(text), ..policy };
         policy.unstored_suppressions()?;
+        policy.target()?;
         Ok(policy)
     }
 
@@ -119,6 +121,32 @@ impl Policy {
         Ok(settle(&cib, context.now, &self.assumptions(&cib, context)?)?.cib().clone())
     }
 
+    /// [`Policy::at_rest`] as the target of `next` would store it, to plan that policy against.
+    #[doc(hidden)]
+    pub fn before(mut self, next: &Policy, context: &Context<'_>) -> Result<Document, Error> {
+        let version = next.target()?.pacemaker().map(str::to_owned);
+        self.configuration.assume.get_or_insert_default().pacemaker = version.clone();
+        let mut cib = self.at_rest(context)?;
+        if version.is_some()
+            && let (_, Some(rendered)) = self.offline(&|it| context.secret(it))?
+        {
+            let settled = std::mem::replace(&mut cib, rendered.recorded());
+            let root = cib.root_id();
+            cib.root().child("status").map(|it| it.id()).into_iter().for_each(|it| cib.remove(it));
+            settled.root().child("status").map(|status| cib.copy_subtree(root, status));
+            for (name, value) in settled.root().attributes().filter(|it| it.0 != "validate-with") {
+                cib.set_attribute(root, name, value);
+            }
+        }
+        Ok(cib)
+    }
+
+    /// The software that the policy assumes, or that its CIB names.
+    #[doc(hidden)]
+    pub fn target(&self) -> Result<Target, Error> {
+        Target::of_policy(&self.configuration, self.xml()).map_err(|error| self.locate(error))
+    }
+
     /// What the `assume` table says about the votes and watchdogs of the nodes in `cib`.
     ///
     /// # Errors
@@ -170,12 +198,13 @@ impl Policy {
         &self,
         secrets: SecretLookup<'_>,
     ) -> Result<(Document, Option<Rendered>), Error> {
+        let target = self.target()?;
         if let Source::Xml(cib) = &self.source {
-            return Ok((for_scheduler(cib)?, None));
+            return Ok((target.for_scheduler(cib)?, None));
         }
-        let rendered =
-            self.configuration.render(None, secrets).map_err(|error| self.locate(error))?;
-        Ok((for_scheduler(&rendered.recorded())?, Some(rendered)))
+        let rendered = target.render(&self.configuration, None, secrets, OnConflict::Overwrite);
+        let rendered = rendered.map_err(|error| self.locate(error))?;
+        Ok((target.for_scheduler(&rendered.recorded())?, Some(rendered)))
     }
 
     pub(crate) fn positions(&self) -> Option<Positions<'_>> {
@@ -191,13 +220,7 @@ impl Policy {
     }
 }
 
-/// A copy in the current schema, with a status and without a pending trial.
+/// [`Target::for_scheduler`] for the CIB's own target.
 pub(crate) fn for_scheduler(cib: &Document) -> Result<Document, Error> {
-    let mut cib = cib.clone();
-    trial::remove(&mut cib);
-    if cib.root().child("status").is_none() {
-        cib.append_element(cib.root_id(), "status");
-    }
-    schema::upgrade(&mut cib)?;
-    Ok(cib)
+    Target::of(cib).for_scheduler(cib)
 }

@@ -7,11 +7,13 @@ use cib_model::configuration::{OnConflict, Rendered, ValueSource};
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
 
+use crate::target::Target;
 use crate::{Context, Error, Policy};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Proposal {
     pub policy: Policy,
+    pub target: Target,
     pub environment: Environment,
     pub on_conflict: OnConflict,
     secrets: Vec<(ValueSource, String)>,
@@ -31,11 +33,13 @@ impl Proposal {
             secrets.borrow_mut().extend(value.clone().map(|value| (source.clone(), value)));
             Ok(value)
         };
+        let target = Target::of_policy(&policy.configuration, Some(current))?;
         let rendered =
-            policy.configuration.render_with(Some(current), &lookup, context.on_conflict);
+            target.render(&policy.configuration, Some(current), &lookup, context.on_conflict);
         let rendered = rendered.map_err(|error| policy.locate(error))?;
         let proposal = Proposal {
             policy: policy.clone(),
+            target,
             environment: policy.environment_in(&rendered.cib, context)?,
             on_conflict: context.on_conflict,
             secrets: secrets.into_inner(),
@@ -52,7 +56,12 @@ impl Proposal {
                 .find(|(known, _)| known == source)
                 .map(|(_, value)| value.clone()))
         };
-        Ok(self.policy.configuration.render_with(Some(current), &lookup, self.on_conflict)?)
+        Ok(self.target.render(
+            &self.policy.configuration,
+            Some(current),
+            &lookup,
+            self.on_conflict,
+        )?)
     }
 
     /// The context's time, advanced by the age of the plan.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::configuration::stage::{self, Stage};
-use cluster_client::{Pending, in_flight, scheduled, summary};
+use cluster_client::{Pending, summary};
 use policy_engine::forecast::{Forecast, settle};
 use policy_engine::status::Status;
 
@@ -12,7 +12,7 @@ use crate::assume::transient;
 use crate::effects::{active, unplanned_harm};
 use crate::policy::for_scheduler;
 use crate::store::commit;
-use crate::wait::poll;
+use crate::wait::{Activity, follow, pending};
 use crate::{ApplyOptions, Error, Plan, StopStage, Store};
 
 /// Undoes the stop stage of a change that was not finished, so that its resources start again. Returns their ids.
@@ -57,18 +57,18 @@ impl Plan {
                 stage.write(&mut cib);
                 Ok(cib)
             })?;
-            let observe = |cib: &Document| {
+            let observe = |cib: &Document, activity| {
                 if (options.is_cancelled)() {
                     return Err(Error::Cancelled);
                 } else if Stage::read(cib).as_ref() != Some(&stage) {
                     return Err(Error::Outdated);
                 }
-                let pending = self.outstanding(&for_scheduler(cib)?, stop, planned)?;
+                let pending = self.outstanding(&for_scheduler(cib)?, activity, stop, planned)?;
                 let is_done = pending.is_empty();
                 Ok((pending, is_done))
             };
             let pending =
-                poll(store, options.stop_timeout, stop.transitions, options.utc_offset, observe)?;
+                follow(store, options.stop_timeout, stop.transitions, options.utc_offset, observe)?;
             if !pending.is_empty() {
                 return Err(Error::NotStopped(format!(
                     "timed out waiting for {}",
@@ -93,6 +93,7 @@ impl Plan {
     fn outstanding(
         &self,
         cib: &Document,
+        activity: Option<Activity>,
         stop: &StopStage,
         planned: &Forecast,
     ) -> Result<Vec<Pending>, Error> {
@@ -100,8 +101,7 @@ impl Plan {
         if !Status::of(cib, now).is_known() {
             return Ok(vec![Pending::Election]);
         }
-        let mut pending = scheduled(cib, now);
-        pending.extend(in_flight(cib));
+        let mut pending = pending(cib, now, activity);
         let running = Vec::from_iter(active(cib, now, &stop.resources));
         if running.is_empty() {
             let changes = planned.changes.iter().filter(|it| it.transition < stop.transitions);

@@ -7,7 +7,7 @@ use cib_model::patch::{self, AttributeOrder, Patch};
 use cib_model::{DateTime, Document};
 use cluster_client::cib::{Call, Cib, CibError};
 
-use crate::Error;
+use crate::{Activity, Error};
 
 /// A patch names the exact version that it applies to, and every operation result raises that.
 const COMMIT_ATTEMPTS: usize = 50;
@@ -34,6 +34,12 @@ pub trait Store {
     /// The user and the node that the CIB names as the author of a change, if they are known.
     fn author(&self) -> (Option<String>, Option<String>) {
         (None, None)
+    }
+
+    /// What the DC of `cib` is doing, if it has another scheduler than ours and can be asked.
+    #[doc(hidden)]
+    fn activity(&mut self, _cib: &Document) -> Option<Activity> {
+        None
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use cib_model::Document;
 use cib_model::configuration::{Position, Rendered, Secrets};
-use cib_model::{Document, schema};
 use policy_engine::expect::{Checked, check};
 use policy_engine::forecast::settle;
 use policy_engine::lint::{self, Severity, Suppression, lint_all};
 use serde::Serialize;
 
+use crate::target::Target;
 use crate::{Context, Error, Policy, checks};
 
 /// A lint finding, and where its subject is defined.
@@ -64,6 +65,7 @@ impl Verification {
     /// Lints `cib`, which is the policy as a CIB of the current schema, and adds the findings to `findings`.
     pub(crate) fn lint(
         policy: &Policy,
+        target: &Target,
         cib: &Document,
         rendered: Option<&Rendered>,
         context: &Context<'_>,
@@ -71,9 +73,9 @@ impl Verification {
     ) -> Result<Verification, Error> {
         let unstored = policy.unstored_suppressions()?;
         let assumptions = policy.assumptions(cib, context)?;
-        findings.extend(lint_all(cib, context.now, &assumptions, context.agents, &context.ring));
+        let found = lint_all(cib, context.now, &assumptions, context.agents, &context.ring);
         let source = rendered.map(|it| &it.cib).or(policy.xml());
-        findings.extend(source.into_iter().flat_map(lost_in_upgrade));
+        findings.extend(target.lint(source.unwrap_or(cib), found));
         // Only a warning, because a program may override a base configuration on purpose.
         findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
             let message = format!("{path} is set more than once; only the last value is used");
@@ -127,20 +129,6 @@ pub(crate) fn mask<'f>(
     }
 }
 
-/// The lint reads the upgraded CIB, and so cannot see what the upgrade has dropped.
-pub(crate) fn lost_in_upgrade(cib: &Document) -> Vec<lint::Finding> {
-    let notes = schema::upgrade(&mut cib.clone()).into_iter().flat_map(|report| report.notes);
-    let finding = |note| {
-        let message = format!("in the upgrade to the current schema, {note}");
-        lint::Finding::new(lint::Code::IneffectiveSetting, "schema", message)
-    };
-    // The other notes are about rewrites that keep the meaning.
-    notes
-        .filter(|note| note.contains(" is dropped") || note.contains(" is disabled"))
-        .map(finding)
-        .collect()
-}
-
 /// Lints a policy and checks its expectations. All nodes are assumed to be up, unless the policy is a CIB with a status
 /// section.
 ///
@@ -148,8 +136,9 @@ pub(crate) fn lost_in_upgrade(cib: &Document) -> Vec<lint::Finding> {
 /// When the policy is invalid. Findings and broken expectations are part of the result.
 pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Error> {
     let (cib, rendered) = policy.offline(&|_| Ok(None))?;
+    let target = policy.target()?;
     let mut verification =
-        Verification::lint(policy, &cib, rendered.as_ref(), context, Vec::new())?;
+        Verification::lint(policy, &target, &cib, rendered.as_ref(), context, Vec::new())?;
     let mut secrets = context.secrets_in(&cib);
     secrets.names.extend(rendered.into_iter().flat_map(|it| it.secret_names));
     mask(&mut verification.findings, &cib, &secrets);
@@ -159,5 +148,6 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
         let forecast = settle(&cib, context.now, &policy.assumptions(&cib, context)?)?;
         verification.expectations = check(&forecast, &expectations, context.progress);
     }
+    verification.notes.extend(target.caveat());
     Ok(verification)
 }

@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use cib_model::model::CibVersion;
+use cib_model::scalar::parse_interval_ms;
 use cib_model::{DateTime, Document, Element};
-use cluster_client::{in_flight, scheduled};
+use cluster_client::{Pending, in_flight, scheduled};
 
+use crate::assume::option;
 use crate::policy::for_scheduler;
 use crate::store::{epoch, patch_for, wall_clock};
 use crate::{Error, Store};
@@ -13,43 +15,103 @@ use crate::{Error, Store};
 /// A DC that leaves the CIB unchanged for this long, although operations are due, is taken to be idle.
 const STALL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Actions that an idle DC has not begun this long after a prompt and its `transition-delay` can never run.
+const BLOCKED: Duration = Duration::from_secs(10);
+
+/// The state of a DC by its own account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Activity {
+    /// In an election or a transition.
+    Busy,
+    /// Idle, although its scheduler finds actions.
+    Due,
+    /// Idle, with nothing to do.
+    Idle,
+}
+
+/// What keeps a cluster from being idle. The DC's own account overrules our scheduler.
+pub(crate) fn pending(cib: &Document, now: DateTime, activity: Option<Activity>) -> Vec<Pending> {
+    let mut pending =
+        if activity == Some(Activity::Idle) { Vec::new() } else { scheduled(cib, now) };
+    pending.extend(in_flight(cib));
+    if pending.is_empty() && matches!(activity, Some(Activity::Busy | Activity::Due)) {
+        pending.push(Pending::Scheduled {
+            id: 0,
+            key: "the DC's transition".to_owned(),
+            node: None,
+        });
+    }
+    pending
+}
 
 /// Returns the first observation that is final, or the last one at the `limit`. `prompts` is the number of transitions
 /// that are predicted after the first.
 pub fn poll<T, E: From<Error>>(
     store: &mut dyn Store,
     limit: Duration,
-    mut prompts: usize,
+    prompts: usize,
     utc_offset: i32,
     mut observe: impl FnMut(&Document) -> Result<(T, bool), E>,
 ) -> Result<T, E> {
+    follow(store, limit, prompts, utc_offset, |cib, _| observe(cib))
+}
+
+/// [`poll`], with the DC's activity at each version of the CIB.
+pub(crate) fn follow<T, E: From<Error>>(
+    store: &mut dyn Store,
+    limit: Duration,
+    prompts: usize,
+    utc_offset: i32,
+    mut observe: impl FnMut(&Document, Option<Activity>) -> Result<(T, bool), E>,
+) -> Result<T, E> {
+    let version_of = |cib: &Document| Some(CibVersion::of(cib.root(), 0));
     let started = Instant::now();
-    let (mut version, mut changed) = (None, started);
+    let (mut version, mut changed, mut prompted) = (None, started, 0);
     loop {
         let cib = store.query().map_err(Error::from)?;
-        let (observed, is_final) = observe(&cib)?;
+        let (latest, mut activity) = (version_of(&cib), store.activity(&cib));
+        if activity.is_some_and(|it| it != Activity::Busy)
+            && version_of(&store.query().map_err(Error::from)?) != latest
+        {
+            activity = Some(Activity::Busy);
+        }
+        if std::mem::replace(&mut version, latest) != latest || activity == Some(Activity::Busy) {
+            changed = Instant::now();
+        }
+        let (is_due, quiet) = (activity == Some(Activity::Due), changed.elapsed());
+        // Another scheduler may need a transition more than ours.
+        let may_prompt = prompted < prompts + usize::from(is_due);
+        if is_due && quiet >= BLOCKED + transition_delay(&cib) {
+            activity = Some(Activity::Idle);
+        }
+        let (observed, is_final) = observe(&cib, activity)?;
         if is_final || started.elapsed() >= limit {
             return Ok(observed);
         }
-        let latest = Some(CibVersion::of(cib.root(), 0));
-        if std::mem::replace(&mut version, latest) != latest {
-            changed = Instant::now();
-        } else if prompts > 0
-            && changed.elapsed() >= STALL
-            && prompt_scheduler(store, &cib, wall_clock(utc_offset))?
-        {
-            prompts -= 1;
+        if may_prompt && quiet >= STALL {
+            prompted +=
+                usize::from(prompt_scheduler(store, &cib, wall_clock(utc_offset), activity)?);
         }
         std::thread::sleep(POLL_INTERVAL);
     }
 }
 
+fn transition_delay(cib: &Document) -> Duration {
+    let text = option(cib, "transition-delay").and_then(|pair| pair.attribute("value"));
+    Duration::from_millis(text.and_then(|it| parse_interval_ms(it).ok()).map_or(0, u64::from))
+}
+
 /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If
 /// operations are due and none is in flight, this touches the option that Pacemaker's tools use to run the scheduler.
-fn prompt_scheduler(store: &mut dyn Store, cib: &Document, now: DateTime) -> Result<bool, Error> {
+fn prompt_scheduler(
+    store: &mut dyn Store,
+    cib: &Document,
+    now: DateTime,
+    activity: Option<Activity>,
+) -> Result<bool, Error> {
     const OPTION: &str = "last-lrm-refresh";
     let upgraded = for_scheduler(cib)?;
-    if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, now).is_empty() {
+    if in_flight(&upgraded).next().is_some() || pending(&upgraded, now, activity).is_empty() {
         return Ok(false);
     }
     let options = cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));

@@ -315,6 +315,9 @@ codes! {
     /// A node lacks an agent or unit that a plan introduces; a warning unless the resource would start there.
     MissingAgent = "missing-agent", Error, Warning,
         "Correct the name, install it on that node, or ban the resource from the node.";
+    /// The cluster's version of Pacemaker ignores a setting; an error if it rejects it.
+    UnsupportedSetting = "unsupported-setting", Warning, Note,
+        "Use the spelling of that version, or remove the setting.";
 }
 
 impl Code {
