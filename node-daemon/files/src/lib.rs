@@ -14,15 +14,18 @@
 #![forbid(unsafe_code)]
 
 use std::ffi::OsString;
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, File};
 use std::io::{self, Write};
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::Path;
 
 use tempfile::{Builder, NamedTempFile};
 
 /// How a file is written. By default it is synced, replaces an existing one, and only its owner may read it.
+/// On Windows it inherits the permissions of its directory.
 #[derive(Debug, Clone, Copy)]
+#[cfg_attr(not(unix), allow(dead_code, reason = "there are no modes and owners"))]
 #[must_use]
 pub struct AtomicFile<'p> {
     path: &'p Path,
@@ -44,7 +47,8 @@ impl<'p> AtomicFile<'p> {
     }
 
     /// Takes the owner, group and permissions of another file.
-    pub fn like(self, other: &Metadata) -> Self {
+    #[cfg(unix)]
+    pub fn like(self, other: &fs::Metadata) -> Self {
         AtomicFile { mode: other.mode() & 0o777, owner: Some((other.uid(), other.gid())), ..self }
     }
 
@@ -71,15 +75,19 @@ impl<'p> AtomicFile<'p> {
     /// # Errors
     /// Also that of `fill`.
     pub fn write_with(self, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-        let create =
-            |path: &Path| File::options().write(true).create_new(true).mode(0o600).open(path);
-        let mut temporary = self.temporary(create)?;
+        let mut options = File::options();
+        #[cfg(unix)]
+        options.mode(0o600);
+        let mut temporary =
+            self.temporary(|path| options.write(true).create_new(true).open(path))?;
         let file = temporary.as_file_mut();
+        #[cfg(unix)]
         if let Some((user, group)) = self.owner {
             fchown(&*file, Some(user), Some(group))?;
         }
+        #[cfg(unix)]
         if self.mode != 0o600 {
-            file.set_permissions(Permissions::from_mode(self.mode))?;
+            file.set_permissions(fs::Permissions::from_mode(self.mode))?;
         }
         fill(file)?;
         if self.syncs {
@@ -119,12 +127,13 @@ impl<'p> AtomicFile<'p> {
     }
 }
 
-/// Makes the creation, renaming or removal of `path` durable.
+/// Makes the creation, renaming or removal of `path` durable. Does nothing on Windows, where `File` cannot open a
+/// directory.
 ///
 /// # Errors
 /// When its directory cannot be opened or synced.
 pub fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(directory(path))?.sync_all()
+    if cfg!(windows) { Ok(()) } else { File::open(directory(path))?.sync_all() }
 }
 
 /// Removes the temporary files of killed writers of `path`. No writer may be running.

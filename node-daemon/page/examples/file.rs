@@ -15,7 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let board = Arc::new(Board::of_file(&path));
     board.show(cib, DateTime::from_epoch(i64::try_from(now)?, 0));
     let server = Server::bind(address.parse()?, Access::default(), board)?;
-    println!("http://{}/", server.address());
+    println!("{}", server.url());
     server.run();
     Ok(())
 }

@@ -3,14 +3,19 @@
 //! The web UI shows the cluster with the rights of the user who runs it. On loopback it admits that user, root, and
 //! users with at least the same read access, identified by the kernel. All other clients need the token, or the metrics
 //! token for `/metrics` only. A non-loopback address requires both a token and TLS.
+//!
+//! Only Linux identifies users. Elsewhere a server without a token generates one: see [`Server::url`](crate::Server::url).
 
-use crate::credentials::{read_certificates, read_key};
+#[cfg(feature = "tls")]
+mod tls;
+
 use crate::http::Request;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
+#[cfg(feature = "tls")]
+use tls::Identity;
 
 /// The minimum length of a token, in characters.
 pub const SHORTEST_TOKEN: usize = 20;
@@ -19,18 +24,15 @@ pub const SHORTEST_TOKEN: usize = 20;
 #[derive(Clone, Default)]
 pub struct Access {
     token: Option<String>,
+    is_token_generated: bool,
     metrics_token: Option<String>,
     tls: Option<Identity>,
     readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
     is_health_only: bool,
 }
 
-/// Certificate and key of the server.
-#[derive(Clone)]
-struct Identity {
-    config: Arc<rustls::ServerConfig>,
-    certificate: CertificateDer<'static>,
-}
+#[cfg(not(feature = "tls"))]
+type Identity = std::convert::Infallible;
 
 /// Why an access configuration is invalid.
 #[derive(Debug, thiserror::Error)]
@@ -85,6 +87,11 @@ pub enum Refusal {
     /// The server answers only the health checks of load balancers.
     #[error("only /health/RESOURCE is served here")]
     HealthOnly,
+    /// The server cannot identify users, and the client lacks the token that it generated.
+    #[error(
+        "access denied: open the URL that the web UI printed when it started, including its token"
+    )]
+    NoToken,
 }
 
 impl std::fmt::Debug for Access {
@@ -127,35 +134,20 @@ impl Access {
         Access { is_health_only: true, ..self }
     }
 
-    /// Enables TLS, with a certificate chain and a key from PEM files.
-    ///
-    /// # Errors
-    /// When a file cannot be read, is not a regular file or exceeds 1 MiB, when other users can read the key, or when
-    /// the key does not match the certificate.
-    pub fn with_tls(self, certificates: &Path, key: &Path) -> Result<Access, AccessError> {
-        let wrong =
-            |path: &Path, reason: String| AccessError::Pem { path: path.to_owned(), reason };
-        let pem = read_certificates(certificates)
-            .map_err(|error| wrong(certificates, error.to_string()))?;
-        let chain = CertificateDer::pem_slice_iter(&pem)
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(|error| wrong(certificates, error.to_string()))?;
-        let no_certificate = || wrong(certificates, "the file contains no certificate".to_owned());
-        let certificate = chain.first().cloned().ok_or_else(no_certificate)?;
-        let pem = read_key(key).map_err(|error| wrong(key, error.to_string()))?;
-        let secret =
-            PrivateKeyDer::from_pem_slice(&pem).map_err(|error| wrong(key, error.to_string()))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = rustls::ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
-            .map_err(|error| wrong(key, error.to_string()))?;
-        Ok(Access { tls: Some(Identity { config: Arc::new(config), certificate }), ..self })
+    pub(crate) fn has_tls(&self) -> bool {
+        self.tls.is_some()
     }
 
-    /// The TLS configuration, if TLS is enabled.
-    pub fn tls(&self) -> Option<Arc<rustls::ServerConfig>> {
-        self.tls.as_ref().map(|identity| Arc::clone(&identity.config))
+    /// Adds a random token, unless there is a token or none is needed.
+    pub(crate) fn generate_token(&mut self) -> io::Result<()> {
+        if self.token.is_none() && !self.is_health_only {
+            (self.token, self.is_token_generated) = (Some(random_token()?), true);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn generated_token(&self) -> Option<&str> {
+        self.token.as_deref().filter(|_| self.is_token_generated)
     }
 
     /// Checks that this policy is secure enough for listening on `address`.
@@ -166,6 +158,7 @@ impl Access {
         let missing = match (self.token.as_ref().or(self.metrics_token.as_ref()), &self.tls) {
             _ if is_loopback(address.ip()) || self.is_health_only => return Ok(()),
             (Some(_), Some(_)) => return Ok(()),
+            _ if !cfg!(feature = "tls") => "TLS, which this build lacks",
             (None, None) => "a token and TLS (--token-file, --certificate, --key)",
             (None, _) => "a token (--token-file or --metrics-token-file)",
             (_, None) => "TLS (--certificate, --key)",
@@ -208,13 +201,17 @@ impl Access {
         if has(&self.token) || has_metrics_token && request.path == "/metrics" {
             return Ok(());
         }
-        let me = rustix::process::getuid().as_raw();
+        #[cfg(unix)]
+        let trusted = [0, rustix::process::getuid().as_raw()];
+        #[cfg(not(unix))]
+        let trusted = [];
         let may_read = |user| self.readers.as_ref().is_some_and(|may_read| may_read(user));
         let is_known = is_loopback(here.ip())
-            && owner().is_some_and(|user| user == 0 || user == me || may_read(user));
+            && owner().is_some_and(|user| trusted.contains(&user) || may_read(user));
         match () {
             () if is_known => Ok(()),
             () if has_metrics_token => Err(Refusal::MetricsOnly),
+            () if self.is_token_generated => Err(Refusal::NoToken),
             () => Err(Refusal::Stranger),
         }
     }
@@ -227,16 +224,14 @@ impl Access {
 
     /// Is this a name or address of the server?
     fn is_called(&self, name: &str, here: IpAddr) -> bool {
-        let address: Option<IpAddr> = name.trim_matches(['[', ']']).parse().ok();
-        let in_certificate = |identity: &Identity| {
-            let name = ServerName::try_from(name.trim_matches(['[', ']']));
-            let certificate = webpki::EndEntityCert::try_from(&identity.certificate);
-            matches!((certificate, name), (Ok(certificate), Ok(name))
-                if certificate.verify_is_valid_for_subject_name(&name).is_ok())
-        };
+        let bare = name.trim_matches(['[', ']']);
+        #[cfg(feature = "tls")]
+        if self.tls.as_ref().is_some_and(|identity| identity.is_valid_for(bare)) {
+            return true;
+        }
+        let address: Option<IpAddr> = bare.parse().ok();
         address.is_some_and(|address| address.to_canonical() == here.to_canonical())
             || (is_loopback(here) && name.eq_ignore_ascii_case("localhost"))
-            || self.tls.as_ref().is_some_and(in_certificate)
     }
 }
 
@@ -250,7 +245,15 @@ fn checked(token: &str, other: Option<&str>) -> Result<String, AccessError> {
     }
 }
 
-fn is_loopback(address: IpAddr) -> bool {
+/// 128 random bits, in hexadecimal.
+pub(crate) fn random_token() -> io::Result<String> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes)
+        .map_err(|error| io::Error::other(format!("no random numbers: {error}")))?;
+    Ok(format!("{:032x}", u128::from_ne_bytes(bytes)))
+}
+
+pub(crate) fn is_loopback(address: IpAddr) -> bool {
     address.to_canonical().is_loopback()
 }
 

@@ -48,13 +48,9 @@ fn percent_encoded(text: &str) -> String {
 
 /// The page, with its style and modules inside. Only those may run, and no script may parse markup.
 pub(crate) fn page(source: &str) -> Response {
-    let mut random = [0_u8; 16];
-    if rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty())
-        != Ok(random.len())
-    {
+    let Ok(nonce) = crate::access::random_token() else {
         return Response::error(503, "failed to get random numbers from the kernel");
-    }
-    let nonce: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+    };
     let page = PAGE
         .replace("{source}", source)
         .replace("{nonce}", &nonce)

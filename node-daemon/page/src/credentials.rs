@@ -2,14 +2,14 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
-
-use rustix::fs::OFlags;
 
 /// Largest token file, in bytes. Browsers store no longer cookie.
 const MAX_TOKEN: u64 = 4 << 10;
 /// Largest PEM file, in bytes.
+#[cfg(feature = "tls")]
 const MAX_PEM: u64 = 1 << 20;
 /// Mode bits that a file with a secret must not have. Its group may read it.
 const EXPOSING: u32 = 0o027;
@@ -24,23 +24,31 @@ pub fn read_token(path: &Path) -> io::Result<String> {
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
+#[cfg(feature = "tls")]
 pub(crate) fn read_key(path: &Path) -> io::Result<Vec<u8>> {
     read(path, MAX_PEM, EXPOSING)
 }
 
+#[cfg(feature = "tls")]
 pub(crate) fn read_certificates(path: &Path) -> io::Result<Vec<u8>> {
     read(path, MAX_PEM, 0)
 }
 
 fn read(path: &Path, limit: u64, forbidden: u32) -> io::Result<Vec<u8>> {
+    let mut options = File::options();
     // Opening a FIFO would block.
-    let flags = OFlags::NONBLOCK.bits().cast_signed();
-    let file = File::options().read(true).custom_flags(flags).open(path)?;
+    #[cfg(unix)]
+    options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits().cast_signed());
+    let file = options.read(true).open(path)?;
     let metadata = file.metadata()?;
     if !metadata.is_file() || metadata.len() > limit {
         return Err(io::Error::other(format!("expected a regular file of at most {limit} bytes")));
     }
+    #[cfg(unix)]
     let mode = metadata.mode() & 0o7777;
+    // Windows has ACLs instead, which are not checked.
+    #[cfg(not(unix))]
+    let mode = 0;
     if mode & forbidden != 0 {
         return Err(io::Error::other(format!(
             "mode {mode:04o} lets others read or change it; run chmod 600 {}",
@@ -52,7 +60,7 @@ fn read(path: &Path, limit: u64, forbidden: u32) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "tls"))]
 mod tests {
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;

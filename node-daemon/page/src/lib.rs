@@ -8,6 +8,8 @@
 //! monitoring. [`access`] authorises requests, [`http`] parses and writes messages, [`server`] owns the sockets, and
 //! [`answers`] has the routes. An [`incident`] is a series of past states.
 //!
+//! The default feature `tls` adds HTTPS. Without it the web UI is served on loopback only.
+//!
 //! ```no_run
 //! use cib_model::{DateTime, Document};
 //! use cluster_page::{Access, Board, Server};
@@ -17,7 +19,7 @@
 //! let cib = Document::parse("<cib><configuration/><status/></cib>")?;
 //! board.show(cib, DateTime::from_epoch(1_790_000_000, 0));
 //! let server = Server::bind("127.0.0.1:7680".parse()?, Access::default(), board)?;
-//! println!("http://{}/", server.address());
+//! println!("{}", server.url());
 //! server.run();
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

@@ -79,13 +79,16 @@ impl Server {
     /// When the address is in use, or is not a loopback address and the token or TLS is missing.
     pub fn bind(
         address: SocketAddr,
-        access: Access,
+        mut access: Access,
         board: Arc<Board>,
     ) -> Result<Server, ServeError> {
         access.suffices(address)?;
         let refused = |reason| ServeError::Listen { address, reason };
         let listener = TcpListener::bind(address).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
+        if access::is_loopback(address.ip()) && !identifies_users(address) {
+            access.generate_token().map_err(refused)?;
+        }
         let (connections, watchers) = (Slots::new(MOST_CONNECTIONS), Arc::default());
         let shared = Shared { access, answers: Answers::new(board), connections, watchers };
         Ok(Server { listener, address, shared: Arc::new(shared) })
@@ -94,6 +97,15 @@ impl Server {
     /// The address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The URL to open in a browser. It contains a random token if none was configured and the system cannot identify
+    /// the user of a loopback connection, as on macOS and Windows.
+    pub fn url(&self) -> String {
+        let access = &self.shared.access;
+        let scheme = if access.has_tls() { "https" } else { "http" };
+        let query = access.generated_token().map(|token| format!("?token={token}"));
+        format!("{scheme}://{}/{}", self.address, query.unwrap_or_default())
     }
 
     /// Accepts and serves HTTP connections; never returns.
@@ -179,6 +191,7 @@ impl Channel for Timed {
     }
 }
 
+#[cfg(feature = "tls")]
 impl Channel for rustls::StreamOwned<rustls::ServerConnection, Timed> {
     fn timed(&mut self) -> &mut Timed {
         &mut self.sock
@@ -196,13 +209,12 @@ impl Shared {
         let (peer, here) = (stream.peer_addr()?, stream.local_addr()?);
         stream.set_nodelay(true)?;
         let timed = Timed { stream, until: Instant::now() + PATIENCE };
-        match self.access.tls() {
-            None => self.converse(timed, slot, peer, here),
-            Some(config) => {
-                let connection = rustls::ServerConnection::new(config).map_err(io::Error::other)?;
-                self.converse(rustls::StreamOwned::new(connection, timed), slot, peer, here)
-            }
+        #[cfg(feature = "tls")]
+        if let Some(config) = self.access.tls() {
+            let connection = rustls::ServerConnection::new(config).map_err(io::Error::other)?;
+            return self.converse(rustls::StreamOwned::new(connection, timed), slot, peer, here);
         }
+        self.converse(timed, slot, peer, here)
     }
 
     fn converse(
@@ -237,7 +249,7 @@ impl Shared {
 
     /// Has the browser keep the token, and take it out of the address. A wrong token is not kept.
     fn remember(&self, request: &Request, port: u16) -> Response {
-        let secure = if self.access.tls().is_some() { "; Secure" } else { "" };
+        let secure = if self.access.has_tls() { "; Secure" } else { "" };
         let mut headers = vec![("Location", "/".to_owned())];
         if let Some(token) = self.access.token_in_url(request) {
             let name = access::cookie(port);
@@ -288,8 +300,18 @@ fn refuse(mut channel: impl Channel, error: &RequestError) -> io::Result<()> {
     io::copy(&mut channel.timed().take(1 << 20), &mut io::sink()).map(drop)
 }
 
+/// Whether the kernel lists the listening socket. Some sandboxes have the tables, but leave them empty.
+fn identifies_users(listener: SocketAddr) -> bool {
+    let any = if listener.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
+    user_of(listener, SocketAddr::new(any, 0)).is_some()
+}
+
 /// The user whose socket is at the other end of a connection on this machine, as the kernel lists it.
 fn user_of(peer: SocketAddr, here: SocketAddr) -> Option<u32> {
+    // On Windows any user could create these files.
+    if !cfg!(target_os = "linux") {
+        return None;
+    }
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"];
     tables.into_iter().zip([false, true]).find_map(|(table, wide)| {
         let (peer, here) = (listed(peer, wide)?, listed(here, wide)?);

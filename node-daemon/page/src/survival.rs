@@ -9,6 +9,7 @@ use crate::whatif::{self, WhatIfError};
 use policy_engine::forecast::infrastructure::Basis;
 use policy_engine::simulate::Places;
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
+#[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
@@ -28,6 +29,7 @@ const CACHED: usize = 4;
 const LIFE_SECONDS: u64 = 600;
 /// Resource ids in one list.
 const MAX_NAMES: usize = 8;
+#[cfg(target_os = "linux")]
 const NICENESS: i32 = 10;
 
 #[derive(Debug, Default)]
@@ -117,9 +119,10 @@ impl Surveys {
     }
 }
 
-/// On Linux the priority belongs to the thread, and cannot be raised again.
+/// On Linux the priority belongs to the thread, and cannot be raised again. Elsewhere it would affect the whole process.
 fn with_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     let lowered = || {
+        #[cfg(target_os = "linux")]
         if let Err(error) = rustix::process::nice(NICENESS) {
             log::debug!("web UI: failed to lower the priority of a survey: {error}");
         }
@@ -169,7 +172,11 @@ impl Survey {
             }
         }
         // Each slice has a new thread, which has also prepared the survey if this is the first.
-        self.spent += clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or(SLICE);
+        #[cfg(target_os = "linux")]
+        let spent = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or(SLICE);
+        #[cfg(not(target_os = "linux"))]
+        let spent = began.elapsed();
+        self.spent += spent;
         self.result.running = self.result.failures.len() < self.result.total && self.spent < BUDGET;
         self.surveyor = self.result.running.then_some(surveyor);
         self
