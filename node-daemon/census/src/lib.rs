@@ -1,11 +1,15 @@
-//! Finds the running resources and the failures in a CIB, for trial changes (`apply --try`). The client that starts a
-//! trial and the DC that evaluates it share this code, so that their counts agree.
+//! Finds the running resources, the failures and the pending actions in a CIB. The client that starts a trial change
+//! (`apply --try`) and the DC that evaluates it share this code, so that their counts agree.
 //!
 //! **Internal to `node-daemon`.**
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
+
+mod pending;
+
+pub use pending::{Pending, in_flight, scheduled, summary};
 
 use std::collections::BTreeMap;
 use std::fmt;

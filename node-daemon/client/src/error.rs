@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use cluster_census::Pending;
 use cluster_ipc::client::ClientError;
 use cluster_ipc::handshake::HandshakeError;
 use cluster_ipc::parts::MessageError;
 
 use crate::cib::CibError;
 use crate::fencer::Ended;
-use crate::wait::Pending;
 
 /// The result of a call to the high-level API, such as a method of [`Cluster`](crate::Cluster).
 pub type Result<T, E = Error> = std::result::Result<T, E>;

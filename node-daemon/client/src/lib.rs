@@ -52,9 +52,9 @@ pub use cluster_ipc::client::ClientError;
 
 #[doc(hidden)]
 pub use {
+    cluster_census::{Pending, in_flight, scheduled, summary},
     error::Cause,
     policy_engine::{report::snapshot::leaves, status::without_number},
-    wait::{Pending, in_flight, scheduled, summary},
 };
 
 use std::time::Duration;

@@ -18,7 +18,7 @@ pub enum Error {
     Forecast(#[from] policy_engine::forecast::Error),
     /// The CIB manager is unreachable, or refuses.
     #[error("CIB request failed: {0}")]
-    Store(#[from] cluster_client::cib::CibError),
+    Store(#[from] crate::StoreError),
     /// The configuration is no longer the one that the plan was made for.
     #[error("the configuration has changed since the plan was made; nothing was applied")]
     Outdated,

@@ -30,10 +30,12 @@ pub use outcome::{Applied, Outcome};
 pub use plan::{Plan, Stranded, plan};
 pub use policy::{Policy, is_xml};
 pub use stop::undo_stop_stage;
-pub use store::Store;
+pub use store::{Store, StoreError};
 pub use verify::{Finding, Verification, verify};
 #[doc(hidden)]
 pub use wait::{Activity, poll};
 
 // Crates whose types appear in public signatures.
-pub use {cib_model, cluster_client, policy_engine};
+#[cfg(feature = "client")]
+pub use cluster_client;
+pub use {cib_model, policy_engine};

@@ -5,8 +5,7 @@ use std::time::Duration;
 use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
-use cluster_census::census;
-use cluster_client::summary;
+use cluster_census::{census, summary};
 
 use crate::policy::for_scheduler;
 use crate::store::{epoch, wall_clock};
@@ -111,8 +110,8 @@ impl Applied {
 
 #[cfg(test)]
 mod tests {
+    use crate::StoreError;
     use cib_model::patch::Patch;
-    use cluster_client::cib::CibError;
     use policy_engine::forecast::{Assumptions, settle};
 
     use super::*;
@@ -122,11 +121,11 @@ mod tests {
     struct Idle(Document);
 
     impl Store for Idle {
-        fn query(&mut self) -> Result<Document, CibError> {
+        fn query(&mut self) -> Result<Document, StoreError> {
             Ok(self.0.clone())
         }
 
-        fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+        fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
             let cib = Patch::read(patch.root()).unwrap().applied(&self.0).unwrap();
             self.0 = settle(&cib, DateTime::from_epoch(0, 0), &Assumptions::default())
                 .unwrap()

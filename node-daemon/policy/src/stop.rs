@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::configuration::stage::{self, Stage};
-use cluster_client::{Pending, summary};
+use cluster_census::{Pending, summary};
 use policy_engine::forecast::{Forecast, settle};
 use policy_engine::status::Status;
 

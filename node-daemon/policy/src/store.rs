@@ -2,15 +2,43 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use cib_model::operation::{Operation, OperationError};
+use cib_model::operation::OperationError;
 use cib_model::patch::{self, AttributeOrder, Patch};
 use cib_model::{DateTime, Document};
-use cluster_client::cib::{Call, Cib, CibError};
+#[cfg(feature = "client")]
+use {
+    cib_model::operation::Operation,
+    cluster_client::cib::{Call, Cib},
+};
 
 use crate::{Activity, Error};
 
 /// A patch names the exact version that it applies to, and every operation result raises that.
 const COMMIT_ATTEMPTS: usize = 50;
+
+/// Why a [`Store`] has failed.
+#[cfg(feature = "client")]
+pub use cluster_client::cib::CibError as StoreError;
+
+/// Why a [`Store`] has failed. With the feature `client` this is the client's `CibError`, which has these variants too.
+#[cfg(not(feature = "client"))]
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StoreError {
+    /// The CIB manager refused the request.
+    #[error("the CIB manager refused: {}", .reason.clone().unwrap_or_else(|| format!("result code {code}")))]
+    Refused {
+        /// Negative code of the CIB manager, as [`OperationError::code`] gives them.
+        code: i32,
+        /// The reason as text, if the CIB manager provides one.
+        reason: Option<String>,
+        /// The XML output that came with the refusal.
+        output: Option<Box<Document>>,
+    },
+    /// The answer is malformed.
+    #[error("malformed answer from the CIB manager")]
+    Senseless,
+}
 
 /// Read and write access to the CIB to which a policy is applied.
 pub trait Store {
@@ -18,13 +46,13 @@ pub trait Store {
     ///
     /// # Errors
     /// When it cannot be read.
-    fn query(&mut self) -> Result<Document, CibError>;
+    fn query(&mut self) -> Result<Document, StoreError>;
 
     /// Applies a patch to the CIB, unless the CIB's version differs from the one that the patch was made for.
     ///
     /// # Errors
     /// When the patch is refused.
-    fn patch(&mut self, patch: Document) -> Result<(), CibError>;
+    fn patch(&mut self, patch: Document) -> Result<(), StoreError>;
 
     /// Whether a cluster acts on this CIB. If not, nothing would ever stop, so every change is one commit.
     fn is_live(&self) -> bool {
@@ -43,16 +71,17 @@ pub trait Store {
     }
 }
 
+#[cfg(feature = "client")]
 impl Store for Cib {
     fn is_live(&self) -> bool {
         true
     }
 
-    fn query(&mut self) -> Result<Document, CibError> {
+    fn query(&mut self) -> Result<Document, StoreError> {
         Cib::query(self)
     }
 
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
         self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() }).map(drop)
     }
 }
@@ -77,7 +106,7 @@ pub(crate) fn commit(
             return Ok(());
         };
         match store.patch(patch.to_document()) {
-            Err(CibError::Refused { code, .. }) if code == OperationError::OldData.code() => {}
+            Err(StoreError::Refused { code, .. }) if code == OperationError::OldData.code() => {}
             result => return Ok(result?),
         }
     }

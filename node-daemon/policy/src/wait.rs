@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use cib_model::model::CibVersion;
 use cib_model::scalar::parse_interval_ms;
 use cib_model::{DateTime, Document, Element};
-use cluster_client::{Pending, in_flight, scheduled};
+use cluster_census::{Pending, in_flight, scheduled};
 
 use crate::assume::option;
 use crate::policy::for_scheduler;

@@ -9,7 +9,7 @@ use serde_json::Value;
 const ALLOWED: &str = "
     benches: cib-model lab member cpg lrm node-daemon policy-engine
     census: cib-model lrm policy-engine
-    client: cib-model control incident ipc policy-engine
+    client: cib-model census control incident ipc policy-engine
     configuration: cib-model control files ipc mailbox cpg lrm quorum
     control: incident tenure cpg quorum
     controller: cib-model census incident mailbox tenure lrm policy-engine quorum

@@ -3,7 +3,7 @@
 use cib_model::operation::Change;
 use cib_model::patch::{Patch, bump};
 use cib_model::{DateTime, Document};
-use cluster_client::cib::CibError;
+use cluster_policy::StoreError;
 use cluster_policy::{Context, Error, Policy, Store, plan};
 
 const POLICY: &str = "nodes = ['anna']\nresource.power.agent = 'stonith:fence_dummy'\n";
@@ -15,17 +15,17 @@ struct Contended {
 }
 
 impl Store for Contended {
-    fn query(&mut self) -> Result<Document, CibError> {
+    fn query(&mut self) -> Result<Document, StoreError> {
         Ok(self.cib.clone())
     }
 
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
         if let Some(write) = self.other_writer.take() {
             write(&mut self.cib);
         }
         let change = Patch::read(patch.root()).unwrap();
         let result = Change::Patch(&change).apply(&mut self.cib);
-        result.map_err(|refusal| CibError::Refused {
+        result.map_err(|refusal| StoreError::Refused {
             code: refusal.error.code(),
             reason: None,
             output: None,

@@ -4,7 +4,7 @@ use cib_model::configuration::{Configuration, ExportOptions, OnConflict, ownersh
 use cib_model::operation::{Change, Place};
 use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
-use cluster_client::cib::CibError;
+use cluster_policy::StoreError;
 use cluster_policy::{Context, Error, Plan, Policy, Store, plan};
 use policy_engine::forecast::{Assumptions, settle};
 
@@ -113,11 +113,11 @@ impl Cluster {
 }
 
 impl Store for Cluster {
-    fn query(&mut self) -> Result<Document, CibError> {
+    fn query(&mut self) -> Result<Document, StoreError> {
         Ok(self.cib.clone())
     }
 
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
         Change::Patch(&Patch::read(patch.root()).unwrap()).apply(&mut self.cib).unwrap();
         let schema = cib_model::schema::claimed(&self.cib).unwrap();
         assert!(cib_model::validate::conforms(&self.cib, schema), "{}", self.cib.to_xml());
