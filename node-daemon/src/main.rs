@@ -10,8 +10,9 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use cluster_configuration::{command_name, program};
-use cluster_tools::{check, claims, install, keygen, moving, page, policy, ring, simulate, survey};
+use cluster_configuration::program;
+use cluster_tools::host::Native;
+use cluster_tools::{check, claims, install, keygen, moving, page, ring, rollback, simulate};
 use cluster_tools::{completion, init, join, token};
 use cluster_tools::{drill, manual, status, why};
 use node_daemon::{demo, remote, supervisor};
@@ -38,22 +39,12 @@ enum Command {
     Maintenance(cluster_tools::maintenance::Arguments),
     /// List the installed agents, or show the parameters of one
     Agent(cluster_tools::agent::Arguments),
-    /// Plan and simulate a cluster offline (options of crm_simulate)
-    Simulate(Box<simulate::Arguments>),
-    /// Predict the outcome of every single and double failure
-    Survey(survey::Invocation),
+    #[command(flatten)]
+    Offline(understudy_policy::Command),
     /// Check on the nodes whether failover would work and how long it would take, without moving anything
     Drill(drill::Arguments),
-    /// Print the configuration of a cluster or a CIB as a TOML policy file
-    Export(policy::ExportArguments),
-    /// Lint a policy file and check its expectations, without a cluster
-    Verify(policy::VerifyArguments),
-    /// Show what applying a policy file would change, stop, restart and move
-    Plan(policy::PlanArguments),
-    /// Apply a policy file to the running cluster
-    Apply(policy::ApplyArguments),
     /// List earlier configurations, or plan and apply one of them
-    Rollback(policy::RollbackArguments),
+    Rollback(rollback::RollbackArguments),
     /// Serve the web UI: health, placement and its reasons, incidents, and simulations
     Page(page::Arguments),
     /// Demonstrate a failover in a three-node cluster on this host
@@ -170,16 +161,10 @@ fn main() -> ExitCode {
             Command::Node(arguments) => cluster_tools::node::run(&arguments),
             Command::Maintenance(arguments) => cluster_tools::maintenance::run(&arguments),
             Command::Agent(arguments) => cluster_tools::agent::run(&arguments),
-            Command::Simulate(arguments) => policy::refuse_in_place(&arguments)
-                .unwrap_or_else(|| simulate::run(command_name!("simulate"), *arguments)),
-            Command::Survey(arguments) => survey::invoke(&arguments),
+            Command::Offline(command) => command.run(&Native),
             Command::Drill(arguments) => drill::run(&arguments),
-            Command::Export(arguments) => policy::export(&arguments),
-            Command::Verify(arguments) => policy::verify(&arguments),
-            Command::Plan(arguments) => policy::plan(&arguments),
-            Command::Apply(arguments) => policy::apply(&arguments),
             Command::Rollback(arguments) => {
-                policy::rollback(&arguments, cluster_subsystems::cib::CibFiles::versions)
+                rollback::rollback(&arguments, cluster_subsystems::cib::CibFiles::versions)
             }
             Command::Page(arguments) => page::run(&arguments),
             Command::Demo(arguments) => {

@@ -59,7 +59,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ]),
     ("CIB file for `simulate`, `survey` and `page`", &[
         ("node-daemon/input/src/file.rs", "LARGEST:"),
-        ("node-daemon/tools/src/simulate/input.rs", " nodes: "),
+        ("node-daemon/offline/src/simulate/input.rs", " nodes: "),
     ]),
     ("instances of a clone; replicas of a bundle", &[
         ("policy-engine/src/cluster/input/resources/clone.rs", "MAX_INSTANCES:"),

@@ -257,7 +257,7 @@ fn show_xml(
                 found.root().children().next().is_some()
             }
         };
-        found.filter(is_some).ok_or(Failure { code: -6, output: None })
+        found.filter(is_some).ok_or(Failure::of(-6))
     });
     match found {
         Ok(found) if out.is_xml() && shown == Shown::Constraints => {

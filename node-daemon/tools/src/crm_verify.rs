@@ -13,12 +13,13 @@ use policy_engine::lint::{Code, Suppression, lint_all};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
 use policy_engine::{Level, Message, Options, plan};
+use understudy_policy::votes::VotesArguments;
 
 use super::commands::{flag, given, text, tool, value};
 use super::exit;
+use super::host::Native;
 use super::output::{Output, escape};
 use super::source::{self, Source, cause};
-use super::votes::VotesArguments;
 
 /// Findings that are printed; the others are counted.
 const MOST_FINDINGS: usize = 100;
@@ -219,7 +220,7 @@ fn shortened(finding: &str) -> String {
 /// Prints the lint findings. The exit status does not depend on them.
 fn advise(document: &Document, is_live: bool, out: &mut Output) {
     let agents = InstalledAgents::default();
-    let environment = VotesArguments::default().complete(Environment::default(), document);
+    let environment = VotesArguments::default().complete(&Native, Environment::default(), document);
     let assumptions = environment.unwrap_or_default().assumptions();
     let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
     let findings = lint_all(document, source::now(), &assumptions, &agents, &ring);

@@ -54,10 +54,11 @@ pub mod demo;
 pub mod drill;
 mod exit;
 #[doc(hidden)]
+pub mod host;
+#[doc(hidden)]
 pub mod init;
 #[doc(hidden)]
 pub mod install;
-mod interrupt;
 mod iso8601;
 #[doc(hidden)]
 pub mod join;
@@ -78,14 +79,13 @@ pub mod page;
 mod patch_text;
 mod pipeline;
 #[doc(hidden)]
-pub mod policy;
-mod progress;
-#[doc(hidden)]
 pub mod resource;
 #[doc(hidden)]
 pub mod ring;
 #[doc(hidden)]
 pub mod roll;
+#[doc(hidden)]
+pub mod rollback;
 #[doc(hidden)]
 pub mod simulate;
 mod source;
@@ -99,7 +99,6 @@ pub mod survey;
 pub mod token;
 mod validity;
 mod version;
-mod votes;
 #[doc(hidden)]
 pub mod why;
 
@@ -111,6 +110,7 @@ use clap::Command;
 use cluster_operations::fencing_events;
 #[doc(hidden)]
 pub use options::daemons;
+use understudy_policy::interrupt;
 
 /// The released name of [`adopt`].
 #[doc(hidden)]

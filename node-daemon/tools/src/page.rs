@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use cib_model::{DateTime, Document, acl};
+use cib_model::acl;
 use clap::Args;
 use cluster_client::{Event, Status, Watch};
 use cluster_health::assess;
@@ -15,25 +15,22 @@ use cluster_infrastructure::Environment;
 use cluster_ipc::server::Authority;
 use cluster_operations::input::FileError;
 use cluster_operations::installed::advised_timeouts;
-use cluster_operations::page;
-use cluster_operations::report::{self, Report};
+use cluster_operations::{page, votes};
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
-use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Contact, Server};
+use understudy_policy::votes::VotesArguments;
 
 use crate::arguments::StateDirectory;
+use crate::host::Native;
 use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
 use crate::status::live_facts_with;
-use crate::votes::{self, VotesArguments};
 
 fn voice() -> Voice {
     Voice { tool: cluster_configuration::command_name!("page"), classic: false }
 }
 
-/// How often a file is checked for changes.
-const INTERVAL: Duration = Duration::from_millis(100);
 /// Changes within this time are shown together.
 const TOGETHER: Duration = Duration::from_millis(10);
 /// An unchanged CIB is shown again after this time, because rules depend on the date.
@@ -76,12 +73,10 @@ pub struct Arguments {
 
 #[derive(Debug, thiserror::Error)]
 enum Error {
-    #[error("--corosync-conf does not apply to a report")]
-    VotesOfReport,
     #[error(transparent)]
     Votes(#[from] cluster_operations::votes::Error),
-    #[error("{}", reason(.0))]
-    Input(#[from] input::InputError),
+    #[error(transparent)]
+    Input(#[from] understudy_policy::page::Error),
     #[error(transparent)]
     File(#[from] FileError),
     #[error("{}: {error}", path.display())]
@@ -108,7 +103,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 fn serve(arguments: &Arguments) -> Result<(), Error> {
     let mut access = access(arguments)?;
     let board = match &arguments.cib {
-        Some(path) => open(path, &arguments.votes)?,
+        Some(path) => understudy_policy::page::open(&Native, path, &arguments.votes)?,
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(
@@ -135,8 +130,7 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
         }
     };
     let server = Server::bind(arguments.listen, access, board)?;
-    let scheme = if arguments.certificate.is_some() { "https" } else { "http" };
-    anstream::println!("{scheme}://{}/", server.address());
+    anstream::println!("{}", server.url());
     server.run();
     Ok(())
 }
@@ -149,41 +143,11 @@ fn with_node(board: Board, arguments: &Arguments) -> Board {
     board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
 }
 
-fn open(path: &Path, votes: &VotesArguments) -> Result<Arc<Board>, Error> {
-    let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
-    if let Some(report) = report::open(path).map_err(FileError::at(path))? {
-        if votes.given()?.is_some() {
-            return Err(Error::VotesOfReport);
-        }
-        return Ok(Arc::new(with_report(board, report)));
-    }
-    // What is wrong with a file is said at once.
-    let time = changed_at(path);
-    show_file(&board, path, votes)?;
-    let board = Arc::new(board);
-    let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
-    thread::spawn(move || follow_file(&shown, &path, &votes, time));
-    Ok(board)
-}
-
 fn log_fault(fault: Option<&page::Fault>) {
     match fault {
         Some(fault) => eprintln!("{}: health checks fail: {fault}", voice().tool),
         None => eprintln!("{}: this node has quorum", voice().tool),
     }
-}
-
-fn with_report(board: Board, Report { inputs, records, warnings, .. }: Report) -> Board {
-    warnings.iter().for_each(|warning| eprintln!("{}: {warning}", voice().tool));
-    let listed = inputs
-        .iter()
-        .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
-    let incident = Incident::new(listed.collect(), move |index| {
-        prepare(inputs[index].content().map_err(|error| input::cause(&error))?)
-            .map_err(|error| error.to_string())
-    });
-    let none = "this report has no records of events, which only `understudy report` collects";
-    board.with_incident(incident).with_records(move || records.clone().ok_or(none.to_owned()))
 }
 
 fn access(arguments: &Arguments) -> Result<Access, Error> {
@@ -220,46 +184,6 @@ fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
         let seen = glance.seen.filter(|_| sees_all && glance.contact == Contact::Present);
         let is_open = seen.is_some_and(|seen| !acl::is_enabled(&seen.cib, now()));
         authority.access_of_user(user).is_some_and(|access| access.privileged || is_open)
-    }
-}
-
-fn show_file(board: &Board, path: &Path, votes: &VotesArguments) -> Result<(), Error> {
-    let (bytes, assumed) = input::read_with_environment(voice(), Some(path))?;
-    let cib = prepare(bytes)?;
-    let environment = votes.complete(assumed, &cib)?;
-    let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
-    board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));
-    Ok(())
-}
-
-fn prepare(bytes: Vec<u8>) -> Result<Document, Error> {
-    input::prepare(voice(), bytes, &mut |line| eprintln!("{line}")).map_err(Error::Input)
-}
-
-fn reason(error: &input::InputError) -> String {
-    let text = error.text(voice()).unwrap_or_default();
-    text.trim_start_matches(voice().tool).trim_start_matches(": ").to_owned()
-}
-
-fn local_time(epoch: i64) -> Option<DateTime> {
-    let offset = jiff::tz::TimeZone::system().to_offset(jiff::Timestamp::from_second(epoch).ok()?);
-    Some(DateTime::from_epoch(epoch, offset.seconds()))
-}
-
-fn changed_at(path: &Path) -> Option<SystemTime> {
-    std::fs::metadata(path).and_then(|file| file.modified()).ok()
-}
-
-fn follow_file(board: &Board, path: &Path, votes: &VotesArguments, mut shown: Option<SystemTime>) {
-    loop {
-        thread::sleep(INTERVAL);
-        let time = changed_at(path);
-        if time != shown {
-            shown = time;
-            if let Err(reason) = show_file(board, path, votes) {
-                board.lose(&reason.to_string());
-            }
-        }
     }
 }
 

@@ -10,11 +10,13 @@ use cluster_configuration::directories::local_state;
 use cluster_configuration::program;
 use cluster_infrastructure::Environment;
 use cluster_operations::pipeline::{Error, Event, Events, Options, Outcome};
+use cluster_operations::votes;
 use serde_json::json;
+use understudy_policy::policy::text;
 
 use crate::arguments::duration;
 use crate::interrupt::{self, Interrupt};
-use crate::{policy, source, votes};
+use crate::source;
 
 #[derive(Debug, Args)]
 pub(crate) struct Common {
@@ -62,7 +64,7 @@ impl Common {
             let text = match event {
                 Event::Forecast(new) => {
                     forecast = json!(new);
-                    policy::effects(new)
+                    text::effects(new)
                 }
                 Event::Note(note) => {
                     notes.push(note.clone());

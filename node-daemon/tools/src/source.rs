@@ -1,31 +1,26 @@
 //! The CIB a tool works on: a file, or the cluster's.
 
-use std::fs::OpenOptions;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use cib_model::model::CibVersion;
-use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
-use cib_model::{Document, schema, validate};
+use cib_model::Document;
+use cib_model::operation::{CallOptions, Operation, Request};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
-use cluster_files::AtomicFile;
 use cluster_ipc::parts::MessageError;
-use cluster_ipc::server::groups_of;
+use cluster_policy::Store;
+use understudy_policy::cib_file::{FileCib, plain_file, variable};
+use understudy_policy::host::Connection;
 
 pub use cluster_client::cib::Call;
 pub use cluster_client::now;
-pub use cluster_operations::input::{LARGEST, cause, read};
+pub use cluster_operations::input::{cause, read};
+pub use understudy_policy::cib_file::{USER_VARIABLE, shadow, write};
+pub use understudy_policy::host::Failure;
 
 use super::exit;
+use super::host::Native;
 
-/// Names a file to be used instead of the cluster's CIB.
-const FILE_VARIABLE: &str = "CIB_file";
-/// Names a copy of the CIB, made by `crm_shadow`, to be used instead; it comes first.
-const SHADOW_VARIABLE: &str = "CIB_shadow";
-/// Names the user on whose behalf files are read and changed, as far as their access control lets it.
-pub(crate) const USER_VARIABLE: &str = "CIB_user";
 /// Name a cluster that Pacemaker's tools reach over TCP.
 const REMOTE_VARIABLES: [&str; 2] = ["CIB_server", "CIB_port"];
 /// Names the directory of such copies.
@@ -33,85 +28,26 @@ const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";
 /// Where root and the cluster's user have them otherwise, as the classic tools do.
 const SHADOW_DIRECTORY: &str = "/var/lib/pacemaker/cib";
 
-/// An error in accessing the CIB, or a request that it rejected.
-#[derive(Debug)]
-pub struct Failure {
-    /// Negative code of the CIB manager.
-    pub code: i32,
-    /// The XML returned with the error.
-    pub output: Option<Box<Document>>,
-}
-
-impl Failure {
-    fn of(code: i32) -> Failure {
-        Failure { code, output: None }
-    }
-
-    /// The error message, as Pacemaker's tools print it.
-    pub fn text(&self) -> &'static str {
-        exit::text_of_cib(self.code)
-    }
-
-    /// The tool's exit code for this error.
-    pub fn exit(&self) -> u8 {
-        exit::of_cib(self.code)
-    }
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Failure {
-        log::debug!("{error}");
-        Failure::of(match error {
-            ClientError::Timeout(_) => -62,
-            ClientError::Message(MessageError::TooLong { .. }) => -90,
-            _ => -107,
-        })
-    }
-}
-
-impl From<CibError> for Failure {
-    fn from(error: CibError) -> Failure {
-        match error {
-            CibError::Connection(error) => error.into(),
-            CibError::Refused { code, output, .. } => Failure { code, output },
-            CibError::Senseless => Failure::of(-71),
-        }
-    }
+fn disconnected(error: ClientError) -> Failure {
+    log::debug!("{error}");
+    Failure::of(match error {
+        ClientError::Timeout(_) => -62,
+        ClientError::Message(MessageError::TooLong { .. }) => -90,
+        _ => -107,
+    })
 }
 
 /// See the [module](self).
 pub enum Source {
     /// A file that `CIB_file` or `CIB_shadow` names.
-    File(FileCib),
+    File(FileCib<'static>),
     /// The live CIB, through this node's CIB manager.
     Live(Box<Cib>),
-}
-
-/// A CIB that is read from a file, changed in memory and then saved.
-pub struct FileCib {
-    path: PathBuf,
-    document: Document,
-    changed: bool,
-    user: Option<String>,
 }
 
 /// The file to use instead of the cluster's CIB, if one is named: a shadow copy, or any other.
 pub fn file() -> Option<PathBuf> {
     shadow().map(|name| shadow_file(&name)).or_else(plain_file)
-}
-
-/// The file that stands for the cluster, whatever copy is worked on.
-fn plain_file() -> Option<PathBuf> {
-    variable(FILE_VARIABLE).map(PathBuf::from)
-}
-
-fn variable(name: &str) -> Option<std::ffi::OsString> {
-    std::env::var_os(name).filter(|value| !value.is_empty())
-}
-
-/// The name of the shadow copy that is worked on.
-pub fn shadow() -> Option<String> {
-    variable(SHADOW_VARIABLE).map(|name| name.to_string_lossy().into_owned())
 }
 
 /// Where a shadow copy is.
@@ -127,31 +63,16 @@ pub fn shadow_file(name: &str) -> PathBuf {
     directory.join(format!("shadow.{name}"))
 }
 
-/// On whose behalf files are read and changed, if it matters.
-fn user() -> Option<String> {
-    variable(USER_VARIABLE).map(|name| name.to_string_lossy().into_owned())
-}
-
-/// Filters a CIB file by the ACLs of the user on whose behalf it is read.
-///
-/// # Errors
-/// When the user may read none of it.
-pub fn visible(document: Document) -> Result<Document, Failure> {
-    match user() {
-        None => Ok(document),
-        user => {
-            let file = FileCib { path: PathBuf::new(), document, changed: false, user };
-            Source::File(file).legible()
-        }
-    }
-}
-
-/// Prints the CIB manager's reason, which a [`Failure`] does not carry.
+/// Prints the CIB manager's reason, which the messages of Pacemaker's tools leave out.
 fn explained(error: CibError) -> Failure {
-    if let CibError::Refused { reason: Some(reason), .. } = &error {
-        eprintln!("{reason}");
+    match error {
+        CibError::Connection(error) => disconnected(error),
+        CibError::Refused { code, reason, output } => {
+            reason.inspect(|reason| eprintln!("{reason}"));
+            Failure { output, ..Failure::of(code) }
+        }
+        CibError::Senseless => Failure::of(-71),
     }
-    error.into()
 }
 
 /// Refuses to use the local cluster when the environment names another: the user means that one.
@@ -171,7 +92,9 @@ pub fn require_local(program: &str) -> Result<(), u8> {
 
 fn live(program: &str) -> Result<Source, Failure> {
     require_local(program).map_err(|_| Failure::of(-107))?;
-    Ok(Source::Live(Box::new(Cib::connect(&Place::from_environment(), program)?)))
+    Ok(Source::Live(Box::new(
+        Cib::connect(&Place::from_environment(), program).map_err(explained)?,
+    )))
 }
 
 impl Source {
@@ -189,7 +112,7 @@ impl Source {
     /// As for [`Source::open`].
     pub fn open_named(named: Option<&str>, program: &str) -> Result<Source, Failure> {
         match named.map(PathBuf::from).or_else(file) {
-            Some(path) => FileCib::open(path).map(Source::File),
+            Some(path) => FileCib::open(&Native, path).map(Source::File),
             None => live(program),
         }
     }
@@ -200,7 +123,7 @@ impl Source {
     /// As for [`Source::open`].
     pub fn open_original(program: &str) -> Result<Source, Failure> {
         match plain_file() {
-            Some(path) => FileCib::open(path).map(Source::File),
+            Some(path) => FileCib::open(&Native, path).map(Source::File),
             None => live(program),
         }
     }
@@ -229,7 +152,12 @@ impl Source {
         call: &Call<'_>,
     ) -> Result<Option<Document>, Failure> {
         match self {
-            Source::File(file) => file.call(operation, call),
+            Source::File(file) => file.call(Request {
+                section: call.section.map(str::to_owned),
+                options: CallOptions(call.options),
+                data: call.data.clone(),
+                ..Request::new(operation)
+            }),
             Source::Live(live) => live.call(operation, call).map_err(explained),
         }
     }
@@ -240,8 +168,8 @@ impl Source {
     /// As the CIB manager says.
     pub fn apply(&mut self, edits: &[Edit]) -> Result<(), Failure> {
         match self {
-            Source::File(file) => {
-                edits.iter().try_for_each(|edit| file.call(edit.operation, &edit.call()).map(drop))
+            Source::File(_) => {
+                edits.iter().try_for_each(|edit| self.call(edit.operation, &edit.call()).map(drop))
             }
             Source::Live(live) => live.apply(edits).map_err(explained),
         }
@@ -253,7 +181,7 @@ impl Source {
     /// When the CIB manager returns an error.
     pub fn whole(&mut self) -> Result<Document, Failure> {
         match self {
-            Source::File(file) if file.user.is_none() => Ok(file.document.clone()),
+            Source::File(file) => file.whole(),
             _ => self.call(Operation::Query, &Call::default())?.ok_or_else(|| Failure::of(-71)),
         }
     }
@@ -271,113 +199,42 @@ impl Source {
     ///
     /// # Errors
     /// When it cannot be written.
-    pub fn close(self) -> std::io::Result<()> {
+    pub fn close(mut self) -> std::io::Result<()> {
+        self.save()
+    }
+}
+
+impl Connection for Source {
+    fn save(&mut self) -> std::io::Result<()> {
         match self {
-            Source::File(file) if file.changed => file.save(),
-            _ => Ok(()),
+            Source::File(file) => file.save(),
+            Source::Live(_) => Ok(()),
         }
     }
 }
 
-impl FileCib {
-    fn open(path: PathBuf) -> Result<FileCib, Failure> {
-        let text = read(&path).map_err(|error| {
-            log::debug!("{}: {error}", path.display());
-            Failure::of(-6)
-        })?;
-        let mut document = Document::parse_bytes(&text).map_err(|_| Failure::of(-203))?;
-        let schema = schema::claimed(&document).map_err(|_| Failure::of(-203))?;
-        if document.root().name() == "cib" && document.root().child("status").is_none() {
-            let root = document.root_id();
-            document.append_element(root, "status");
-        }
-        if !validate::conforms(&document, schema) {
-            return Err(Failure::of(-203));
-        }
-        Ok(FileCib { path, document, changed: false, user: user() })
+impl Store for Source {
+    fn is_live(&self) -> bool {
+        Source::is_live(self)
     }
 
-    fn call(&mut self, operation: Operation, call: &Call<'_>) -> Result<Option<Document>, Failure> {
-        let request = Request {
-            section: call.section.map(str::to_owned),
-            options: CallOptions(call.options | CallOptions::NO_MTIME.0),
-            data: call.data.clone(),
-            user: self.user.clone(),
-            ..Request::new(operation)
-        };
-        let groups = self.user.as_deref().map(groups_of).unwrap_or_default();
-        let groups: Vec<&str> = groups.iter().map(String::as_str).collect();
-        let context = Context { now: now(), groups: &groups, ..Context::default() };
-        let outcome = process(&self.document, &request, &context);
-        match outcome.document {
-            Some(document) => self.document = document,
-            None if outcome.result.is_ok() && operation == Operation::Replace => {
-                self.count(&call.data)
-            }
-            None => {}
-        }
-        match outcome.result {
-            Ok(()) => {
-                self.changed |= operation.modifies();
-                Ok(outcome.output)
-            }
-            Err(error) => Err(Failure {
-                code: OperationError::code(error),
-                output: outcome.output.map(Box::new),
-            }),
+    fn author(&self) -> (Option<String>, Option<String>) {
+        let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).ok().flatten();
+        let node = self.is_live().then(|| crate::local_node::name("apply").ok()).flatten();
+        (user.map(|user| user.name), node)
+    }
+
+    fn query(&mut self) -> Result<Document, CibError> {
+        match self {
+            Source::Live(cib) => cib.query(),
+            Source::File(file) => file.query(),
         }
     }
 
-    /// What was replaced by the same has a new version nevertheless, as from the classic tools: an object
-    /// of the configuration a new epoch, a whole section another number of updates.
-    fn count(&mut self, data: &Option<Document>) {
-        let Some(name) = data.as_ref().map(|data| data.root().name()) else { return };
-        let version = CibVersion::of(self.document.root(), 0);
-        let root = self.document.root_id();
-        let changes = match name {
-            "cib" => return,
-            "configuration" | "status" => [("num_updates", version.num_updates + 1)].to_vec(),
-            _ => [("epoch", version.epoch + 1), ("num_updates", 0)].to_vec(),
-        };
-        for (name, value) in changes {
-            self.document.set_attribute(root, name, &value.to_string());
+    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+        match self {
+            Source::Live(cib) => Store::patch(&mut **cib, patch),
+            Source::File(file) => file.patch(patch),
         }
     }
-
-    /// Replaces the file as a whole, so that nobody finds half of it.
-    fn save(self) -> std::io::Result<()> {
-        let text = self.document.to_xml();
-        let bytes = if is_compressed(&self.path) {
-            let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-            encoder.write_all(text.as_bytes())?;
-            encoder.finish()?
-        } else {
-            text.into_bytes()
-        };
-        // Programs such as `pcs -f` keep the file open and read it again: it must stay the same one.
-        let mut file = OpenOptions::new().write(true).open(&self.path)?;
-        file.write_all(&bytes)?;
-        if file.metadata()?.is_file() {
-            file.set_len(bytes.len() as u64)?;
-            file.sync_all()?;
-        }
-        Ok(())
-    }
-}
-
-/// Replaces a file atomically, preserving its owner and permissions. A new file is accessible to its owner only.
-///
-/// # Errors
-/// When the file cannot be written or renamed.
-pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    // A pipe or device is written to, and a link stays a link.
-    match std::fs::metadata(path) {
-        Ok(old) if !old.is_file() => std::fs::write(path, bytes),
-        Ok(old) => AtomicFile::new(&path.canonicalize()?).like(&old).write(bytes),
-        Err(_) => AtomicFile::new(path).write(bytes),
-    }
-}
-
-fn is_compressed(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "bz2")
 }

@@ -235,7 +235,7 @@ fn fail(failure: &Failure, out: &mut Output) -> u8 {
 fn query(matches: &ArgMatches, subject: &Subject, found: &[Setting], out: &mut Output) -> u8 {
     let shown: Vec<(&str, &str)> = match (found, text(matches, "default"), &subject.selector.name) {
         ([], Some(default), Some(name)) => vec![(name.as_str(), default)],
-        ([], ..) => return fail(&Failure { code: -6, output: None }, out),
+        ([], ..) => return fail(&Failure::of(-6), out),
         (found, ..) => found.iter().map(|s| (s.name.as_str(), s.value.as_str())).collect(),
     };
     for (name, value) in shown {

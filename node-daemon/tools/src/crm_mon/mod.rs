@@ -1,7 +1,7 @@
 //! `crm_mon`: the status of a cluster, once or as it changes.
 
 mod daemon;
-pub(crate) mod document;
+mod document;
 mod external;
 mod fencing;
 mod live;

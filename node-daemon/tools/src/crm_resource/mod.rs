@@ -176,7 +176,7 @@ fn look(
     let cib = source.legible()?;
     let mut current = cib.clone();
     if schema::upgrade(&mut current).is_err() {
-        return Err(Failure { code: -203, output: None });
+        return Err(Failure::of(-203));
     }
     let display = Display { inactive: true, rsc_only: true, ..Display::monitor() };
     let alone = monitor(&current, source::now(), &display);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cib_model::configuration::OnConflict;
 use clap::{Args, ValueEnum};
 
-use crate::arguments::duration;
+use crate::duration::duration;
 
 /// Options of `export`.
 #[derive(Debug, Clone, Args)]
@@ -25,7 +25,7 @@ pub struct ExportArguments {
 }
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct PolicyArguments {
+pub struct PolicyArguments {
     /// The policy: TOML, or the XML of a CIB or of its configuration; - is standard input
     pub file: PathBuf,
     #[command(flatten)]
@@ -33,7 +33,7 @@ pub(super) struct PolicyArguments {
 }
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct CheckArguments {
+pub struct CheckArguments {
     /// Accept a finding for this run; unlike a [[suppress]] table, it is not stored
     #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
     pub suppress: Vec<(String, String)>,
@@ -123,7 +123,7 @@ impl ConflictArguments {
 }
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct CommitArguments {
+pub struct CommitArguments {
     /// Do not ask for confirmation
     #[arg(short, long, alias = "auto-approve")]
     pub(super) yes: bool,

@@ -2,34 +2,23 @@
 
 mod arguments;
 pub mod input;
-mod machine;
 mod profile;
+mod structured;
 
-pub use arguments::{Arguments, Format};
+pub use arguments::{ABOUT, Arguments, Format};
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 
 use cib_model::{DateTime, Document};
-use clap::{CommandFactory, FromArgMatches, Parser};
-use jiff::tz::TimeZone;
 use policy_engine::Options;
 use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
-use crate::source;
+use crate::exit;
+use crate::host::Host;
+use crate::time::now;
 use input::{InputError, cause};
-
-/// Exit codes of the classic tools.
-mod exit {
-    pub const ERROR: u8 = 1;
-    pub const USAGE: u8 = 64;
-    pub const SOFTWARE: u8 = 70;
-    pub const CANNOT_CREATE: u8 = 73;
-    pub const IO: u8 = 74;
-    pub const NO_SUCH: u8 = 105;
-}
 
 /// The program name and message style of a run.
 #[derive(Debug, Clone, Copy)]
@@ -40,61 +29,17 @@ pub struct Voice {
     pub classic: bool,
 }
 
-/// The command line of `crm_simulate`.
-#[derive(Parser)]
-#[command(name = "crm_simulate", version, disable_version_flag = true, about = arguments::ABOUT)]
-#[command(args_override_self = true)]
-struct Tool {
-    #[command(flatten)]
-    arguments: Arguments,
-    /// Print version
-    #[arg(short = '$', long, action = clap::ArgAction::Version)]
-    version: Option<bool>,
-    /// Print help
-    #[arg(short = '?', long, hide = true, action = clap::ArgAction::Help)]
-    #[arg(aliases = ["help-source", "help-operation", "help-operations", "help-synthetic", "help-artifact", "help-output"])]
-    help_all: Option<bool>,
-    #[arg(hide = true)]
-    ignored: Vec<OsString>,
+impl Voice {
+    /// For a subcommand of the host's binary. It leaks the name, because the released field is `'static`.
+    #[doc(hidden)]
+    pub fn of(host: &dyn Host, command: &str) -> Voice {
+        Voice { tool: format!("{} {command}", host.program()).leak(), classic: false }
+    }
 }
 
-/// The options of `crm_simulate`.
-pub fn command() -> clap::Command {
-    Tool::command()
-}
-
-/// Runs as `crm_simulate`, which ignores arguments that are no options.
-pub fn main_as_tool(args: Vec<OsString>) -> ExitCode {
-    let given = match crate::commands::parse(Tool::command(), &args) {
-        Ok(given) => given,
-        Err(code) => return ExitCode::from(code),
-    };
-    let Ok(tool) = Tool::from_arg_matches(&given) else { return ExitCode::from(exit::USAGE) };
-    let arguments = Arguments { input: None, ..tool.arguments }.with_last_source(&given);
-    start(Voice { tool: "crm_simulate", classic: true }, &arguments)
-}
-
-/// Now, with the local offset from UTC.
-pub fn now() -> DateTime {
-    let now = jiff::Timestamp::now();
-    DateTime::from_epoch(now.as_second(), local_zone().to_offset(now).seconds())
-}
-
-/// The zone of this machine. Unless `TZ` names another, one file says all that is needed of it: to find out
-/// its name too, all zones there are would be looked through.
-fn local_zone() -> TimeZone {
-    let file = || TimeZone::tzif("local", &std::fs::read("/etc/localtime").ok()?).ok();
-    let own = if std::env::var_os("TZ").is_none() { file() } else { None };
-    own.unwrap_or_else(TimeZone::system)
-}
-
-/// Runs with arguments; `tool` is the name in messages.
-pub fn run(tool: &'static str, arguments: Arguments) -> ExitCode {
-    start(Voice { tool, classic: false }, &arguments)
-}
-
-fn start(voice: Voice, arguments: &Arguments) -> ExitCode {
-    match execute(voice, arguments) {
+/// Runs the simulation and prints its result.
+pub fn run(host: &dyn Host, voice: Voice, arguments: &Arguments) -> ExitCode {
+    match execute(host, voice, arguments) {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
             if let Some(text) = failure.text {
@@ -105,7 +50,7 @@ fn start(voice: Voice, arguments: &Arguments) -> ExitCode {
     }
 }
 
-/// What ends a run early.
+/// An error that aborts a run.
 struct Failure {
     code: u8,
     text: Option<String>,
@@ -118,7 +63,7 @@ impl Failure {
 }
 
 impl Voice {
-    /// A failure that the classic tool shows by its exit code only.
+    /// A failure that `crm_simulate` reports by its exit code only.
     fn quietly(self, code: u8, text: String) -> Failure {
         Failure { code, text: (!self.classic).then_some(text) }
     }
@@ -128,21 +73,21 @@ impl Voice {
     }
 }
 
-fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
+fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
     let tool = voice.tool;
     if arguments.input.is_some() && arguments.xml_file.is_some() {
         let text = format!("{tool}: Two inputs: name the CIB once, with or without --xml-file");
         return Err(Failure::new(exit::USAGE, text));
     }
     if let Some(directory) = &arguments.profile {
-        return profile::run(voice, directory, arguments.repeat, now())
+        return profile::run(host, voice, directory, arguments.repeat, now())
             .map_err(|text| voice.quietly(exit::NO_SUCH, text));
     }
     let date = match &arguments.set_datetime {
         None => None,
         Some(text) => match DateTime::parse(text, now()) {
             Ok(date) => Some((text.clone(), date)),
-            // The classic tool goes by the clock then.
+            // Pacemaker's crm_simulate falls back to the clock.
             Err(_) if voice.classic => Some((text.clone(), now())),
             Err(error) => {
                 let text = format!("{tool}: Invalid value for --set-datetime: {error}");
@@ -153,11 +98,11 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
     let failure = |error| voice.input(error);
     let mut warn = |line: &str| eprintln!("{line}");
     let document = if arguments.live() {
-        let document = input::read_live(voice).map_err(failure)?;
+        let document = input::read_live(host, voice).map_err(failure)?;
         input::complete(voice, document, &mut warn).map_err(failure)?
     } else {
         let text = input::read(voice, arguments.file()).map_err(failure)?;
-        input::prepare(voice, text, &mut warn).map_err(failure)?
+        input::prepare(host, voice, text, &mut warn).map_err(failure)?
     };
     let mut request = request(arguments, date);
     // Events on the running cluster ask what would follow, as they do with a file.
@@ -170,8 +115,8 @@ fn execute(voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
         return explain(tool, arguments, document, &request);
     }
     let report = policy_engine::simulate::run(document, &request);
-    let finished = finish(voice, arguments, &report);
-    // The process ends now: taking a large report apart would be a waste of time.
+    let finished = finish(host, voice, arguments, &report);
+    // The process exits now, and dropping a large report is slow.
     std::mem::forget(report);
     finished
 }
@@ -268,13 +213,18 @@ fn explain(
     Ok(0)
 }
 
-/// Writes what was asked for, then everything printed.
-fn finish(voice: Voice, a: &Arguments, report: &SimulationReport) -> Result<u8, Failure> {
+/// Prints the result and saves the artifacts.
+fn finish(
+    host: &dyn Host,
+    voice: Voice,
+    a: &Arguments,
+    report: &SimulationReport,
+) -> Result<u8, Failure> {
     let tool = voice.tool;
     let text = match a.output_as {
         Format::Text => report.text.clone(),
-        Format::Xml => machine::xml(tool, a, report),
-        Format::Json => machine::json(report),
+        Format::Xml => structured::xml(tool, a, report),
+        Format::Json => structured::json(report),
         Format::None => String::new(),
     };
     let destination = a.output_to.as_deref().unwrap_or(Path::new("-"));
@@ -302,8 +252,8 @@ fn finish(voice: Voice, a: &Arguments, report: &SimulationReport) -> Result<u8, 
     if let (Some(path), Some(document)) = (&a.save_input, &saved.input) {
         create(path, document.to_xml())?;
     }
-    // What stands for a cluster is changed in place, a cluster itself is not.
-    let stand_in = if a.live() { source::file() } else { None };
+    // `CIB_file` is changed in place, but a live CIB is not.
+    let stand_in = if a.live() { host.cib_file() } else { None };
     let input = stand_in.as_deref().or(a.file()).filter(|_| a.in_place);
     if let (Some(path), Some(document)) = (input.or(a.save_output.as_deref()), &saved.output) {
         create(path, document.to_xml())?;

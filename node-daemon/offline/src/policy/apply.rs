@@ -12,29 +12,32 @@ use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
 use super::{CommandError, connect, finish, show, text};
+use crate::host::Host;
 use crate::interrupt;
-use crate::source::{self, Source};
+use crate::time::now;
 
 /// Shows the plan, asks, commits it and reports the outcome.
-pub fn apply(arguments: &ApplyArguments) -> ExitCode {
+pub fn apply(host: &dyn Host, arguments: &ApplyArguments) -> ExitCode {
     let ApplyArguments { policy: input, conflicts, commit } = arguments;
-    let apply = |policy| run(&policy, input, conflicts.action(), commit, &repeated(input));
-    finish("apply", input.load().and_then(apply))
+    let apply =
+        |policy| run(host, &policy, input, conflicts.action(), commit, &repeated(host, input));
+    finish(host, "apply", input.load().and_then(apply))
 }
 
 /// `resume` is the command line that finishes the change if this process dies.
-pub(super) fn run(
+pub fn run(
+    host: &dyn Host,
     policy: &Policy,
     input: &PolicyArguments,
     on_conflict: OnConflict,
     arguments: &CommitArguments,
     resume: &[String],
 ) -> Result<ExitCode, CommandError> {
-    let (mut source, current) = connect()?;
+    let (mut source, current) = connect(host)?;
     if arguments.trial.is_some() && !source.is_live() {
         return Err(CommandError::TrialOnFile);
     }
-    let plan = input.plan(policy, &current, source.is_live(), on_conflict)?;
+    let plan = input.plan(host, policy, &current, source.is_live(), on_conflict)?;
     show(&plan);
     plan.check_applicable(arguments.trial.is_some())?;
     if !plan.verification.passes() && !arguments.force {
@@ -60,7 +63,7 @@ pub(super) fn run(
     if !arguments.yes && !interrupt::confirm("Apply this plan?") {
         return Err(CommandError::NotConfirmed);
     }
-    let applied = commit(&plan, &mut source, arguments, resume)?;
+    let applied = commit(&plan, &mut *source, arguments, resume)?;
     match arguments.trial {
         Some(time) => println!(
             "\nApplied on trial. The cluster reverts it at the first failure, or in {time:?} unless everything is running."
@@ -69,23 +72,23 @@ pub(super) fn run(
     }
     if !source.is_live() {
         return source
-            .close()
+            .save()
             .map(|()| ExitCode::SUCCESS)
             .map_err(|error| CommandError::Io("save the CIB", error));
     }
-    match applied.wait(&mut source, arguments.timeout).map_err(CommandError::UnknownOutcome)? {
+    match applied.wait(&mut *source, arguments.timeout).map_err(CommandError::UnknownOutcome)? {
         Outcome::Running => {
             println!("The cluster is idle, and all resources run as planned.");
             Ok(ExitCode::SUCCESS)
         }
-        outcome => Err(CommandError::Outcome(outcome)),
+        outcome => Err(CommandError::Outcome { outcome, program: host.program() }),
     }
 }
 
 /// A signal undoes the stop stage. A second one, or one after the commit, ends the process.
 fn commit(
     plan: &Plan,
-    source: &mut Source,
+    source: &mut dyn Store,
     arguments: &CommitArguments,
     resume: &[String],
 ) -> Result<Applied, CommandError> {
@@ -98,7 +101,7 @@ fn commit(
     let is_cancelled = || signalled.load(Ordering::Relaxed);
     let mut options = ApplyOptions::default();
     (options.trial, options.stop_timeout) = (arguments.trial, arguments.timeout);
-    (options.utc_offset, options.is_cancelled) = (source::now().offset(), &is_cancelled);
+    (options.utc_offset, options.is_cancelled) = (now().offset(), &is_cancelled);
     let node = source.author().1.unwrap_or_default();
     options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (node, it));
     if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
@@ -110,7 +113,7 @@ fn commit(
 }
 
 /// This command line, valid in any directory; empty if the policy came from a pipe.
-fn repeated(input: &PolicyArguments) -> Vec<String> {
+fn repeated(host: &dyn Host, input: &PolicyArguments) -> Vec<String> {
     let Some(path) = input.file.canonicalize().ok().filter(|path| path.is_file()) else {
         return Vec::new();
     };
@@ -118,5 +121,5 @@ fn repeated(input: &PolicyArguments) -> Vec<String> {
         .skip(1)
         .map(|word| if word == input.file { path.clone().into() } else { word });
     let words = words.map(|word| word.to_string_lossy().into_owned());
-    [cluster_configuration::program::name().to_owned()].into_iter().chain(words).collect()
+    [host.program().to_owned()].into_iter().chain(words).collect()
 }

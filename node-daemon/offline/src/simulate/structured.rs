@@ -1,8 +1,8 @@
-//! Output for programs: XML as `crm_simulate` writes it, and JSON.
+//! Structured output: XML as `crm_simulate` writes it, and JSON.
 
 use super::Arguments;
-use crate::crm_mon::document;
-use crate::{exit, output};
+use crate::exit;
+use crate::xml::{details, result};
 use cib_model::{Document, ElementId};
 use policy_engine::report::monitor::Details;
 use policy_engine::report::snapshot::{ResourceStatus, Snapshot};
@@ -51,7 +51,7 @@ pub fn xml(tool: &str, arguments: &Arguments, report: &SimulationReport) -> Stri
         End::Inconsistent(_) => exit::SOFTWARE,
     };
     let body: String = out.root().children().map(|part| part.to_xml_at(1)).collect();
-    output::result(&request.join(" "), &body, &report.errors, code)
+    result(&request.join(" "), &body, &report.errors, code)
 }
 
 /// Nodes and resources, without descriptions.
@@ -65,14 +65,14 @@ fn snapshot(out: &mut Document, parent: ElementId, status: &Snapshot) {
 fn details(a: &Arguments, details: Option<&Details>, out: &mut Document, list: ElementId) {
     let Some(details) = details else { return };
     if a.show_attrs {
-        document::node_attributes(details, out, list);
+        details::node_attributes(details, out, list);
     }
     if a.show_failcounts {
         if !details.histories.is_empty() {
             let history = element(out, list, "node_history", &[]);
-            document::histories(details, false, out, history);
+            details::histories(details, false, out, history);
         }
-        document::failures(details, out, list);
+        details::failures(details, out, list);
     }
 }
 

@@ -68,6 +68,12 @@ pub struct Invocation {
     pub(super) votes: crate::votes::VotesArguments,
 }
 
+impl From<Arguments> for Invocation {
+    fn from(arguments: Arguments) -> Invocation {
+        Invocation { arguments, live_check: false, votes: Default::default() }
+    }
+}
+
 impl Arguments {
     /// The input file, if it is not standard input.
     pub fn file(&self) -> Option<&Path> {

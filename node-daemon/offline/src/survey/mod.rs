@@ -8,8 +8,10 @@ mod table;
 
 pub use arguments::{Arguments, Invocation};
 
+use crate::host::Host;
 use crate::progress::with_progress;
-use crate::simulate::{Voice, input, now};
+use crate::simulate::{Voice, input};
+use crate::time::now;
 use cluster_infrastructure::Environment;
 use findings::Findings;
 use policy_engine::forecast::infrastructure::Basis;
@@ -21,62 +23,51 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-fn voice() -> Voice {
-    Voice { tool: cluster_configuration::command_name!("survey"), classic: false }
-}
-
 /// Why there is no survey.
 #[derive(Debug, thiserror::Error)]
 enum SurveyError {
-    #[error("{}", .0.text(voice()).unwrap_or_default())]
+    #[error(transparent)]
     Input(#[from] input::InputError),
-    #[error("{tool}: --threads: {0}", tool = voice().tool)]
+    #[error("--threads: {0}")]
     Threads(#[from] rayon::ThreadPoolBuildError),
-    #[error("{tool}: --domain: {0}", tool = voice().tool)]
+    #[error("--domain: {0}")]
     Domain(#[from] UnknownDomain),
-    #[error("{tool}: nothing to survey: no {0} is up or active", tool = voice().tool)]
+    #[error("nothing to survey: no {0} is up or active")]
     Nothing(&'static str),
-    #[error("{tool}: {0}", tool = voice().tool)]
-    Votes(cluster_operations::votes::Error),
-    #[error("{tool}: could not write '{path}': {reason}", tool = voice().tool)]
+    #[error("{0}")]
+    Votes(cluster_input::votes::Error),
+    #[error("could not write '{path}': {reason}")]
     Output { path: String, reason: std::io::Error },
-    #[error("{tool}: could not write JSON: {0}", tool = voice().tool)]
+    #[error("could not write JSON: {0}")]
     Json(#[from] serde_json::Error),
 }
 
-/// Makes the survey and shows it.
-pub fn run(arguments: &Arguments) -> ExitCode {
-    invoke(&Invocation {
-        arguments: arguments.clone(),
-        live_check: false,
-        votes: Default::default(),
-    })
-}
-
-/// The same with all options of the command line.
-pub fn invoke(invocation: &Invocation) -> ExitCode {
-    match execute(invocation) {
+/// Runs the survey and prints it.
+pub fn run(host: &dyn Host, invocation: &Invocation) -> ExitCode {
+    let voice = Voice::of(host, "survey");
+    match execute(host, voice, invocation) {
         Ok(()) => ExitCode::SUCCESS,
+        Err(SurveyError::Input(error)) => {
+            eprintln!("{}", error.text(voice).unwrap_or_default());
+            ExitCode::from(error.exit_code())
+        }
         Err(error) => {
-            eprintln!("{error}");
-            match error {
-                SurveyError::Input(input) => ExitCode::from(input.exit_code()),
-                _ => ExitCode::FAILURE,
-            }
+            eprintln!("{}: {error}", voice.tool);
+            ExitCode::FAILURE
         }
     }
 }
 
-fn execute(invocation: &Invocation) -> Result<(), SurveyError> {
+fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(), SurveyError> {
     let arguments = &invocation.arguments;
     let warn = &mut |line: &str| eprintln!("{line}");
     let (environment, document) = if invocation.live_check {
-        let document = input::complete(voice(), input::read_live(voice())?, warn)?;
-        (invocation.votes.of_cluster().map(Environment::of), document)
+        let document = input::complete(voice, input::read_live(host, voice)?, warn)?;
+        (invocation.votes.of_cluster(host).map(Environment::of), document)
     } else {
-        let (bytes, assumed) = input::read_with_environment(voice(), arguments.file())?;
-        let document = input::prepare(voice(), bytes, warn)?;
-        (invocation.votes.complete(assumed, &document), document)
+        let (bytes, assumed) = input::read_with_environment(voice, arguments.file())?;
+        let document = input::prepare(host, voice, bytes, warn)?;
+        (invocation.votes.complete(host, assumed, &document), document)
     };
     let assumptions = environment.map_err(SurveyError::Votes)?.assumptions();
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use cib_model::Document;
 use clap::Args;
-use cluster_configuration::directories::local_state;
 use cluster_infrastructure::{Environment, Votes};
-pub use cluster_operations::votes::of_node;
-use cluster_operations::votes::{Error, of_file};
+use cluster_input::votes::{Error, of_file};
+
+use crate::host::Host;
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct VotesArguments {
@@ -18,13 +18,18 @@ pub struct VotesArguments {
 
 impl VotesArguments {
     /// For the cluster that runs on this node.
-    pub fn of_cluster(&self) -> Result<Option<Votes>, Error> {
-        Ok(self.given()?.or_else(|| of_node(&local_state())))
+    pub fn of_cluster(&self, host: &dyn Host) -> Result<Option<Votes>, Error> {
+        Ok(self.given()?.or_else(|| host.votes()))
     }
 
     /// For a file, which may be of any cluster. This node's votes are the last resort, if it has the same nodes.
-    pub fn complete(&self, assumed: Environment, cib: &Document) -> Result<Environment, Error> {
-        let local = || of_node(&local_state()).filter(|votes| votes.are_of(cib));
+    pub fn complete(
+        &self,
+        host: &dyn Host,
+        assumed: Environment,
+        cib: &Document,
+    ) -> Result<Environment, Error> {
+        let local = || host.votes().filter(|votes| votes.are_of(cib));
         Ok(Environment { votes: self.given()?.or(assumed.votes).or_else(local), ..assumed })
     }
 

@@ -1,19 +1,20 @@
 //! Reading and preparing the simulator's input.
 
 use super::Voice;
-pub use crate::source::cause;
-use crate::source::{self, Failure, Source, visible};
+use crate::cib_file::{visible, with_schema};
+use crate::host::{Failure, Host};
 use cib_model::Document;
 use cib_model::document::ParseLimits;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
 use cluster_infrastructure::Environment;
+pub use cluster_input::cause;
 use std::io::ErrorKind;
 use std::path::Path;
 
 /// Bounds on the input.
 const LIMITS: ParseLimits = ParseLimits {
-    bytes: source::LARGEST,
+    bytes: cluster_input::LARGEST,
     depth: 1000,
     nodes: 8_000_000,
     attributes_per_element: 4096,
@@ -108,7 +109,7 @@ pub(crate) fn read_with_environment(
             crate::policy::as_xml(path, bytes)
         }
     };
-    source::read(path).and_then(convert).map_err(|error| {
+    cluster_input::read(path).and_then(convert).map_err(|error| {
         let cause = cause(&error);
         let is_named = path != Path::new("-") && error.kind() != ErrorKind::FileTooLarge;
         let reason = if is_named { format!("{}: {cause}", path.display()) } else { cause };
@@ -118,16 +119,12 @@ pub(crate) fn read_with_environment(
 
 /// Why the running cluster's CIB cannot be had.
 fn live_reason(failure: &Failure, classic: bool) -> String {
-    if classic {
-        "Input file not available".to_owned()
-    } else {
-        format!("{}; is the cluster running on this node?", failure.text())
-    }
+    if classic { "Input file not available".to_owned() } else { failure.advice() }
 }
 
 /// Asks the running cluster for its CIB.
-pub fn read_live(voice: Voice) -> Result<Document, InputError> {
-    Source::open(voice.tool).and_then(|mut source| source.legible()).map_err(refused(voice))
+pub fn read_live(host: &dyn Host, voice: Voice) -> Result<Document, InputError> {
+    host.connect(voice.tool).map(|(_, cib)| with_schema(cib)).map_err(refused(voice))
 }
 
 fn refused(voice: Voice) -> impl Fn(Failure) -> InputError {
@@ -136,6 +133,7 @@ fn refused(voice: Voice) -> impl Fn(Failure) -> InputError {
 
 /// Parses, adds a status section, upgrades, validates. `warn` gets lines for standard error.
 pub fn prepare(
+    host: &dyn Host,
     voice: Voice,
     bytes: Vec<u8>,
     warn: &mut dyn FnMut(&str),
@@ -145,7 +143,7 @@ pub fn prepare(
         tool: voice.tool.to_owned(),
         reason: error.to_string(),
     })?;
-    complete(voice, visible(document).map_err(refused(voice))?, warn)
+    complete(voice, visible(host, document).map_err(refused(voice))?, warn)
 }
 
 /// Adds a status section, upgrades, validates. `warn` gets lines for standard error.

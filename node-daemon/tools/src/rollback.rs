@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::{eprintln, println};
@@ -12,11 +12,13 @@ use cib_model::configuration::{DifferenceKind, OnConflict, trial};
 use clap::Args;
 use cluster_configuration::{directories, program};
 use cluster_policy::history::{History, Revision, Version};
+use understudy_policy::host::Connection;
+use understudy_policy::policy::arguments::{CheckArguments, CommitArguments, PolicyArguments};
+use understudy_policy::policy::error::{CommandError, about};
+use understudy_policy::policy::{apply, connect, finish, print_json, show, text};
 
-use super::arguments::{CheckArguments, CommitArguments, PolicyArguments};
-use super::{CommandError, about, apply, connect, finish, print_json, show, text};
 use crate::arguments::StateDirectory;
-use crate::source::Source;
+use crate::host::Native;
 
 /// Changes in a row of the list before the rest is counted.
 const MOST_CHANGES: usize = 3;
@@ -61,6 +63,28 @@ enum Target {
 #[error("{0}, or `previous`")]
 struct InvalidTarget(&'static str);
 
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    #[error("failed to read {}: {error}; run this command as root on a cluster node", path.display())]
+    History { path: PathBuf, error: io::Error },
+    #[error("this node retains no such version; see `rollback --list`")]
+    NoSuchVersion,
+    #[error(
+        "the previous configuration, version {0}, did not pass its trial; name the version that you want"
+    )]
+    FailedTrial(Version),
+    #[error("the DC is reverting a change on trial, and finishes that itself")]
+    Reverting,
+}
+
+impl From<cluster_policy::Error> for Error {
+    fn from(error: cluster_policy::Error) -> Error {
+        Error::Command(error.into())
+    }
+}
+
 fn target(text: &str) -> Result<Target, InvalidTarget> {
     match text {
         "previous" => Ok(Target::Previous),
@@ -74,7 +98,7 @@ type ReadVersions<E> = fn(&Path) -> io::Result<(Vec<Document>, Vec<E>)>;
 /// Lists earlier configurations, applies one, or undoes an unfinished change.
 pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>) -> ExitCode {
     let run = || {
-        let (source, current) = connect()?;
+        let (source, current) = connect(&Native)?;
         if arguments.unfinished {
             return undo(source, &current, arguments.dry_run).map(|()| ExitCode::SUCCESS);
         }
@@ -87,7 +111,7 @@ pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>)
         }
         Ok(ExitCode::SUCCESS)
     };
-    finish("rollback", run())
+    finish(&Native, "rollback", run())
 }
 
 impl RollbackArguments {
@@ -95,10 +119,9 @@ impl RollbackArguments {
         &self,
         current: &Document,
         read: ReadVersions<impl Display>,
-    ) -> Result<History, CommandError> {
+    ) -> Result<History, Error> {
         let path = directories::existing(&self.state, "cib");
-        let (saved, damaged) =
-            read(&path).map_err(|error| CommandError::History { path, error })?;
+        let (saved, damaged) = read(&path).map_err(|error| Error::History { path, error })?;
         let mut history = History::new(current, saved)?;
         history.notes.extend(damaged.iter().map(|error| format!("skipped {error}")));
         Ok(history)
@@ -110,15 +133,15 @@ impl RollbackArguments {
         target: Target,
         current: &Document,
         is_live: bool,
-    ) -> Result<ExitCode, CommandError> {
+    ) -> Result<ExitCode, Error> {
         let revision = match target {
             Target::Previous => history.previous()?,
             Target::Version(version) => history.find(version),
         };
-        let revision = revision.ok_or(CommandError::NoSuchVersion)?;
+        let revision = revision.ok_or(Error::NoSuchVersion)?;
         let name = format!("version {}", revision.version);
         if revision.only_on_trial && matches!(target, Target::Previous) {
-            return Err(CommandError::FailedTrial(revision.version));
+            return Err(Error::FailedTrial(revision.version));
         }
         let mut policy = history.policy(revision).map_err(|error| about(name.as_ref(), error))?;
         for (code, subject) in &self.checks.suppress {
@@ -129,14 +152,16 @@ impl RollbackArguments {
         let input = PolicyArguments { file: name.into(), checks: self.checks.clone() };
         if !self.dry_run {
             return apply::run(
+                &Native,
                 &policy,
                 &input,
                 OnConflict::Keep,
                 &self.commit,
                 &repeated(revision),
-            );
+            )
+            .map_err(Error::Command);
         }
-        let plan = input.plan(&policy, current, is_live, OnConflict::Keep)?;
+        let plan = input.plan(&Native, &policy, current, is_live, OnConflict::Keep)?;
         show(&plan);
         Ok(if plan.verification.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
@@ -151,16 +176,20 @@ fn repeated(revision: &Revision) -> Vec<String> {
     [program::name().to_owned()].into_iter().chain(words).collect()
 }
 
-fn undo(mut source: Source, current: &Document, is_dry_run: bool) -> Result<(), CommandError> {
+fn undo(
+    mut source: Box<dyn Connection>,
+    current: &Document,
+    is_dry_run: bool,
+) -> Result<(), Error> {
     let mut resources = Stage::read(current).map(|stage| stage.resources).unwrap_or_default();
     if !resources.is_empty()
         && current.root().child("configuration").and_then(trial::deadline).is_some()
     {
-        return Err(CommandError::Reverting);
+        return Err(Error::Reverting);
     }
     if !is_dry_run && Stage::read(current).is_some() {
-        resources = cluster_policy::undo_stop_stage(&mut source)?;
-        source.close().map_err(|error| CommandError::Io("save the CIB", error))?;
+        resources = cluster_policy::undo_stop_stage(&mut *source)?;
+        source.save().map_err(|error| CommandError::Io("save the CIB", error))?;
     }
     match text::listed(&resources) {
         names if names.is_empty() => println!("No change is unfinished."),

@@ -168,7 +168,6 @@ pub fn summary(findings: &Findings) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulate::input;
     use cib_model::DateTime;
     use policy_engine::survey::{Survey, Surveyor};
 
@@ -184,8 +183,7 @@ mod tests {
             <node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member"/>
             <node_state id="2" uname="b" in_ccm="true" crmd="online" join="member" expected="member"/>
             </status></cib>"#;
-        let document =
-            input::prepare(crate::survey::voice(), cib.to_vec(), &mut |_| {}).expect("a valid CIB");
+        let document = cib_model::Document::parse_bytes(cib).expect("a valid CIB");
         let now = DateTime::from_epoch(1_700_000_000, 0);
         let surveyor = Surveyor::prepare(&document, now, &Survey::default());
         let outcomes =

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Whether one of [`signals`] has arrived since [`Interrupt::catch`].
 #[derive(Default)]
@@ -26,12 +26,13 @@ impl Interrupt {
 
 /// SIGINT, SIGTERM and, except under `nohup`, SIGHUP.
 pub fn signals() -> impl Iterator<Item = i32> {
+    const SIGHUP: i32 = 1;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status
         .lines()
         .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    let hangup = ignored.is_none_or(|mask| mask >> (SIGHUP - 1) & 1 == 0).then_some(SIGHUP);
-    [SIGINT, SIGTERM].into_iter().chain(hangup)
+    let is_handled = cfg!(unix) && ignored.is_none_or(|mask| mask >> (SIGHUP - 1) & 1 == 0);
+    [SIGINT, SIGTERM].into_iter().chain(is_handled.then_some(SIGHUP))
 }
 
 /// Reads the answer from standard input. The end of the input means no.

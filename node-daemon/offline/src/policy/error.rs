@@ -3,16 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cluster_policy::history::Version;
 use cluster_policy::{Error, Outcome};
 
-use crate::source::Failure;
+use crate::host::Failure;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
     #[error("{}: {error}", path.display())]
     File { path: PathBuf, error: Box<dyn std::error::Error> },
-    #[error("failed to query the CIB: {}; is the cluster running on this node?", .0.text())]
+    #[error("failed to query the CIB: {}", .0.advice())]
     Query(Failure),
     #[error("ACLs hide part of the CIB from this user")]
     HiddenByAcls,
@@ -21,7 +20,7 @@ pub enum CommandError {
     #[error(transparent)]
     Export(#[from] cib_model::configuration::Error),
     #[error(transparent)]
-    Votes(#[from] cluster_operations::votes::Error),
+    Votes(#[from] cluster_input::votes::Error),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error("failed to {0}: {1}")]
@@ -38,18 +37,8 @@ pub enum CommandError {
     NotConfirmed,
     #[error("applied, but the outcome is unknown: {0}")]
     UnknownOutcome(Error),
-    #[error("{}", describe(.0))]
-    Outcome(Outcome),
-    #[error("failed to read {}: {error}; run this command as root on a cluster node", path.display())]
-    History { path: PathBuf, error: io::Error },
-    #[error("this node retains no such version; see `rollback --list`")]
-    NoSuchVersion,
-    #[error(
-        "the previous configuration, version {0}, did not pass its trial; name the version that you want"
-    )]
-    FailedTrial(Version),
-    #[error("the DC is reverting a change on trial, and finishes that itself")]
-    Reverting,
+    #[error("{}", describe(.outcome, .program))]
+    Outcome { outcome: Outcome, program: &'static str },
 }
 
 pub fn about(path: &Path, error: impl Into<Box<dyn std::error::Error>>) -> CommandError {
@@ -68,8 +57,7 @@ pub fn with_advice(error: &Error) -> String {
     }
 }
 
-fn describe(outcome: &Outcome) -> String {
-    let program = cluster_configuration::program::name();
+fn describe(outcome: &Outcome, program: &str) -> String {
     match outcome {
         Outcome::Degraded(cause) => format!("applied, but {cause}; see `{program} status`"),
         Outcome::Reverted(cause) => format!("the change was reverted: {cause}"),

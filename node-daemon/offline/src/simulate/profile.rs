@@ -1,6 +1,7 @@
-//! `--profile`: schedule every file of a directory, and say how long each took.
+//! `--profile`: schedule every file of a directory, and print how long each took.
 
 use super::{Voice, input};
+use crate::host::Host;
 use anstream::println;
 use cib_model::DateTime;
 use policy_engine::simulate::Request;
@@ -11,8 +12,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 /// Schedules `repeat` times every file `*.xml` of a directory, in alphabetical order. Files that cannot
-/// be upgraded or validated are skipped. Files are worked on side by side, on all cores.
-pub fn run(voice: Voice, directory: &Path, repeat: i64, now: DateTime) -> Result<u8, String> {
+/// be upgraded or validated are skipped. Files are scheduled in parallel, on all cores.
+pub fn run(
+    host: &dyn Host,
+    voice: Voice,
+    directory: &Path,
+    repeat: i64,
+    now: DateTime,
+) -> Result<u8, String> {
     let entries = std::fs::read_dir(directory).map_err(|error| {
         format!("{}: {}: {}", voice.tool, directory.display(), input::cause(&error))
     })?;
@@ -27,14 +34,14 @@ pub fn run(voice: Voice, directory: &Path, repeat: i64, now: DateTime) -> Result
     println!("Timings:");
     let lines = Mutex::new(Lines { files: &files, early: BTreeMap::new(), next: 0 });
     files.par_iter().enumerate().for_each(|(i, path)| {
-        let seconds = time(voice, path, repeat, now);
+        let seconds = time(host, voice, path, repeat, now);
         lines.lock().unwrap_or_else(PoisonError::into_inner).put(i, seconds);
     });
     Ok(0)
 }
 
 /// The lines of the report, in the order of the files: each is printed as soon as all before it are
-/// known, by whoever makes that so, since waking another thread for each costs more than printing.
+/// known, by the thread that finishes last, since waking another thread for each costs more than printing.
 struct Lines<'f> {
     files: &'f [PathBuf],
     early: BTreeMap<usize, Option<f64>>,
@@ -54,10 +61,10 @@ impl Lines<'_> {
 }
 
 /// Seconds that a file takes; none if it is skipped.
-fn time(voice: Voice, path: &Path, repeat: i64, now: DateTime) -> Option<f64> {
+fn time(host: &dyn Host, voice: Voice, path: &Path, repeat: i64, now: DateTime) -> Option<f64> {
     let started = Instant::now();
     let bytes = input::read(voice, Some(path)).ok()?;
-    let document = Arc::new(input::prepare(voice, bytes, &mut |_| {}).ok()?);
+    let document = Arc::new(input::prepare(host, voice, bytes, &mut |_| {}).ok()?);
     let request = Request {
         run: true,
         transition: true,

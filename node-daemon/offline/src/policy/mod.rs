@@ -1,15 +1,12 @@
 //! `export`, `verify`, `plan` and `apply`: thin commands over [`cluster_policy`].
 
-mod apply;
-mod arguments;
-mod error;
-mod rollback;
-mod text;
+pub mod apply;
+pub mod arguments;
+pub mod error;
+pub mod text;
 
 pub use apply::apply;
 pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
-pub use rollback::{RollbackArguments, rollback};
-pub(crate) use text::effects;
 
 use std::io;
 use std::path::Path;
@@ -17,33 +14,36 @@ use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
 use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
-use cib_model::operation::Operation;
 use cib_model::{DateTime, Document};
-use cluster_client::cib::CibError;
-use cluster_configuration::directories::local_state;
 use cluster_infrastructure::{Environment, Votes};
-use cluster_operations::installed::{InstalledAgents, secrets_in};
-use cluster_policy::{Context, Error, Plan, Policy, Store, is_xml};
+use cluster_input::cause;
+use cluster_policy::{Context, Error, Plan, Policy, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
 
 use self::arguments::PolicyArguments;
 use self::error::{CommandError, about, with_advice};
-use crate::source::{self, Call, Failure, Source};
+use crate::cib_file;
+use crate::host::{Connection, Host};
+use crate::time::now;
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
 
-fn finish(command: &str, result: Result<ExitCode, CommandError>) -> ExitCode {
+pub fn finish(
+    host: &dyn Host,
+    command: &str,
+    result: Result<ExitCode, impl std::fmt::Display>,
+) -> ExitCode {
     result.unwrap_or_else(|error| {
-        eprintln!("{} {command}: {error}", cluster_configuration::program::name());
+        eprintln!("{} {command}: {error}", host.program());
         ExitCode::FAILURE
     })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
-    source::read(path).map_err(|error| about(path, source::cause(&error)))
+    cluster_input::read(path).map_err(|error| about(path, cause(&error)))
 }
 
 fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, CommandError> {
@@ -51,14 +51,13 @@ fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, CommandError> {
     Policy::from_cib(cib).and_then(|policy| policy.to_cib()).map_err(|error| about(path, error))
 }
 
-fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
+pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
     println!("{}", serde_json::to_string_pretty(value)?);
     Ok(())
 }
 
-fn connect() -> Result<(Source, Document), CommandError> {
-    let mut source = Source::open("apply").map_err(CommandError::Query)?;
-    let cib = source.whole().map_err(CommandError::Query)?;
+pub fn connect(host: &dyn Host) -> Result<(Box<dyn Connection>, Document), CommandError> {
+    let (source, cib) = host.connect("apply").map_err(CommandError::Query)?;
     if cib.root().attribute("epoch").is_none() {
         return Err(CommandError::HiddenByAcls);
     }
@@ -67,7 +66,7 @@ fn connect() -> Result<(Source, Document), CommandError> {
 
 /// The time at which a saved CIB was scheduled, if it has one.
 fn time_of(cib: &Document) -> DateTime {
-    Request { now: Some(source::now()), ..Request::default() }.evaluation_time(cib)
+    Request { now: Some(now()), ..Request::default() }.evaluation_time(cib)
 }
 
 /// Whether a file is a policy in TOML. Anything else is left to the XML parser and its errors.
@@ -84,19 +83,22 @@ pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<(Vec<u8>, Enviro
         return Ok((bytes, Environment::default()));
     }
     let converted = Policy::parse(&bytes).and_then(|policy| {
-        let cib = policy.at_rest(&Context::at(source::now()))?;
+        let cib = policy.at_rest(&Context::at(now()))?;
         Ok((cib.to_xml().into_bytes(), policy.environment(&cib)?))
     });
     converted.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
 /// Refuses a simulation that would replace a policy file with XML.
-pub fn refuse_in_place(arguments: &crate::simulate::Arguments) -> Option<ExitCode> {
+pub fn refuse_in_place(
+    host: &dyn Host,
+    arguments: &crate::simulate::Arguments,
+) -> Option<ExitCode> {
     let path = arguments.file().filter(|path| arguments.in_place && path.is_file())?;
     is_toml(path, &read(path).ok()?).then(|| {
         eprintln!(
             "{} simulate: --in-place would overwrite the policy file; use --save-output",
-            cluster_configuration::program::name()
+            host.program()
         );
         ExitCode::from(crate::exit::USAGE)
     })
@@ -115,12 +117,13 @@ impl PolicyArguments {
 
     fn with_context<T>(
         &self,
+        host: &dyn Host,
         now: DateTime,
         votes: Option<Votes>,
         work: impl FnOnce(Context<'_>) -> T,
     ) -> T {
-        let installed = InstalledAgents::default();
-        let agents: &dyn Agents = if self.checks.no_agents { &NoAgents } else { &installed };
+        let installed = host.agents();
+        let agents: &dyn Agents = if self.checks.no_agents { &NoAgents } else { &*installed };
         let directory = self.file.parent().unwrap_or(Path::new(""));
         crate::progress::with_progress(|progress| {
             work(Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes))
@@ -128,13 +131,13 @@ impl PolicyArguments {
     }
 
     /// A saved CIB, or the cluster of an earlier version of the policy, with the same secrets.
-    fn saved_cluster(&self, path: &Path) -> Result<Document, CommandError> {
+    fn saved_cluster(&self, host: &dyn Host, path: &Path) -> Result<Document, CommandError> {
         let bytes = read(path)?;
         if !is_toml(path, &bytes) {
             return parse_cib(path, &bytes);
         }
         let at_rest = |earlier: Policy| {
-            self.with_context(source::now(), None, |context| earlier.at_rest(&context))
+            self.with_context(host, now(), None, |context| earlier.at_rest(&context))
         };
         Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
     }
@@ -142,31 +145,33 @@ impl PolicyArguments {
     /// A mistake in the policy's assumptions is left for the check itself to report.
     fn offline_votes(
         &self,
+        host: &dyn Host,
         policy: &Policy,
         cib: &Document,
     ) -> Result<Option<Votes>, CommandError> {
         match policy.environment(cib) {
             Ok(assumed) if assumed.votes.is_none() => {
-                Ok(self.checks.votes.complete(assumed, cib)?.votes)
+                Ok(self.checks.votes.complete(host, assumed, cib)?.votes)
             }
             _ => Ok(self.checks.votes.given()?),
         }
     }
 
-    fn plan(
+    pub fn plan(
         &self,
+        host: &dyn Host,
         policy: &Policy,
         current: &Document,
         is_live: bool,
         on_conflict: OnConflict,
     ) -> Result<Plan, CommandError> {
         let votes = if is_live {
-            self.checks.votes.of_cluster()?
+            self.checks.votes.of_cluster(host)?
         } else {
-            self.offline_votes(policy, current)?
+            self.offline_votes(host, policy, current)?
         };
-        let ring = if is_live { crate::status::local_ring_addresses() } else { Vec::new() };
-        let plan = self.with_context(time_of(current), votes, |context| {
+        let ring = if is_live { host.ring_addresses() } else { Vec::new() };
+        let plan = self.with_context(host, time_of(current), votes, |context| {
             cluster_policy::plan(
                 policy,
                 current,
@@ -175,30 +180,29 @@ impl PolicyArguments {
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
         if is_live && !self.checks.no_agents {
-            plan.check_installed(|questions| {
-                cluster_operations::drill::installed(&local_state(), questions)
-            });
+            host.check_installed(&mut plan);
         }
         Ok(plan)
     }
 }
 
-fn show(plan: &Plan) {
+pub fn show(plan: &Plan) {
     print!("{}", text::plan(plan));
     plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
 }
 
 /// Prints a configuration as TOML.
-pub fn export(arguments: &ExportArguments) -> ExitCode {
-    let run = || {
+pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
+    let run = || -> Result<ExitCode, CommandError> {
         let cib = match &arguments.file {
             Some(path) => parse_cib(path, &read(path)?)?,
-            None => connect()?.1,
+            None => connect(host)?.1,
         };
         let mut options = ExportOptions::default();
         options.hide_secrets = !arguments.show_secrets;
         options.omit_run_time_state = arguments.no_run_time_state;
-        let export = Configuration::export_with(&cib, options, &secrets_in(&cib))?;
+        let secrets = Context::at(now()).agents(&*host.agents()).secrets_in(&cib);
+        let export = Configuration::export_with(&cib, options, &secrets)?;
         export.notes.iter().for_each(|note| eprintln!("note: {note}"));
         io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
             .or_else(
@@ -207,19 +211,20 @@ pub fn export(arguments: &ExportArguments) -> ExitCode {
             .map_err(|error| CommandError::Io("write the configuration", error))?;
         Ok(ExitCode::SUCCESS)
     };
-    finish("export", run())
+    finish(host, "export", run())
 }
 
 /// Lints a policy and checks its expectations.
-pub fn verify(arguments: &VerifyArguments) -> ExitCode {
+pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
     let VerifyArguments { policy: input, json, strict } = arguments;
-    let run = || {
+    let run = || -> Result<ExitCode, CommandError> {
         let parsed =
             input.parse(&read(&input.file)?).and_then(|policy| Ok((policy.to_cib()?, policy)));
-        let votes =
-            parsed.as_ref().map_or(Ok(None), |(cib, policy)| input.offline_votes(policy, cib))?;
+        let votes = parsed
+            .as_ref()
+            .map_or(Ok(None), |(cib, policy)| input.offline_votes(host, policy, cib))?;
         let result = parsed.and_then(|(cib, policy)| {
-            input.with_context(time_of(&cib), votes, |context| {
+            input.with_context(host, time_of(&cib), votes, |context| {
                 cluster_policy::verify(&policy, &context)
             })
         });
@@ -237,7 +242,7 @@ pub fn verify(arguments: &VerifyArguments) -> ExitCode {
         let passes = verification.passes() && (is_clean || !*strict);
         Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     };
-    finish("verify", run())
+    finish(host, "verify", run())
 }
 
 /// A file that cannot be checked, in the shape of a verification.
@@ -254,16 +259,16 @@ fn invalid(error: &Error) -> serde_json::Value {
 }
 
 /// Shows what applying a policy would do.
-pub fn plan(arguments: &PlanArguments) -> ExitCode {
-    let run = || {
+pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
+    let run = || -> Result<ExitCode, CommandError> {
         let policy = arguments.policy.load()?;
         let current = match &arguments.against {
-            Some(path) => arguments.policy.saved_cluster(path)?,
-            None => connect()?.1,
+            Some(path) => arguments.policy.saved_cluster(host, path)?,
+            None => connect(host)?.1,
         };
-        let is_live = arguments.against.is_none() && source::file().is_none();
+        let is_live = arguments.against.is_none() && host.cib_file().is_none();
         let on_conflict = arguments.conflicts.action();
-        let plan = arguments.policy.plan(&policy, &current, is_live, on_conflict)?;
+        let plan = arguments.policy.plan(host, &policy, &current, is_live, on_conflict)?;
         if arguments.json {
             print_json(&plan)?;
         } else {
@@ -272,8 +277,8 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
         if let Some(path) = &arguments.save_cib {
             plan.check_cib()
                 .map_err(|error| about(path, format!("not saved: {}", with_advice(&error))))?;
-            source::write(path, plan.cib().to_xml().as_bytes())
-                .map_err(|error| about(path, source::cause(&error)))?;
+            cib_file::write(path, plan.cib().to_xml().as_bytes())
+                .map_err(|error| about(path, cause(&error)))?;
         }
         if on_conflict == OnConflict::Refuse && !plan.conflicts.is_empty() {
             return Err(Error::Conflict(plan.conflicts).into());
@@ -284,38 +289,5 @@ pub fn plan(arguments: &PlanArguments) -> ExitCode {
             true => ExitCode::SUCCESS,
         })
     };
-    finish("plan", run())
-}
-
-impl Store for Source {
-    fn is_live(&self) -> bool {
-        Source::is_live(self)
-    }
-
-    fn author(&self) -> (Option<String>, Option<String>) {
-        let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).ok().flatten();
-        let node = self.is_live().then(|| crate::local_node::name("apply").ok()).flatten();
-        (user.map(|user| user.name), node)
-    }
-
-    fn query(&mut self) -> Result<Document, CibError> {
-        match self {
-            Source::Live(cib) => cib.query(),
-            Source::File(_) => self.whole().map_err(refusal),
-        }
-    }
-
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
-        match self {
-            Source::Live(cib) => Store::patch(&mut **cib, patch),
-            Source::File(_) => self
-                .call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() })
-                .map(drop)
-                .map_err(refusal),
-        }
-    }
-}
-
-fn refusal(failure: Failure) -> CibError {
-    CibError::Refused { code: failure.code, reason: Some(failure.text().to_owned()), output: None }
+    finish(host, "plan", run())
 }

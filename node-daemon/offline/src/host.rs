@@ -1,0 +1,132 @@
+//! What differs between `understudy` and `understudy-policy`.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use cib_model::Document;
+use cluster_infrastructure::Votes;
+use cluster_policy::{Plan, Store};
+use policy_engine::lint::{Agents, NoAgents};
+
+use crate::cib_file::{self, FileCib};
+use crate::exit;
+
+/// A binary's access to the host that it runs on, and to that host's cluster.
+pub trait Host: Sync {
+    /// The binary's name in messages.
+    fn program(&self) -> &'static str;
+
+    /// The file that the environment names instead of the cluster's CIB.
+    fn cib_file(&self) -> Option<PathBuf>;
+
+    /// Opens that file, or else the cluster's CIB under the name `client`, and reads it.
+    fn connect(&self, client: &str) -> Result<(Box<dyn Connection>, Document), Failure>;
+
+    /// A user's groups, for ACLs; none for an unknown user.
+    fn groups_of(&self, user: &str) -> Vec<String>;
+
+    /// The installed agents.
+    fn agents(&self) -> Box<dyn Agents>;
+
+    /// The votes of this host's cluster.
+    fn votes(&self) -> Option<Votes>;
+
+    /// The addresses of the nodes in this host's ring.
+    fn ring_addresses(&self) -> Vec<IpAddr>;
+
+    /// Checks that the nodes have the agents that a plan introduces.
+    fn check_installed(&self, plan: &mut Plan);
+}
+
+/// An open CIB.
+pub trait Connection: Store {
+    /// Persists the changes to a file. A cluster has them already.
+    fn save(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The host of `understudy-policy`.
+pub struct Standalone;
+
+impl Host for Standalone {
+    fn program(&self) -> &'static str {
+        env!("CARGO_PKG_NAME")
+    }
+
+    fn cib_file(&self) -> Option<PathBuf> {
+        cib_file::plain_file()
+    }
+
+    fn connect(&self, _: &str) -> Result<(Box<dyn Connection>, Document), Failure> {
+        if cib_file::shadow().is_some() {
+            return Err(Failure::because(
+                "CIB_shadow is not supported; unset it, and set CIB_file to the path that `crm_shadow --file` prints",
+            ));
+        }
+        let Some(path) = self.cib_file() else {
+            return Err(Failure::because("no cluster is reachable; name a file"));
+        };
+        let named =
+            |it: Failure| Failure::because(format!("CIB_file={}: {}", path.display(), it.text()));
+        let mut file = FileCib::open(&Standalone, path.clone()).map_err(named)?;
+        let cib = file.whole().map_err(named)?;
+        Ok((Box::new(file), cib))
+    }
+
+    fn groups_of(&self, _: &str) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn agents(&self) -> Box<dyn Agents> {
+        Box::new(NoAgents)
+    }
+
+    fn votes(&self) -> Option<Votes> {
+        None
+    }
+
+    fn ring_addresses(&self) -> Vec<IpAddr> {
+        Vec::new()
+    }
+
+    fn check_installed(&self, _: &mut Plan) {}
+}
+
+/// An error in accessing the CIB, or a request that it rejected.
+#[derive(Debug)]
+pub struct Failure {
+    /// Negative code of the CIB manager.
+    pub code: i32,
+    /// The XML returned with the error.
+    pub output: Option<Box<Document>>,
+    /// A more precise message than the code has.
+    pub reason: Option<String>,
+}
+
+impl Failure {
+    pub fn of(code: i32) -> Failure {
+        Failure { code, output: None, reason: None }
+    }
+
+    /// A failure to connect.
+    pub(crate) fn because(reason: impl ToString) -> Failure {
+        Failure { reason: Some(reason.to_string()), ..Failure::of(-107) }
+    }
+
+    /// The message for a failed query.
+    pub(crate) fn advice(&self) -> String {
+        let general = || format!("{}; is the cluster running on this node?", self.text());
+        self.reason.clone().unwrap_or_else(general)
+    }
+
+    /// The error message, as Pacemaker's tools print it.
+    pub fn text(&self) -> &'static str {
+        exit::text_of_cib(self.code)
+    }
+
+    /// The tool's exit code for this error.
+    pub fn exit(&self) -> u8 {
+        exit::of_cib(self.code)
+    }
+}

@@ -1,0 +1,156 @@
+//! `page`: serves the web UI for a file or a report.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, SystemTime};
+
+use cib_model::Document;
+use clap::Args;
+use cluster_input::FileError;
+use cluster_input::report::{self, Report};
+use cluster_page::incident::{Incident, Input};
+use cluster_page::{Access, Board, Server};
+
+use crate::host::Host;
+use crate::simulate::{Voice, input};
+use crate::time::{local_time, now};
+use crate::votes::VotesArguments;
+
+/// `reason` removes the name from messages again.
+const VOICE: Voice = Voice { tool: "page", classic: false };
+/// How often a file is checked for changes.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Options of `understudy-policy page`.
+#[derive(Debug, Clone, Args)]
+pub struct Arguments {
+    /// A CIB or policy file (reloaded when it changes), a report archive or a directory of scheduler inputs
+    #[arg(value_name = "CIB|REPORT|FOLDER")]
+    file: PathBuf,
+    /// Loopback address and port to listen on
+    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7680")]
+    listen: SocketAddr,
+    #[command(flatten)]
+    votes: VotesArguments,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("--corosync-conf does not apply to a report")]
+    VotesOfReport,
+    #[error(transparent)]
+    Votes(#[from] cluster_input::votes::Error),
+    #[error("{}", reason(.0))]
+    Input(#[from] input::InputError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(
+        "--listen: {0} is not a loopback address; from another host, forward the port with `ssh -L`"
+    )]
+    NotLoopback(SocketAddr),
+    #[error(transparent)]
+    Bind(#[from] cluster_page::ServeError),
+}
+
+/// Serves the web UI until the process is terminated.
+pub fn run(host: &'static dyn Host, arguments: &Arguments) -> ExitCode {
+    let serve = || {
+        if !arguments.listen.ip().is_loopback() {
+            return Err(Error::NotLoopback(arguments.listen));
+        }
+        let board = open(host, &arguments.file, &arguments.votes)?;
+        let server = Server::bind(arguments.listen, Access::default(), board)?;
+        anstream::println!("{}", server.url());
+        server.run();
+        Ok(ExitCode::SUCCESS)
+    };
+    crate::policy::finish(host, "page", serve())
+}
+
+/// Loads a report, or loads a file and follows its changes.
+pub fn open(
+    host: &'static dyn Host,
+    path: &Path,
+    votes: &VotesArguments,
+) -> Result<Arc<Board>, Error> {
+    let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
+    if let Some(report) = report::open(path).map_err(FileError::at(path))? {
+        if votes.given()?.is_some() {
+            return Err(Error::VotesOfReport);
+        }
+        return Ok(Arc::new(with_report(host, board, report)));
+    }
+    // An invalid file is an error at the start, and only a notice later.
+    let time = changed_at(path);
+    show_file(host, &board, path, votes)?;
+    let board = Arc::new(board);
+    let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
+    thread::spawn(move || follow_file(host, &shown, &path, &votes, time));
+    Ok(board)
+}
+
+fn with_report(
+    host: &'static dyn Host,
+    board: Board,
+    Report { inputs, records, warnings, .. }: Report,
+) -> Board {
+    warnings.iter().for_each(|warning| eprintln!("{} page: {warning}", host.program()));
+    let listed = inputs
+        .iter()
+        .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
+    let incident = Incident::new(listed.collect(), move |index| {
+        prepare(host, inputs[index].content().map_err(|error| input::cause(&error))?)
+            .map_err(|error| error.to_string())
+    });
+    let none = "this report has no records of events, which only `understudy report` collects";
+    board.with_incident(incident).with_records(move || records.clone().ok_or(none.to_owned()))
+}
+
+fn show_file(
+    host: &dyn Host,
+    board: &Board,
+    path: &Path,
+    votes: &VotesArguments,
+) -> Result<(), Error> {
+    let (bytes, assumed) = input::read_with_environment(VOICE, Some(path))?;
+    let cib = prepare(host, bytes)?;
+    let environment = votes.complete(host, assumed, &cib)?;
+    let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
+    board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));
+    Ok(())
+}
+
+fn prepare(host: &dyn Host, bytes: Vec<u8>) -> Result<Document, Error> {
+    input::prepare(host, VOICE, bytes, &mut |line| eprintln!("{line}")).map_err(Error::Input)
+}
+
+fn reason(error: &input::InputError) -> String {
+    let text = error.text(VOICE).unwrap_or_default();
+    text.trim_start_matches(VOICE.tool).trim_start_matches(": ").to_owned()
+}
+
+fn changed_at(path: &Path) -> Option<SystemTime> {
+    std::fs::metadata(path).and_then(|file| file.modified()).ok()
+}
+
+fn follow_file(
+    host: &dyn Host,
+    board: &Board,
+    path: &Path,
+    votes: &VotesArguments,
+    mut shown: Option<SystemTime>,
+) {
+    loop {
+        thread::sleep(INTERVAL);
+        let time = changed_at(path);
+        if time != shown {
+            shown = time;
+            if let Err(reason) = show_file(host, board, path, votes) {
+                board.lose(&reason.to_string());
+            }
+        }
+    }
+}

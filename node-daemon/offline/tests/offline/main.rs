@@ -1,0 +1,3 @@
+//! Tests of the `understudy-policy` binary.
+
+mod commands;
