@@ -6,7 +6,7 @@
 //! | `sh`, `console` | each command succeeds and prints the lines shown, unless it is in one of the two lists below |
 //! | `xml` | it is saved as `shop.xml` for the commands that follow |
 //! | `toml` | it is saved under the name in its first line, or else added to the last such file, which must verify |
-//! | `yaml` | the arguments of each `node-daemon` command in it are valid |
+//! | `yaml` | the arguments of each `understudy-policy` command in it are valid |
 //! | `text` | none: diagrams, log lines and sample output |
 
 mod dependencies;
@@ -96,8 +96,9 @@ fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
         .replace("cargo run -p node-daemon --", "node-daemon")
         .replace("cargo run -p policy-engine --example plan --", "example-plan")
         .replace("~/.cargo/bin/", "");
-    // `understudy` is a link to `node-daemon`, so the same rules apply to both names.
-    let canonical = line.replace("understudy ", "node-daemon ");
+    // The same rules apply to all three names.
+    let canonical =
+        line.replace("understudy-policy ", "node-daemon ").replace("understudy ", "node-daemon ");
     let is_in = |list: &[&str]| list.iter().any(|prefix| canonical.starts_with(prefix));
     let sets_variable = line.split(' ').next().is_some_and(|word| word.contains('='));
     if is_in(&NOT_RUN) || sets_variable && line.contains(" cargo ") {
@@ -146,9 +147,9 @@ fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
         "toml" => check_toml(terminal, &listing.text),
         "yaml" => {
             let mut commands =
-                listing.text.lines().filter_map(|line| line.split_once(": node-daemon "));
+                listing.text.lines().filter_map(|line| line.split_once(": understudy-policy "));
             commands.try_for_each(|(_, arguments)| {
-                terminal.run(&format!("node-daemon {arguments} --help")).map(drop)
+                terminal.run(&format!("understudy-policy {arguments} --help")).map(drop)
             })
         }
         "text" => Ok(()),
@@ -187,7 +188,7 @@ fn wrong_listings_are_reported() {
         ("sh", "node-daemon install --no-such-option\n"),
         ("console", "$ node-daemon survey shop.xml\nnothing is lost\n"),
         ("toml", "# shop.toml\n[resource.web]\nagnet = 'systemd:nginx'\n"),
-        ("yaml", "- run: node-daemon verify --no-such-option shop.toml\n"),
+        ("yaml", "- run: understudy-policy verify --no-such-option shop.toml\n"),
         ("", "crm_mon -1\n"),
     ] {
         let listing =

@@ -25,6 +25,8 @@ impl Terminal {
         {
             symlink(PROGRAM, path.join("bin").join(tool)).unwrap();
         }
+        let offline = Path::new(PROGRAM).with_file_name("understudy-policy");
+        symlink(offline, path.join("bin/understudy-policy")).unwrap();
         let example = Path::new(PROGRAM).with_file_name("examples").join("plan");
         symlink(example, path.join("bin/example-plan")).unwrap();
         for name in ["shop.xml", "cib.xml", "cluster.xml", "node-daemon/examples/shop.xml"] {
