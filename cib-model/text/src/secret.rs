@@ -70,7 +70,7 @@ pub fn has_placeholder(value: &str) -> bool {
     let secrets = find("", value, &|_| false);
     marks.any(|(at, mark)| {
         let is_whole =
-            at == 0 && value[mark.len()..].chars().all(|c| c.is_ascii_digit() || c == ')');
+            at == 0 && value[mark.len()..].chars().all(|c| matches!(c, '0'..='9' | ')' | '*'));
         let before = value[..at].trim_end_matches(['"', '\'']);
         is_whole
             || before.ends_with(['=', ':', '/'])
