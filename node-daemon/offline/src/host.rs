@@ -5,10 +5,12 @@ use std::path::PathBuf;
 
 use cib_model::Document;
 use cluster_infrastructure::Votes;
+use cluster_policy::installed::Presence;
 use cluster_policy::{Plan, Store};
 use policy_engine::lint::{Agents, NoAgents};
 
 use crate::cib_file::{self, FileCib};
+use crate::cibadmin::Cibadmin;
 use crate::exit;
 
 /// A binary's access to the host that it runs on, and to that host's cluster.
@@ -65,7 +67,7 @@ impl Host for Standalone {
             ));
         }
         let Some(path) = self.cib_file() else {
-            return Err(Failure::because("no cluster is reachable; name a file"));
+            return Cibadmin::connect();
         };
         let named =
             |it: Failure| Failure::because(format!("CIB_file={}: {}", path.display(), it.text()));
@@ -83,14 +85,21 @@ impl Host for Standalone {
     }
 
     fn votes(&self) -> Option<Votes> {
-        None
+        cluster_input::votes::of_file("/etc/corosync/corosync.conf".as_ref()).ok()
     }
 
     fn ring_addresses(&self) -> Vec<IpAddr> {
         Vec::new()
     }
 
-    fn check_installed(&self, _: &mut Plan) {}
+    fn check_installed(&self, plan: &mut Plan) {
+        let unknown = || Presence::Unknown("cibadmin cannot ask for that".to_owned());
+        plan.check_installed(|questions| {
+            let all =
+                questions.iter().flat_map(|(node, agents)| agents.iter().map(|it| (*node, *it)));
+            all.map(|(node, agent)| ((node.to_owned(), agent.to_owned()), unknown())).collect()
+        });
+    }
 }
 
 /// An error in accessing the CIB, or a request that it rejected.

@@ -15,7 +15,9 @@ pub mod survey;
 
 // Their access to a cluster.
 pub mod cib_file;
+pub mod cibadmin;
 pub mod host;
+mod tool;
 pub mod votes;
 
 // Options, output and the terminal.

@@ -12,6 +12,7 @@ use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, predict, settle
 
 use crate::effects::active;
 use crate::proposal::Proposal;
+use crate::target::ASSUMED;
 use crate::{Error, checks};
 
 pub(crate) struct Assumed {
@@ -46,7 +47,8 @@ impl Assumed {
     ) -> Assumed {
         let has_status =
             current.root().child("status").is_some_and(|it| it.child("node_state").is_some());
-        let is_real = has_status && option(current, "dc-version").is_some();
+        let version = option(current, "dc-version").and_then(|it| it.attribute("value"));
+        let is_real = has_status && version.is_some_and(|it| !it.ends_with(ASSUMED));
         let mut table = proposal.policy.configuration.assume.clone().unwrap_or_default();
         let mut environment = proposal.environment.clone();
         if is_real {

@@ -118,7 +118,9 @@ impl Policy {
     /// When the policy is invalid.
     pub fn at_rest(&self, context: &Context<'_>) -> Result<Document, Error> {
         let (cib, _) = self.offline(&|source| context.secret(source))?;
-        Ok(settle(&cib, context.now, &self.assumptions(&cib, context)?)?.cib().clone())
+        let mut cib = settle(&cib, context.now, &self.assumptions(&cib, context)?)?.cib().clone();
+        self.target()?.mark(&mut cib);
+        Ok(cib)
     }
 
     /// [`Policy::at_rest`] as the target of `next` would store it, to plan that policy against.

@@ -26,6 +26,9 @@ const RELEASES: [(&str, &str, Schema); 10] = [
     ("3.0.0", "3.20.0", Schema::V4_0),
 ];
 
+/// The end of a `dc-version` that no DC has written.
+pub(crate) const ASSUMED: &str = "-assumed";
+
 const OPTION: &str = "cluster_property_set";
 const META: &str = "meta_attributes";
 
@@ -136,6 +139,21 @@ impl Target {
         });
         let assumed = assumed.transpose()?.map(Target::new);
         Ok(cib.and_then(Target::of_dc).or(assumed).or(cib.map(Target::of)).unwrap_or_default())
+    }
+
+    /// Names the target in a simulated CIB.
+    pub(crate) fn mark(&self, cib: &mut Document) {
+        let options = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
+        if let (Some(version), Some(options), None) =
+            (self.pacemaker(), options, option(cib, "dc-version"))
+        {
+            let set = cib.append_element(options.id(), OPTION);
+            cib.set_attribute(set, "id", "understudy-target");
+            let pair = cib.append_element(set, "nvpair");
+            cib.set_attribute(pair, "id", "understudy-target-version");
+            cib.set_attribute(pair, "name", "dc-version");
+            cib.set_attribute(pair, "value", &format!("{version}{ASSUMED}"));
+        }
     }
 
     /// The version, if this is Pacemaker.

@@ -2,17 +2,25 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
 use cluster_infrastructure::Votes;
+use cluster_ipc::Place;
 use cluster_operations::installed::InstalledAgents;
 use cluster_operations::{drill, status, votes};
 use cluster_policy::Plan;
+use cluster_policy::target::Target;
 use policy_engine::lint::Agents;
-use understudy_policy::host::{Connection, Failure, Host};
+use understudy_policy::cibadmin::Cibadmin;
+use understudy_policy::host::{Connection, Failure, Host, Standalone};
 
 use crate::source::{self, Source};
+
+/// Whether [`Native::connect`] has found Pacemaker on this node.
+static IS_PACEMAKER: AtomicBool = AtomicBool::new(false);
 
 /// The host of `understudy`.
 pub struct Native;
@@ -27,9 +35,22 @@ impl Host for Native {
     }
 
     fn connect(&self, client: &str) -> Result<(Box<dyn Connection>, Document), Failure> {
-        let mut source = Source::open(client)?;
-        let cib = source.whole()?;
-        Ok((Box::new(source), cib))
+        let native = Source::open(client).and_then(|mut source| Ok((source.whole()?, source)));
+        let failure = match native {
+            Ok((cib, source)) => return Ok((Box::new(source), cib)),
+            Err(failure) => failure,
+        };
+        // Our imitations of Pacemaker's tools never fall back, so there is no loop if `cibadmin` is ours.
+        if client == "crm_simulate"
+            || source::file().is_some()
+            || Place::from_environment() != Place::Namespace
+        {
+            return Err(failure);
+        }
+        let found =
+            Cibadmin::connect().ok().filter(|(_, cib)| Target::of(cib).pacemaker().is_some());
+        IS_PACEMAKER.store(found.is_some(), Relaxed);
+        found.ok_or(failure)
     }
 
     fn groups_of(&self, user: &str) -> Vec<String> {
@@ -42,6 +63,7 @@ impl Host for Native {
 
     fn votes(&self) -> Option<Votes> {
         votes::of_node(&local_state())
+            .or_else(|| IS_PACEMAKER.load(Relaxed).then(|| Standalone.votes())?)
     }
 
     fn ring_addresses(&self) -> Vec<IpAddr> {
@@ -49,6 +71,9 @@ impl Host for Native {
     }
 
     fn check_installed(&self, plan: &mut Plan) {
+        if IS_PACEMAKER.load(Relaxed) {
+            return Standalone.check_installed(plan);
+        }
         plan.check_installed(|questions| drill::installed(&local_state(), questions));
     }
 }

@@ -17,6 +17,7 @@ use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positio
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::{Environment, Votes};
 use cluster_input::cause;
+use cluster_policy::target::Target;
 use cluster_policy::{Context, Error, Plan, Policy, is_xml};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
@@ -131,13 +132,18 @@ impl PolicyArguments {
     }
 
     /// A saved CIB, or the cluster of an earlier version of the policy, with the same secrets.
-    fn saved_cluster(&self, host: &dyn Host, path: &Path) -> Result<Document, CommandError> {
+    fn saved_cluster(
+        &self,
+        host: &dyn Host,
+        next: &Policy,
+        path: &Path,
+    ) -> Result<Document, CommandError> {
         let bytes = read(path)?;
         if !is_toml(path, &bytes) {
             return parse_cib(path, &bytes);
         }
         let at_rest = |earlier: Policy| {
-            self.with_context(host, now(), None, |context| earlier.at_rest(&context))
+            self.with_context(host, now(), None, |context| earlier.before(next, &context))
         };
         Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
     }
@@ -202,7 +208,13 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
         options.hide_secrets = !arguments.show_secrets;
         options.omit_run_time_state = arguments.no_run_time_state;
         let secrets = Context::at(now()).agents(&*host.agents()).secrets_in(&cib);
-        let export = Configuration::export_with(&cib, options, &secrets)?;
+        let mut export = Configuration::export_with(&cib, options, &secrets)?;
+        let target = Target::of(&cib);
+        if let Some(version) = target.pacemaker() {
+            export.configuration.assume.get_or_insert_default().pacemaker =
+                Some(version.to_owned());
+            export.notes.extend(target.findings(&cib).into_iter().map(|it| it.message));
+        }
         export.notes.iter().for_each(|note| eprintln!("note: {note}"));
         io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
             .or_else(
@@ -263,7 +275,7 @@ pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
         let policy = arguments.policy.load()?;
         let current = match &arguments.against {
-            Some(path) => arguments.policy.saved_cluster(host, path)?,
+            Some(path) => arguments.policy.saved_cluster(host, &policy, path)?,
             None => connect(host)?.1,
         };
         let is_live = arguments.against.is_none() && host.cib_file().is_none();

@@ -7,11 +7,12 @@ mod structured;
 
 pub use arguments::{ABOUT, Arguments, Format};
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
 use cib_model::{DateTime, Document};
+use cluster_policy::target::Target;
 use policy_engine::Options;
 use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
@@ -73,6 +74,19 @@ impl Voice {
     }
 }
 
+/// Scripts that are written for `crm_simulate --xml-file` may compare both streams with its output.
+fn note_target(arguments: &Arguments, cib: &Document) {
+    if arguments.quiet || arguments.xml_file.is_some() && !std::io::stderr().is_terminal() {
+        return;
+    }
+    let target = Target::of(cib);
+    let ignored = target
+        .findings(cib)
+        .into_iter()
+        .map(|it| it.message + ", but this simulation uses the CIB as it is");
+    ignored.chain(target.caveat()).for_each(|note| eprintln!("note: {note}"));
+}
+
 fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, Failure> {
     let tool = voice.tool;
     if arguments.input.is_some() && arguments.xml_file.is_some() {
@@ -110,6 +124,7 @@ fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, F
         !voice.classic && arguments.live() && arguments.has_no_task() && request.injections.any();
     if !voice.classic {
         warn_of_unmatched(voice, arguments, &document, &request);
+        note_target(arguments, &document);
     }
     if !arguments.explain.is_empty() {
         return explain(tool, arguments, document, &request);

@@ -13,6 +13,7 @@ use crate::progress::with_progress;
 use crate::simulate::{Voice, input};
 use crate::time::now;
 use cluster_infrastructure::Environment;
+use cluster_policy::target::Target;
 use findings::Findings;
 use policy_engine::forecast::infrastructure::Basis;
 use policy_engine::simulate::Request;
@@ -61,7 +62,7 @@ pub fn run(host: &dyn Host, invocation: &Invocation) -> ExitCode {
 fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(), SurveyError> {
     let arguments = &invocation.arguments;
     let warn = &mut |line: &str| eprintln!("{line}");
-    let (environment, document) = if invocation.live_check {
+    let (environment, mut document) = if invocation.live_check {
         let document = input::complete(voice, input::read_live(host, voice)?, warn)?;
         (invocation.votes.of_cluster(host).map(Environment::of), document)
     } else {
@@ -69,6 +70,10 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
         let document = input::prepare(host, voice, bytes, warn)?;
         (invocation.votes.complete(host, assumed, &document), document)
     };
+    let target = Target::of(&document);
+    let ignored = target.findings(&document).into_iter().map(|it| it.message);
+    ignored.chain(target.caveat()).for_each(|note| eprintln!("note: {note}"));
+    target.restrict(&mut document);
     let assumptions = environment.map_err(SurveyError::Votes)?.assumptions();
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
     let surveyor = Surveyor::prepare_with(&document, time, &arguments.survey(), &assumptions);
