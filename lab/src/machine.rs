@@ -310,7 +310,7 @@ impl Machine {
         for process in &all {
             let parent = process.number("PPid:");
             if !paused || all.iter().any(|other| Some(other.pid) == parent) {
-                process.signal(if paused { Signal::STOP } else { Signal::CONT });
+                process.send(if paused { Signal::STOP } else { Signal::CONT });
             }
         }
     }

@@ -65,6 +65,7 @@ impl FenceDevice {
         let (shared, (stop, stopped)) = (state.clone(), mpsc::channel());
         let thread = std::thread::spawn(move || {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                crate::process::continue_stopped_commands();
                 let machines = lock(&machines).clone();
                 lock(&shared).serve(&requests, &machines);
             }

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpid, kill_process, waitid};
 
-use crate::{Machine, poll};
+use crate::{Machine, poll, wait_until};
 
 /// The result of a command.
 #[derive(Debug, Clone)]
@@ -94,9 +94,38 @@ impl Process {
         line.split_whitespace().last()?.parse().ok()
     }
 
-    /// Does nothing if the process has exited.
+    /// Does nothing if the process has exited. SIGSTOP has taken effect when this returns.
     pub fn signal(&self, signal: Signal) {
+        self.send(signal);
+        if signal == Signal::STOP {
+            self.wait_until_stopped();
+        }
+    }
+
+    pub(crate) fn send(&self, signal: Signal) {
         let _ = kill_process(Pid::from_raw(self.pid).unwrap(), signal);
+    }
+
+    /// After SIGSTOP, the other threads run on until the one that takes the signal is scheduled.
+    fn wait_until_stopped(&self) {
+        wait_until("all threads have stopped", || {
+            let threads = fs::read_dir(format!("/proc/{}/task", self.pid)).into_iter().flatten();
+            threads.flatten().all(|thread| {
+                let status = fs::read_to_string(thread.path().join("status")).unwrap_or_default();
+                !status.contains("State:\tR") && !status.contains("State:\tS")
+            })
+        });
+    }
+}
+
+/// systemd's shutdown stops all processes for a moment. `nsenter` stops with its child, but does not continue with it,
+/// and a machine cannot go down until that child is reaped.
+pub(crate) fn continue_stopped_commands() {
+    if let Ok(Some(_)) = waitid(WaitId::All, WaitIdOptions::STOPPED | WaitIdOptions::NOHANG) {
+        let parent = Some(getpid().as_raw_nonzero().get());
+        let mut commands = Process::all(|_| true);
+        commands.retain(|it| it.arguments[0] == "nsenter" && it.number("PPid:") == parent);
+        commands.iter().for_each(|command| command.signal(Signal::CONT));
     }
 }
 
@@ -143,6 +172,9 @@ impl Daemon {
     pub fn signal(&self, signal: Signal) {
         if let Some(pid) = self.pid().filter(|_| self.is_running()) {
             self.machine.sh(&format!("kill -{} {pid}", signal.as_raw()));
+            if signal == Signal::STOP {
+                self.process().iter().for_each(Process::wait_until_stopped);
+            }
         }
     }
 

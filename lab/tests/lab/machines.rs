@@ -53,6 +53,8 @@ fn a_machine_with_systemd_reboots() {
     let machine = lab.add("a", Kind::Systemd);
     machine.wait_for_boot();
     let first_boot = machine.run(BOOT_ID);
+    // What the shutdown does to a command that is running at that moment.
+    machine.run("kill -STOP $$");
     machine.sh("systemctl reboot");
     wait_until("a new boot", || machine.sh(BOOT_ID).ok().is_some_and(|id| id != first_boot));
     machine.wait_for_boot();
