@@ -148,8 +148,11 @@ fn requests_that_wait_for_the_ring_leave_room_for_the_status() {
     assert_eq!(control.order(&Order::Reload).unwrap().refused, None);
     nodes[1].signal(Signal::STOP);
     let calls = [(); 16].map(|()| send(&bed, &Request::Call(call("node2", VERSION))));
+    // Connections are not served in order, but the node has read these before it serves the one after the next.
+    control.status().unwrap();
     assert_eq!(control.call(call("node3", VERSION), false), Err(CallError::Busy));
     let _reloads = [(); 80].map(|()| send(&bed, &Request::Admin(Order::Reload)));
+    control.status().unwrap();
     assert!(matches!(control.claims(), Err(Error::Failed(Failure::Busy))));
     assert_eq!(control.status().unwrap().node, 1);
     drop(calls);
