@@ -17,6 +17,8 @@ use crate::time::now;
 
 /// Names the user whose ACLs apply.
 pub const USER_VARIABLE: &str = "CIB_user";
+/// Name a cluster that Pacemaker's tools reach over TCP.
+pub const REMOTE_VARIABLES: [&str; 2] = ["CIB_server", "CIB_port"];
 
 /// An environment variable, unless it is empty.
 pub fn variable(name: &str) -> Option<OsString> {

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use cib_model::Document;
 use cluster_infrastructure::Votes;
@@ -9,14 +10,17 @@ use cluster_policy::installed::Presence;
 use cluster_policy::{Plan, Store};
 use policy_engine::lint::{Agents, NoAgents};
 
-use crate::cib_file::{self, FileCib};
+use crate::cib_file::{self, FileCib, REMOTE_VARIABLES, USER_VARIABLE};
 use crate::cibadmin::Cibadmin;
-use crate::exit;
+use crate::{exit, tool};
 
 /// A binary's access to the host that it runs on, and to that host's cluster.
 pub trait Host: Sync {
     /// The binary's name in messages.
     fn program(&self) -> &'static str;
+
+    /// Whether messages may suggest all commands of `understudy`.
+    fn has_daemon(&self) -> bool;
 
     /// The file that the environment names instead of the cluster's CIB.
     fn cib_file(&self) -> Option<PathBuf>;
@@ -56,6 +60,10 @@ impl Host for Standalone {
         env!("CARGO_PKG_NAME")
     }
 
+    fn has_daemon(&self) -> bool {
+        false
+    }
+
     fn cib_file(&self) -> Option<PathBuf> {
         cib_file::plain_file()
     }
@@ -67,17 +75,34 @@ impl Host for Standalone {
             ));
         }
         let Some(path) = self.cib_file() else {
-            return Cibadmin::connect();
+            let mut unsupported = REMOTE_VARIABLES.into_iter().chain([USER_VARIABLE]);
+            return match unsupported.find(|name| cib_file::variable(name).is_some()) {
+                Some(name) => Err(Failure::because(format!(
+                    "{name} is not supported for a running cluster; unset it, or name a file"
+                ))),
+                None => Cibadmin::connect(),
+            };
         };
-        let named =
-            |it: Failure| Failure::because(format!("CIB_file={}: {}", path.display(), it.text()));
+        let named = |failure: Failure| {
+            let cause = match path.metadata() {
+                Err(error) => cluster_input::cause(&error),
+                Ok(_) if failure.exit() == exit::CONFIGURATION => "not a valid CIB".to_owned(),
+                Ok(_) => failure.text().to_owned(),
+            };
+            Failure::because(format!("CIB_file={}: {cause}", path.display()))
+        };
         let mut file = FileCib::open(&Standalone, path.clone()).map_err(named)?;
         let cib = file.whole().map_err(named)?;
         Ok((Box::new(file), cib))
     }
 
-    fn groups_of(&self, _: &str) -> Vec<String> {
-        Vec::new()
+    fn groups_of(&self, user: &str) -> Vec<String> {
+        let output = tool::run("id", &["-Gn", "--", user], &[], Duration::from_secs(30));
+        let names = output.and_then(tool::Output::success).unwrap_or_else(|error| {
+            eprintln!("note: the ACLs of groups are not applied: {error}");
+            Vec::new()
+        });
+        String::from_utf8_lossy(&names).split_whitespace().map(str::to_owned).collect()
     }
 
     fn agents(&self) -> Box<dyn Agents> {

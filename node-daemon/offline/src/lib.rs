@@ -21,6 +21,7 @@ mod tool;
 pub mod votes;
 
 // Options, output and the terminal.
+mod advice;
 pub mod duration;
 pub mod exit;
 pub mod interrupt;

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
+use understudy_policy::cib_file::{USER_VARIABLE, variable};
 use understudy_policy::host::{Host, Standalone};
 
 #[derive(Parser)]
@@ -37,6 +38,10 @@ fn with_full_examples(command: clap::Command) -> clap::Command {
 
 fn main() -> ExitCode {
     let matches = Cli::command().mut_subcommands(with_full_examples).get_matches();
+    let applies_acls = matches!(matches.subcommand_name(), Some("simulate" | "survey" | "page"));
+    if variable(USER_VARIABLE).is_some() && !applies_acls {
+        eprintln!("note: {USER_VARIABLE} does not restrict the files on this command line");
+    }
     match Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()) {
         Cli::Shared(command) => command.run(&Standalone),
         #[cfg(feature = "page")]

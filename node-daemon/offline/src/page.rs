@@ -77,6 +77,8 @@ pub fn open(
     votes: &VotesArguments,
 ) -> Result<Arc<Board>, Error> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
+    let board =
+        if host.has_daemon() { board } else { board.without_daemon(crate::advice::without_daemon) };
     if let Some(report) = report::open(path).map_err(FileError::at(path))? {
         if votes.given()?.is_some() {
             return Err(Error::VotesOfReport);

@@ -89,6 +89,19 @@ impl Answers {
 
     /// Answers a request.
     pub fn answer(&self, request: &Request) -> Response {
+        let response = self.route(request);
+        let Some(reword) = self.board.reword else { return response };
+        let (advice, data) = response.body.split_at(match &*request.path {
+            "/" | "/api/advice" | "/api/health" | "/api/survey" | "/api/survival"
+            | "/api/what-if" => response.body.len(),
+            // Only the opening comment.
+            "/api/policy" => response.body.find("\n\n").unwrap_or(0),
+            _ => return response,
+        });
+        Response { body: (reword(advice) + data).into(), ..response }
+    }
+
+    fn route(&self, request: &Request) -> Response {
         let read: fn(&Answers, &Request) -> Result<Response, Response> = match &*request.path {
             "/" => |answers, _| Ok(assets::page(answers.board.source())),
             "/api/state" => Answers::state,
@@ -140,7 +153,15 @@ impl Answers {
     fn health(&self, request: &Request) -> Result<Response, Response> {
         match health::of_node(&self.board, &self.health) {
             Some(assessment) => Ok(json(&*assessment)),
-            None => Ok(json(health::of_cib(&*self.seen(request)?))),
+            None => {
+                let mut assessment = health::of_cib(&*self.seen(request)?).clone();
+                if let Some(reword) = self.board.reword {
+                    for finding in &mut assessment.findings {
+                        finding.fix.take_if(|fix| reword(&fix.command).starts_with("understudy "));
+                    }
+                }
+                Ok(json(&assessment))
+            }
         }
     }
 

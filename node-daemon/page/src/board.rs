@@ -72,6 +72,7 @@ impl Seen {
 pub struct Board {
     title: String,
     is_file: bool,
+    pub(crate) reword: Option<fn(&str) -> String>,
     pub(crate) assess: Option<Assess>,
     pub(crate) records: Option<ReadRecords>,
     state: Mutex<State>,
@@ -114,6 +115,7 @@ impl Board {
         Board {
             title: title.to_owned(),
             is_file: false,
+            reword: None,
             assess: None,
             records: None,
             state: Mutex::new(state),
@@ -129,6 +131,14 @@ impl Board {
     /// Creates an empty state cache for a CIB file of this name, which the web UI does not present as a live cluster.
     pub fn of_file(name: &str) -> Board {
         Board { is_file: true, ..Board::new(name) }
+    }
+
+    /// For a user who lacks `understudy`. `reword` replaces its commands in advice, and adds nothing that JSON or a URL
+    /// must escape. A fix that it does not replace is left out.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_daemon(self, reword: fn(&str) -> String) -> Board {
+        Board { reword: Some(reword), ..self }
     }
 
     /// Where the state comes from: `live`, `file` or `report`.

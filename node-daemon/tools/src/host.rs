@@ -30,6 +30,10 @@ impl Host for Native {
         cluster_configuration::program::name()
     }
 
+    fn has_daemon(&self) -> bool {
+        true
+    }
+
     fn cib_file(&self) -> Option<PathBuf> {
         source::file()
     }

@@ -9,7 +9,7 @@ use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
 use cluster_ipc::parts::MessageError;
 use cluster_policy::Store;
-use understudy_policy::cib_file::{FileCib, plain_file, variable};
+use understudy_policy::cib_file::{FileCib, REMOTE_VARIABLES, plain_file, variable};
 use understudy_policy::host::Connection;
 
 pub use cluster_client::cib::Call;
@@ -21,9 +21,7 @@ pub use understudy_policy::host::Failure;
 use super::exit;
 use super::host::Native;
 
-/// Name a cluster that Pacemaker's tools reach over TCP.
-const REMOTE_VARIABLES: [&str; 2] = ["CIB_server", "CIB_port"];
-/// Names the directory of such copies.
+/// Names the directory of `crm_shadow`'s copies.
 const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";
 /// Where root and the cluster's user have them otherwise, as the classic tools do.
 const SHADOW_DIRECTORY: &str = "/var/lib/pacemaker/cib";

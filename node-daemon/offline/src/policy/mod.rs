@@ -25,9 +25,9 @@ use serde_json::json;
 
 use self::arguments::PolicyArguments;
 use self::error::{CommandError, about, with_advice};
-use crate::cib_file;
 use crate::host::{Connection, Host};
 use crate::time::now;
+use crate::{advice, cib_file};
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
@@ -38,7 +38,7 @@ pub fn finish(
     result: Result<ExitCode, impl std::fmt::Display>,
 ) -> ExitCode {
     result.unwrap_or_else(|error| {
-        eprintln!("{} {command}: {error}", host.program());
+        eprintln!("{} {command}: {}", host.program(), advice::adapt(host, &error.to_string()));
         ExitCode::FAILURE
     })
 }
@@ -188,6 +188,8 @@ impl PolicyArguments {
         if is_live && !self.checks.no_agents {
             host.check_installed(&mut plan);
         }
+        advice::adapt_verification(host, &mut plan.verification);
+        advice::adapt_findings(host, &mut plan.existing_findings);
         Ok(plan)
     }
 }
@@ -240,10 +242,11 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
                 cluster_policy::verify(&policy, &context)
             })
         });
-        let verification = match result {
+        let mut verification = match result {
             Err(error) if *json => return print_json(&invalid(&error)).map(|()| ExitCode::FAILURE),
             result => result.map_err(|error| about(&input.file, error))?,
         };
+        advice::adapt_verification(host, &mut verification);
         if *json {
             print_json(&verification)?;
         } else {

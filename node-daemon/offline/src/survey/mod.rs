@@ -88,7 +88,10 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     let outcomes = pool.install(|| all(&surveyor));
     let title =
         if invocation.live_check { "the running cluster".into() } else { arguments.title() };
-    write(arguments, &title, &Findings::of(&surveyor, outcomes))
+    let mut findings = Findings::of(&surveyor, outcomes);
+    findings.assumed =
+        findings.assumed.iter().map(|text| crate::advice::adapt(host, text)).collect();
+    write(arguments, &title, &findings)
 }
 
 /// Runs all scenarios on all threads; their order stays.

@@ -1,3 +1,4 @@
 //! Tests of the `understudy-policy` binary.
 
 mod commands;
+mod dependencies;

@@ -3,7 +3,6 @@
 mod agent_state;
 mod apply;
 mod cluster;
-mod dependencies;
 mod history;
 mod installed;
 mod recorded;
