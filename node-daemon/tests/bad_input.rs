@@ -188,7 +188,12 @@ fn files_that_cannot_be_read_are_named() {
     std::fs::write(&secret, cib("", "", "")).unwrap();
     std::fs::set_permissions(&secret, std::fs::Permissions::from_mode(0o0)).unwrap();
     let missing = directory.join("missing.xml");
-    let mut cases = vec![(missing, "No such file or directory"), (directory, "Is a directory")];
+    let empty = directory.join("empty");
+    std::fs::create_dir_all(&empty).unwrap();
+    let mut cases = vec![
+        (missing, "No such file or directory"),
+        (empty, "it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml"),
+    ];
     // Permissions bind nobody who may do anything.
     if std::fs::read(&secret).is_err() {
         cases.push((secret, "Permission denied"));

@@ -1,6 +1,8 @@
 //! Decompresses streams. A checksum is verified when its stream is read to the end.
 
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use bzip2::bufread::BzDecoder;
@@ -21,8 +23,12 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// By the first bytes of a file.
-    pub fn of(start: &[u8]) -> Option<Compression> {
+    /// `None` also if it is no regular file: reading from a pipe would consume it.
+    pub fn of_file(path: &Path) -> io::Result<Option<Compression>> {
+        if path.is_file() { Ok(Compression::of(&peek(File::open(path)?)?.0)) } else { Ok(None) }
+    }
+
+    pub(crate) fn of(start: &[u8]) -> Option<Compression> {
         match start {
             [b'B', b'Z', b'h', ..] => Some(Compression::Bzip2),
             [0x1f, 0x8b, ..] => Some(Compression::Gzip),
@@ -31,6 +37,10 @@ impl Compression {
             _ => None,
         }
     }
+}
+
+pub fn uncompressed_name(name: &str) -> &str {
+    [".bz2", ".gz", ".xz", ".zst"].iter().find_map(|it| name.strip_suffix(it)).unwrap_or(name)
 }
 
 type Source<'r> = BufReader<Box<dyn Read + 'r>>;

@@ -16,7 +16,9 @@ pub mod votes;
 use std::io::{self, Read};
 use std::path::Path;
 
-pub use compression::Compression;
+use cluster_incident::exchange::Records;
+
+pub use compression::{Compression, uncompressed_name};
 pub use file::{FileError, LARGEST, cause, read};
 use members::{Budget, Members};
 pub use report::Report;
@@ -35,8 +37,8 @@ pub enum Error {
     Io(#[from] io::Error),
     #[error("this is {form}, not a CIB; {advice}")]
     Unsupported { form: &'static str, advice: &'static str },
-    #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml{}", .warning.as_ref().map(|it| format!(" ({it})")).unwrap_or_default())]
-    NoCib { warning: Option<String> },
+    #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml{}", .warnings.first().map(|it| format!(" ({it})")).unwrap_or_default())]
+    NoCib { warnings: Vec<String>, records: Option<Records> },
     #[error("{0} and {1} are of different clusters; pass the folder or archive of one of them")]
     SeveralClusters(String, String),
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use crate::archive::{self, Member};
 use crate::cause;
-use crate::compression::decoder;
+use crate::compression::{decoder, uncompressed_name};
 use crate::file::Checked;
 
 const MAX_INPUTS: usize = 50_000;
@@ -91,10 +91,7 @@ impl Kind {
     /// `path` is relative to the innermost archive, or else to the folder.
     fn of(path: &Path) -> Option<Kind> {
         let (name, folder) = (path.file_name()?.to_str()?, path.parent()?);
-        let plain = [".bz2", ".gz", ".xz", ".zst"]
-            .iter()
-            .find_map(|it| name.strip_suffix(it))
-            .unwrap_or(name);
+        let plain = uncompressed_name(name);
         let (stem, ending) = plain.split_once('.').unwrap_or((plain, ""));
         let is_series =
             ["pe-input-", "pe-warn-", "pe-error-"].iter().any(|it| stem.starts_with(it));

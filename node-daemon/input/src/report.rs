@@ -44,17 +44,6 @@ pub struct CorosyncConf {
     pub votes: Result<Votes, votes::Error>,
 }
 
-/// The report in a folder or an archive; `None` for any other file.
-pub fn open(path: &Path) -> io::Result<Option<Report>> {
-    if !path.is_dir() && !path.is_file() {
-        return Ok(None);
-    }
-    match crate::open(path).map_err(io::Error::other)? {
-        crate::Input::Report(report) => Ok(Some(report)),
-        _ => Ok(None),
-    }
-}
-
 impl Report {
     pub(crate) fn new(members: Members<'_>) -> Result<Report, Error> {
         let Members { budget, mut files, mut links, mut warnings, .. } = members;
@@ -72,12 +61,13 @@ impl Report {
         let cibs = ordered(take(Kind::Cib).into_iter().map(read).collect::<io::Result<_>>()?);
 
         let Some(cib) = newest(&cibs, &inputs).cloned().map(Box::new) else {
-            return Err(Error::NoCib { warning: warnings.pop() });
+            return Err(Error::NoCib { warnings, records });
         };
         check_one_cluster(&cibs, &inputs)?;
         warnings.extend(caveats(&cib, &cibs, &inputs));
         let corosync_conf = nearest_settings(cib.name.as_ref(), &settings, &links).map(Box::new);
-        let inputs = if inputs.is_empty() { cibs } else { inputs };
+        let best = cibs.into_iter().filter(|it| it.state == cib.state);
+        let inputs = if inputs.is_empty() { best.collect() } else { inputs };
         Ok(Report { inputs, cib, corosync_conf, records, warnings })
     }
 }
@@ -183,7 +173,15 @@ fn records(events: &BTreeMap<PathBuf, Vec<u8>>, warnings: &mut Vec<String>) -> O
     let open =
         |path: &Path| events.get(path).map(Vec::as_slice).ok_or(io::ErrorKind::NotFound.into());
     let directories: BTreeSet<&Path> = events.keys().filter_map(|path| path.parent()).collect();
-    let records = directories.into_iter().filter_map(|directory| {
+    // A folder may hold a report both packed and unpacked.
+    let mut seen = BTreeSet::new();
+    let distinct = directories.into_iter().filter(|directory| {
+        let files = events
+            .range(directory.to_path_buf()..)
+            .take_while(|(path, _)| path.parent() == Some(directory));
+        seen.insert(Vec::from_iter(files.map(|(_, content)| content)))
+    });
+    let records = distinct.filter_map(|directory| {
         let (streams, errors) = files::read_with(directory, open);
         warnings.extend(errors.iter().map(ToString::to_string));
         Record::from_stored(&streams)
@@ -251,7 +249,8 @@ impl Input {
             .collect();
         if let Some(time) = number("execution-date") {
             let root = Vec::from_iter(head.root().attributes());
-            (input.time, input.identity) = (time, hash((stem, root, input.cluster, &input.nodes)));
+            (input.time, input.identity) =
+                (time, hash((stem, input.has_status(), root, input.cluster, &input.nodes)));
         }
         input
     }
@@ -289,6 +288,10 @@ mod tests {
     use cluster_incident::format;
 
     use super::*;
+
+    fn open(path: &Path) -> Result<Option<Report>, Error> {
+        Ok(if let crate::Input::Report(report) = crate::open(path)? { Some(report) } else { None })
+    }
 
     fn bzip2(bytes: &[u8]) -> Vec<u8> {
         let mut packed = Vec::new();

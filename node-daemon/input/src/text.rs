@@ -11,7 +11,7 @@ const HEAD: usize = 64 << 10;
 
 const QUERY: &str = "run `cibadmin --query > cib.xml` on a cluster node";
 const FROM_CRMSH: &str = "run `cibadmin --query > cib.xml` on a cluster node, or convert it without a cluster: \
-    `cibadmin --empty > cib.xml && CIB_file=cib.xml crm configure load update FILE`";
+    `cibadmin --empty > cib.xml && CIB_file=cib.xml crm -F configure load update FILE`";
 const FROM_CRM_COMMANDS: &str = "nothing was run. Run `cibadmin --query > cib.xml` on a cluster node, and then each \
     `crm configure` command as `CIB_file=cib.xml crm configure ...`, which changes only that file";
 const FROM_PCS_COMMANDS: &str = "nothing was run. Run `pcs cluster cib > cib.xml` on a cluster node, and then each \
@@ -51,11 +51,14 @@ pub(crate) fn recognise(name: &Path, bytes: Vec<u8>) -> Result<Input, Error> {
         return Err(Error::Unsupported { form, advice: QUERY });
     }
     let lines = Vec::from_iter(head.lines().map(str::trim).filter(|line| !line.is_empty()));
-    let first = lines.iter().copied().find(|line| !line.starts_with('#'));
+    let is_continued = |index: usize| lines[..index].last().is_some_and(|it| it.ends_with('\\'));
+    let first = (0..lines.len())
+        .find(|at| !lines[*at].starts_with('#') && !is_continued(*at))
+        .map(|at| lines[at]);
     let has_keys = || {
         let text = Configuration::decode(&bytes).unwrap_or_default();
         let has_statement = text.lines().any(|line| line.trim().starts_with(|it| it != '#'));
-        has_statement && Positions::new(&text).is_ok()
+        has_statement && text.contains('=') && Positions::new(&text).is_ok()
     };
     let is_named_toml = name.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml"));
     let resembles_toml = is_named_toml

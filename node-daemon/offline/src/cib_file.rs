@@ -9,6 +9,7 @@ use cib_model::model::CibVersion;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{Document, schema, validate};
 use cluster_files::AtomicFile;
+use cluster_input::Compression;
 use cluster_input::read;
 use cluster_policy::{Store, StoreError};
 
@@ -167,14 +168,7 @@ impl Connection for FileCib<'_> {
         if !self.changed {
             return Ok(());
         }
-        let text = self.document.to_xml();
-        let bytes = if is_compressed(&self.path) {
-            let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-            encoder.write_all(text.as_bytes())?;
-            encoder.finish()?
-        } else {
-            text.into_bytes()
-        };
+        let bytes = compressed_like(&self.path, self.document.to_xml())?;
         // Programs such as `pcs -f` keep the file open and read it again: it must stay the same one.
         let mut file = OpenOptions::new().write(true).open(&self.path)?;
         file.write_all(&bytes)?;
@@ -199,6 +193,17 @@ pub fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     }
 }
 
-fn is_compressed(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "bz2")
+/// New content for a file, in that file's format. As with Pacemaker's tools, the name `*.bz2` also selects bzip2.
+pub(crate) fn compressed_like(path: &Path, text: String) -> std::io::Result<Vec<u8>> {
+    match Compression::of_file(path)? {
+        None if path.extension().is_none_or(|extension| extension != "bz2") => Ok(text.into()),
+        None | Some(Compression::Bzip2) => {
+            let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
+            encoder.write_all(text.as_bytes())?;
+            encoder.finish()
+        }
+        Some(_) => Err(std::io::Error::other(
+            "only plain and bzip2 files are changed in place; decompress it first",
+        )),
+    }
 }

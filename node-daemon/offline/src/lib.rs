@@ -16,6 +16,7 @@ pub mod survey;
 // Their access to a cluster.
 pub mod cib_file;
 pub mod cibadmin;
+pub mod file;
 pub mod host;
 mod tool;
 pub mod votes;
@@ -54,8 +55,9 @@ pub enum Command {
 impl Command {
     pub fn run(&self, host: &dyn Host) -> ExitCode {
         match self {
-            Command::Simulate(arguments) => policy::refuse_in_place(host, arguments)
-                .unwrap_or_else(|| simulate::run(host, Voice::of(host, "simulate"), arguments)),
+            Command::Simulate(arguments) => {
+                simulate::run(host, Voice::of(host, "simulate"), arguments)
+            }
             Command::Survey(arguments) => survey::run(host, arguments),
             Command::Export(arguments) => policy::export(host, arguments),
             Command::Verify(arguments) => policy::verify(host, arguments),

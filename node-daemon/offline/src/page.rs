@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use cib_model::Document;
 use clap::Args;
-use cluster_input::FileError;
-use cluster_input::report::{self, Report};
+use cluster_infrastructure::Environment;
+use cluster_input::Report;
 use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Server};
 
+use crate::file::File;
 use crate::host::Host;
 use crate::simulate::{Voice, input};
 use crate::time::{local_time, now};
@@ -39,14 +39,12 @@ pub struct Arguments {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("--corosync-conf does not apply to a report")]
-    VotesOfReport,
     #[error(transparent)]
     Votes(#[from] cluster_input::votes::Error),
     #[error("{}", reason(.0))]
     Input(#[from] input::InputError),
-    #[error(transparent)]
-    File(#[from] FileError),
+    #[error("{}: {}", .0.display(), .1)]
+    File(PathBuf, cluster_input::Error),
     #[error(
         "--listen: {0} is not a loopback address; from another host, forward the port with `ssh -L`"
     )]
@@ -79,15 +77,15 @@ pub fn open(
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let board =
         if host.has_daemon() { board } else { board.without_daemon(crate::advice::without_daemon) };
-    if let Some(report) = report::open(path).map_err(FileError::at(path))? {
-        if votes.given()?.is_some() {
-            return Err(Error::VotesOfReport);
-        }
-        return Ok(Arc::new(with_report(host, board, report)));
-    }
+    let (time, failed) = (changed_at(path), |error| Error::File(path.to_owned(), error));
     // An invalid file is an error at the start, and only a notice later.
-    let time = changed_at(path);
-    show_file(host, &board, path, votes)?;
+    match cluster_input::open(path).map_err(failed)? {
+        cluster_input::Input::Report(report) => {
+            let votes = votes.or_report(report.corosync_conf.as_deref()).given()?;
+            return Ok(Arc::new(with_report(host, board, report, Environment::of(votes))));
+        }
+        input => show_file(host, &board, path, File::of(input).map_err(failed)?, votes)?,
+    }
     let board = Arc::new(board);
     let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
     thread::spawn(move || follow_file(host, &shown, &path, &votes, time));
@@ -98,35 +96,35 @@ fn with_report(
     host: &'static dyn Host,
     board: Board,
     Report { inputs, records, warnings, .. }: Report,
+    environment: Environment,
 ) -> Board {
     warnings.iter().for_each(|warning| eprintln!("{} page: {warning}", host.program()));
     let listed = inputs
         .iter()
         .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
     let incident = Incident::new(listed.collect(), move |index| {
-        prepare(host, inputs[index].content().map_err(|error| input::cause(&error))?)
-            .map_err(|error| error.to_string())
+        let bytes = inputs[index].content().map_err(|error| input::cause(&error))?;
+        input::prepare(host, VOICE, bytes, &mut |line| eprintln!("{line}"))
+            .map_err(|error| reason(&error))
     });
     let none = "this report has no records of events, which only `understudy report` collects";
-    board.with_incident(incident).with_records(move || records.clone().ok_or(none.to_owned()))
+    board
+        .with_incident(incident.with_environment(environment))
+        .with_records(move || records.clone().ok_or(none.to_owned()))
 }
 
 fn show_file(
     host: &dyn Host,
     board: &Board,
     path: &Path,
+    file: File,
     votes: &VotesArguments,
 ) -> Result<(), Error> {
-    let (bytes, assumed) = input::read_with_environment(VOICE, Some(path))?;
-    let cib = prepare(host, bytes)?;
+    let (cib, assumed) = input::load(host, VOICE, path, file)?;
     let environment = votes.complete(host, assumed, &cib)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
     board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));
     Ok(())
-}
-
-fn prepare(host: &dyn Host, bytes: Vec<u8>) -> Result<Document, Error> {
-    input::prepare(host, VOICE, bytes, &mut |line| eprintln!("{line}")).map_err(Error::Input)
 }
 
 fn reason(error: &input::InputError) -> String {
@@ -150,7 +148,8 @@ fn follow_file(
         let time = changed_at(path);
         if time != shown {
             shown = time;
-            if let Err(reason) = show_file(host, board, path, votes) {
+            let file = input::open(VOICE, path).map_err(Error::Input);
+            if let Err(reason) = file.and_then(|file| show_file(host, board, path, file, votes)) {
                 board.lose(&reason.to_string());
             }
         }

@@ -2,18 +2,22 @@
 
 use std::path::PathBuf;
 
+use anstream::eprintln;
 use cib_model::Document;
 use clap::Args;
 use cluster_infrastructure::{Environment, Votes};
+use cluster_input::report::CorosyncConf;
 use cluster_input::votes::{Error, of_file};
 
 use crate::host::Host;
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct VotesArguments {
-    /// Take the votes from this file, instead of from the running node or the policy's assumptions
+    /// Take the votes from this file, instead of from a report, the running node or the policy's assumptions
     #[arg(long, value_name = "FILE")]
     corosync_conf: Option<PathBuf>,
+    #[arg(skip)]
+    of_report: Option<Box<Votes>>,
 }
 
 impl VotesArguments {
@@ -34,6 +38,20 @@ impl VotesArguments {
     }
 
     pub fn given(&self) -> Result<Option<Votes>, Error> {
-        self.corosync_conf.as_deref().map(of_file).transpose()
+        let named = self.corosync_conf.as_deref().map(of_file).transpose()?;
+        Ok(named.or_else(|| self.of_report.as_deref().cloned()))
+    }
+
+    /// Makes a report's corosync.conf the default of the option, and prints a note on it.
+    #[must_use]
+    pub fn or_report(&self, file: Option<&CorosyncConf>) -> VotesArguments {
+        let of_report = file.filter(|_| self.corosync_conf.is_none()).and_then(|file| {
+            match &file.votes {
+                Ok(_) => eprintln!("note: using the votes in {}", file.name),
+                Err(error) => eprintln!("warning: ignoring the report's votes: {error}"),
+            }
+            file.votes.clone().ok().map(Box::new)
+        });
+        VotesArguments { of_report, ..self.clone() }
     }
 }

@@ -12,11 +12,11 @@ use cib_text::digest::md5_hex;
 use cluster_client::ClientError;
 use cluster_configuration::settings::secrets_of;
 use cluster_files::AtomicFile;
+use cluster_input::FileError;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, CallError, Here};
-use crate::input::FileError;
 use crate::peers::{self, Unreachable, ask, is_file_name};
 use crate::shell::quoted;
 

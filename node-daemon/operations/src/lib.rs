@@ -43,7 +43,6 @@ pub mod demo;
 // Shared by the operations.
 pub mod calls;
 pub mod fencing_events;
-pub use cluster_input as input;
 pub mod installed;
 pub mod peers;
 pub mod shell;

@@ -5,7 +5,6 @@ use std::path::Path;
 use cluster_client::control::{Control, RingReport};
 use cluster_infrastructure::{Voter, Votes};
 use cluster_input::votes::node_list;
-pub use cluster_input::votes::{Error, of_file};
 use quorum::NodeId;
 
 pub fn of_node(state: &Path) -> Option<Votes> {

@@ -3,6 +3,7 @@
 use crate::board::Seen;
 use crate::picture::Picture;
 use cib_model::{DateTime, Document, Element};
+use cluster_infrastructure::Environment;
 use policy_engine::report::summary::Summary;
 use policy_engine::simulate;
 use policy_engine::simulate::Bounds;
@@ -45,6 +46,7 @@ type Load = Box<dyn Fn(usize) -> Result<Document, String> + Send + Sync>;
 pub struct Incident {
     inputs: Vec<Input>,
     load: Load,
+    environment: Environment,
     kept: Mutex<VecDeque<(usize, Arc<Seen>)>>,
 }
 
@@ -55,7 +57,18 @@ impl Incident {
         inputs: Vec<Input>,
         load: impl Fn(usize) -> Result<Document, String> + Send + Sync + 'static,
     ) -> Incident {
-        Incident { inputs, load: Box::new(load), kept: Mutex::default() }
+        Incident {
+            inputs,
+            load: Box::new(load),
+            environment: Environment::default(),
+            kept: Mutex::default(),
+        }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_environment(self, environment: Environment) -> Incident {
+        Incident { environment, ..self }
     }
 
     /// All scheduler inputs of the incident, in chronological order.
@@ -74,7 +87,7 @@ impl Incident {
             return Ok(Arc::clone(seen));
         }
         let cib = (self.load)(index).map_err(|reason| format!("{}: {reason}", input.name))?;
-        let seen = Arc::new(Seen::new(index as u64 + 1, cib, input.time, Default::default()));
+        let seen = Arc::new(Seen::new(index as u64 + 1, cib, input.time, self.environment.clone()));
         kept.push_front((index, Arc::clone(&seen)));
         kept.truncate(KEPT);
         Ok(seen)

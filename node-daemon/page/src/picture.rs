@@ -229,7 +229,7 @@ impl Picture {
 pub(crate) fn is_masked(cib: &Document) -> bool {
     let mut configured =
         cib.root().children_named("configuration").flat_map(|all| all.descendants());
-    configured.any(|pair| pair.attribute("value") == Some(MASK))
+    configured.any(|pair| pair.attribute("value").is_some_and(|value| value.starts_with(MASK)))
 }
 
 fn version(cib: &Document) -> String {

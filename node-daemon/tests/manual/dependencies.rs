@@ -32,7 +32,7 @@ const ALLOWED: &str = "
     policy: cib-model census client infrastructure policy-engine
     services: ipc cpg quorum
     subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
-    tools: agent-process cib-model client configuration drill health incident infrastructure ipc operations page policy understudy-policy cpg fencing lrm policy-engine quorum
+    tools: agent-process cib-model client configuration drill health incident infrastructure input ipc operations page policy understudy-policy cpg fencing lrm policy-engine quorum
     transport: mailbox
     understudy-policy: cib-model files infrastructure input page policy policy-engine
 ";

@@ -13,6 +13,7 @@ const CALLS: &str = "node-daemon/messaging/src/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const JOINS: &str = "node-daemon/join/src/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
+const MEMBERS: &str = "node-daemon/input/src/members.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
 const HEALTH: &str = "node-daemon/messaging/src/driver/health.rs";
 
@@ -61,6 +62,13 @@ const ROWS: &[(&str, &[Constant])] = &[
         ("node-daemon/input/src/file.rs", "LARGEST:"),
         ("node-daemon/offline/src/simulate/input.rs", " nodes: "),
     ]),
+    ("scheduler inputs, CIBs and records in a report", &[(MEMBERS, "MAX_INPUTS:"), (MEMBERS, "MAX_BYTES:")]),
+    ("all files of a report, unpacked", &[(MEMBERS, "MAX_MEMBERS:"), (MEMBERS, "MAX_UNPACKED:")]),
+    ("expansion of a report", &[(MEMBERS, "MAX_RATIO:"), (MEMBERS, "MAX_BYTES:")]),
+    ("time to read a report", &[(MEMBERS, "MAX_TIME:")]),
+    ("archives within archives", &[(MEMBERS, "MAX_NESTING:")]),
+    ("folders of an unpacked report", &[(MEMBERS, "MAX_DEPTH:")]),
+    ("memory of an xz decoder", &[("node-daemon/input/src/compression.rs", "MAX_XZ_MEMORY:")]),
     ("instances of a clone; replicas of a bundle", &[
         ("policy-engine/src/cluster/input/resources/clone.rs", "MAX_INSTANCES:"),
         ("policy-engine/src/cluster/input/bundle_description.rs", "MAX_REPLICAS:"),
@@ -135,6 +143,7 @@ fn numbers(cell: &str) -> Vec<u64> {
         let unit = match pair[1] {
             "KiB" => 1 << 10,
             "MiB" => 1 << 20,
+            "GiB" => 1 << 30,
             "million" => 1_000_000,
             _ => 1,
         };

@@ -12,8 +12,8 @@ use clap::Args;
 use cluster_client::{Event, Status, Watch};
 use cluster_health::assess;
 use cluster_infrastructure::Environment;
+use cluster_input::FileError;
 use cluster_ipc::server::Authority;
-use cluster_operations::input::FileError;
 use cluster_operations::installed::advised_timeouts;
 use cluster_operations::{page, votes};
 use cluster_page::access::AccessError;
@@ -74,7 +74,7 @@ pub struct Arguments {
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
-    Votes(#[from] cluster_operations::votes::Error),
+    Votes(#[from] cluster_input::votes::Error),
     #[error(transparent)]
     Input(#[from] understudy_policy::page::Error),
     #[error(transparent)]

@@ -1,8 +1,8 @@
 //! `why`: the last incident of a node or resource, from the records of all nodes.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::{fs, io};
 
 use anstream::println;
 use clap::Args;
@@ -10,6 +10,7 @@ use cluster_client::control::{Control, Error, Failure};
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
+use cluster_input::Input;
 
 use crate::arguments::StateDirectory;
 
@@ -25,8 +26,8 @@ pub struct Arguments {
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
-    /// Read the records in an unpacked crm_report instead of asking the cluster
-    #[arg(long, value_name = "DIR", conflicts_with = "state")]
+    /// Read the records in the archive or folder of a report instead of asking the cluster
+    #[arg(long, value_name = "REPORT", conflicts_with = "state")]
     report: Option<PathBuf>,
     #[command(flatten)]
     state: StateDirectory,
@@ -77,15 +78,14 @@ pub(crate) fn read_cluster(state: &Path) -> io::Result<Records> {
 
 fn read_report(report: &Path) -> io::Result<Records> {
     let failure = |error| io::Error::other(format!("failed to read {}: {error}", report.display()));
-    let mut nodes: Vec<PathBuf> =
-        fs::read_dir(report).map_err(failure)?.flatten().map(|node| node.path()).collect();
-    nodes.retain(|node| node.is_dir());
-    nodes.sort();
-    let records: Vec<Record> = nodes.iter().filter_map(|node| read_node(node)).collect();
-    if records.is_empty() {
-        return Err(failure(io::Error::other("it has no NODE/events directory with a record")));
-    }
-    Ok(Records::from_stored(records))
+    let (records, warnings) = match cluster_input::open(report) {
+        Ok(Input::Report(report)) => (report.records, report.warnings),
+        Err(cluster_input::Error::NoCib { records, warnings }) => (records, warnings),
+        Ok(_) => (None, Vec::new()),
+        Err(error) => return Err(failure(error.to_string())),
+    };
+    warnings.iter().for_each(|warning| eprintln!("node-daemon why: {warning}"));
+    records.ok_or_else(|| failure("it has no NODE/events directory with a record".to_owned()))
 }
 
 fn read_node(directory: &Path) -> Option<Record> {

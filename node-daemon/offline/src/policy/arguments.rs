@@ -11,7 +11,7 @@ use crate::duration::duration;
 /// Options of `export`.
 #[derive(Debug, Clone, Args)]
 pub struct ExportArguments {
-    /// A CIB, which may be compressed with bzip2; - is standard input [default: the running cluster]
+    /// A CIB or a report, which may be compressed; - is standard input [default: the running cluster]
     pub(super) file: Option<PathBuf>,
     /// Export the running cluster
     #[arg(short = 'L', long, conflicts_with = "file")]
@@ -26,7 +26,7 @@ pub struct ExportArguments {
 
 #[derive(Debug, Clone, Args)]
 pub struct PolicyArguments {
-    /// The policy: TOML, or the XML of a CIB or of its configuration; - is standard input
+    /// The policy: TOML, the XML of a CIB or of its configuration, or a report; - is standard input
     pub file: PathBuf,
     #[command(flatten)]
     pub checks: CheckArguments,
@@ -68,7 +68,7 @@ pub struct VerifyArguments {
 pub struct PlanArguments {
     #[command(flatten)]
     pub(super) policy: PolicyArguments,
-    /// A saved CIB, or an earlier policy file [default: the running cluster]
+    /// A saved CIB, a report, or an earlier policy file [default: the running cluster]
     #[arg(long, value_name = "CIB")]
     pub(super) against: Option<PathBuf>,
     #[command(flatten)]

@@ -13,18 +13,19 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anstream::{eprintln, print, println};
-use cib_model::configuration::{Configuration, ExportOptions, OnConflict, Positions};
+use cib_model::configuration::{Configuration, ExportOptions, KeyPath, OnConflict};
 use cib_model::{DateTime, Document};
-use cluster_infrastructure::{Environment, Votes};
+use cluster_infrastructure::Votes;
 use cluster_input::cause;
 use cluster_policy::target::Target;
-use cluster_policy::{Context, Error, Plan, Policy, is_xml};
+use cluster_policy::{Context, Error, Plan, Policy};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
 
 use self::arguments::PolicyArguments;
 use self::error::{CommandError, about, with_advice};
+use crate::file::{File, Form, masked, warn_of_masks};
 use crate::host::{Connection, Host};
 use crate::time::now;
 use crate::{advice, cib_file};
@@ -43,13 +44,16 @@ pub fn finish(
     })
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
-    cluster_input::read(path).map_err(|error| about(path, cause(&error)))
+fn open(path: &Path) -> Result<File, CommandError> {
+    File::open(path).map_err(|error| about(path, error))
 }
 
-fn parse_cib(path: &Path, bytes: &[u8]) -> Result<Document, CommandError> {
-    let cib = Document::parse_bytes(bytes).map_err(|error| about(path, error))?;
-    Policy::from_cib(cib).and_then(|policy| policy.to_cib()).map_err(|error| about(path, error))
+/// Unlike [`Policy::parse`], it does not take an empty file for an empty policy.
+fn parse_saved(file: &File) -> Result<Policy, Error> {
+    match file.form {
+        Form::Toml => Policy::parse(&file.bytes),
+        _ => Policy::from_cib(Document::parse_bytes(&file.bytes)?),
+    }
 }
 
 pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
@@ -70,41 +74,6 @@ fn time_of(cib: &Document) -> DateTime {
     Request { now: Some(now()), ..Request::default() }.evaluation_time(cib)
 }
 
-/// Whether a file is a policy in TOML. Anything else is left to the XML parser and its errors.
-fn is_toml(path: &Path, bytes: &[u8]) -> bool {
-    let parses = |text: &str| text.contains('=') && Positions::new(text).is_ok();
-    !is_xml(bytes)
-        && (path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
-            || Configuration::decode(bytes).is_ok_and(|text| parses(&text)))
-}
-
-/// The XML of a policy's cluster at rest, with what it assumes; other files stay as they are.
-pub(crate) fn as_xml(path: &Path, bytes: Vec<u8>) -> io::Result<(Vec<u8>, Environment)> {
-    if !is_toml(path, &bytes) {
-        return Ok((bytes, Environment::default()));
-    }
-    let converted = Policy::parse(&bytes).and_then(|policy| {
-        let cib = policy.at_rest(&Context::at(now()))?;
-        Ok((cib.to_xml().into_bytes(), policy.environment(&cib)?))
-    });
-    converted.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
-}
-
-/// Refuses a simulation that would replace a policy file with XML.
-pub fn refuse_in_place(
-    host: &dyn Host,
-    arguments: &crate::simulate::Arguments,
-) -> Option<ExitCode> {
-    let path = arguments.file().filter(|path| arguments.in_place && path.is_file())?;
-    is_toml(path, &read(path).ok()?).then(|| {
-        eprintln!(
-            "{} simulate: --in-place would overwrite the policy file; use --save-output",
-            host.program()
-        );
-        ExitCode::from(crate::exit::USAGE)
-    })
-}
-
 impl PolicyArguments {
     fn parse(&self, bytes: &[u8]) -> Result<Policy, Error> {
         let suppress =
@@ -113,7 +82,13 @@ impl PolicyArguments {
     }
 
     fn load(&self) -> Result<Policy, CommandError> {
-        self.parse(&read(&self.file)?).map_err(|error| about(&self.file, error))
+        self.parse(&open(&self.file)?.bytes).map_err(|error| about(&self.file, error))
+    }
+
+    fn with_votes_of(&self, file: &File) -> PolicyArguments {
+        let mut arguments = self.clone();
+        arguments.checks.votes = self.checks.votes.or_report(file.corosync_conf.as_deref());
+        arguments
     }
 
     fn with_context<T>(
@@ -137,15 +112,16 @@ impl PolicyArguments {
         host: &dyn Host,
         next: &Policy,
         path: &Path,
+        file: &File,
     ) -> Result<Document, CommandError> {
-        let bytes = read(path)?;
-        if !is_toml(path, &bytes) {
-            return parse_cib(path, &bytes);
+        if file.form != Form::Toml {
+            let cib = parse_saved(file).and_then(|it| it.to_cib());
+            return cib.inspect(warn_of_masks).map_err(|error| about(path, error));
         }
         let at_rest = |earlier: Policy| {
             self.with_context(host, now(), None, |context| earlier.before(next, &context))
         };
-        Policy::parse(&bytes).and_then(at_rest).map_err(|error| about(path, error))
+        parse_saved(file).and_then(at_rest).map_err(|error| about(path, error))
     }
 
     /// A mistake in the policy's assumptions is left for the check itself to report.
@@ -203,7 +179,20 @@ pub fn show(plan: &Plan) {
 pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
         let cib = match &arguments.file {
-            Some(path) => parse_cib(path, &read(path)?)?,
+            Some(path) => {
+                let file = open(path)?;
+                let cib = parse_saved(&file)
+                    .and_then(|it| it.to_cib())
+                    .map_err(|error| about(path, error))?;
+                if file.form == Form::Toml {
+                    eprintln!(
+                        "note: only what a CIB stores is exported: no expectations, assumptions or sources of secrets"
+                    );
+                } else if let Some(ids) = masked(&cib) {
+                    eprintln!("note: secrets of {ids} are masked, so their values are unknown");
+                }
+                cib
+            }
             None => connect(host)?.1,
         };
         let mut options = ExportOptions::default();
@@ -232,8 +221,15 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
 pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
     let VerifyArguments { policy: input, json, strict } = arguments;
     let run = || -> Result<ExitCode, CommandError> {
-        let parsed =
-            input.parse(&read(&input.file)?).and_then(|policy| Ok((policy.to_cib()?, policy)));
+        let file = match File::open(&input.file) {
+            Err(error) if *json && !matches!(error, cluster_input::Error::Io(_)) => {
+                let error = KeyPath::default().error(error.to_string()).into();
+                return print_json(&invalid(&error)).map(|()| ExitCode::FAILURE);
+            }
+            file => file.map_err(|error| about(&input.file, error))?,
+        };
+        let input = &input.with_votes_of(&file);
+        let parsed = input.parse(&file.bytes).and_then(|policy| Ok((policy.to_cib()?, policy)));
         let votes = parsed
             .as_ref()
             .map_or(Ok(None), |(cib, policy)| input.offline_votes(host, policy, cib))?;
@@ -277,13 +273,19 @@ fn invalid(error: &Error) -> serde_json::Value {
 pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
         let policy = arguments.policy.load()?;
-        let current = match &arguments.against {
-            Some(path) => arguments.policy.saved_cluster(host, &policy, path)?,
-            None => connect(host)?.1,
+        let (input, current) = match &arguments.against {
+            Some(path) => {
+                let file = open(path)?;
+                (
+                    arguments.policy.with_votes_of(&file),
+                    arguments.policy.saved_cluster(host, &policy, path, &file)?,
+                )
+            }
+            None => (arguments.policy.clone(), connect(host)?.1),
         };
         let is_live = arguments.against.is_none() && host.cib_file().is_none();
         let on_conflict = arguments.conflicts.action();
-        let plan = arguments.policy.plan(host, &policy, &current, is_live, on_conflict)?;
+        let plan = input.plan(host, &policy, &current, is_live, on_conflict)?;
         if arguments.json {
             print_json(&plan)?;
         } else {
@@ -292,6 +294,14 @@ pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
         if let Some(path) = &arguments.save_cib {
             plan.check_cib()
                 .map_err(|error| about(path, format!("not saved: {}", with_advice(&error))))?;
+            if let Some(ids) = masked(plan.cib()).filter(|_| !is_live) {
+                return Err(about(
+                    path,
+                    format!(
+                        "not saved: secrets of {ids} are masked; give their real values in the policy"
+                    ),
+                ));
+            }
             cib_file::write(path, plan.cib().to_xml().as_bytes())
                 .map_err(|error| about(path, cause(&error)))?;
         }

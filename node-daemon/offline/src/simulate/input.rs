@@ -2,6 +2,7 @@
 
 use super::Voice;
 use crate::cib_file::{visible, with_schema};
+use crate::file::{File, warn_of_masks, whole_cib};
 use crate::host::{Failure, Host};
 use cib_model::Document;
 use cib_model::document::ParseLimits;
@@ -9,6 +10,7 @@ use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
 use cluster_infrastructure::Environment;
 pub use cluster_input::cause;
+use cluster_input::{Error, Input};
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -93,28 +95,44 @@ impl InputError {
 
 /// Reads a file, or standard input, decompressed.
 pub fn read(voice: Voice, path: Option<&Path>) -> Result<Vec<u8>, InputError> {
-    Ok(read_with_environment(voice, path)?.0)
+    let path = path.unwrap_or(Path::new("-"));
+    Ok(open(voice, path)?.into_xml().map_err(unreadable(voice, path))?.0)
 }
 
-/// The same, with what a policy file assumes.
-pub(crate) fn read_with_environment(
-    voice: Voice,
-    path: Option<&Path>,
-) -> Result<(Vec<u8>, Environment), InputError> {
-    let path = path.unwrap_or(Path::new("-"));
-    let convert = |bytes| {
-        if voice.classic {
-            Ok((bytes, Environment::default()))
-        } else {
-            crate::policy::as_xml(path, bytes)
-        }
+/// `crm_simulate` takes only XML.
+pub(crate) fn open(voice: Voice, path: &Path) -> Result<File, InputError> {
+    let input = match voice.classic {
+        true => cluster_input::read(path).map(Input::Xml).map_err(Error::Io),
+        false => cluster_input::open(path),
     };
-    cluster_input::read(path).and_then(convert).map_err(|error| {
-        let cause = cause(&error);
-        let is_named = path != Path::new("-") && error.kind() != ErrorKind::FileTooLarge;
-        let reason = if is_named { format!("{}: {cause}", path.display()) } else { cause };
-        InputError::Unreadable { tool: voice.tool.to_owned(), reason }
+    input.and_then(File::of).map_err(|error| {
+        let is_too_large = matches!(&error, Error::Io(it) if it.kind() == ErrorKind::FileTooLarge);
+        unreadable(voice, if is_too_large { Path::new("-") } else { path })(error)
     })
+}
+
+/// The prepared CIB of a file, with what a policy assumes. Warnings go to standard error.
+pub(crate) fn load(
+    host: &dyn Host,
+    voice: Voice,
+    path: &Path,
+    file: File,
+) -> Result<(Document, Environment), InputError> {
+    let (bytes, assumed) = file.into_xml().map_err(unreadable(voice, path))?;
+    let cib = prepare(host, voice, bytes, &mut |line| eprintln!("{line}"))?;
+    if !voice.classic {
+        warn_of_masks(&cib);
+    }
+    Ok((cib, assumed))
+}
+
+/// Standard input is not named.
+fn unreadable<E: std::fmt::Display>(voice: Voice, path: &Path) -> impl Fn(E) -> InputError {
+    let name = if path == Path::new("-") { String::new() } else { format!("{}: ", path.display()) };
+    move |error| InputError::Unreadable {
+        tool: voice.tool.to_owned(),
+        reason: format!("{name}{error}"),
+    }
 }
 
 /// Why the running cluster's CIB cannot be had.
@@ -138,11 +156,12 @@ pub fn prepare(
     bytes: Vec<u8>,
     warn: &mut dyn FnMut(&str),
 ) -> Result<Document, InputError> {
-    let parsed = Document::from_bytes_within(bytes, &LIMITS);
-    let document = parsed.map_err(|error| InputError::Unreadable {
-        tool: voice.tool.to_owned(),
-        reason: error.to_string(),
-    })?;
+    let unnamed = Path::new("-");
+    let mut document =
+        Document::from_bytes_within(bytes, &LIMITS).map_err(unreadable(voice, unnamed))?;
+    if !voice.classic {
+        document = whole_cib(document).map_err(unreadable(voice, unnamed))?;
+    }
     complete(voice, visible(host, document).map_err(refused(voice))?, warn)
 }
 

@@ -16,9 +16,10 @@ use cluster_policy::target::Target;
 use policy_engine::Options;
 use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
-use crate::exit;
+use crate::file::Form;
 use crate::host::Host;
 use crate::time::now;
+use crate::{cib_file, exit};
 use input::{InputError, cause};
 
 /// The program name and message style of a run.
@@ -115,8 +116,14 @@ fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, F
         let document = input::read_live(host, voice).map_err(failure)?;
         input::complete(voice, document, &mut warn).map_err(failure)?
     } else {
-        let text = input::read(voice, arguments.file()).map_err(failure)?;
-        input::prepare(host, voice, text, &mut warn).map_err(failure)?
+        let path = arguments.file().unwrap_or(Path::new("-"));
+        let file = input::open(voice, path).map_err(failure)?;
+        if arguments.in_place && file.form != Form::Xml && path != Path::new("-") {
+            let form = if file.form == Form::Toml { "policy file" } else { "report" };
+            let text = format!("{tool}: --in-place would overwrite the {form}; use --save-output");
+            return Err(Failure::new(exit::USAGE, text));
+        }
+        input::load(host, voice, path, file).map_err(failure)?.0
     };
     let mut request = request(arguments, date);
     // Events on the running cluster ask what would follow, as they do with a file.
@@ -253,8 +260,10 @@ fn finish(
         report.errors.iter().for_each(|line| eprintln!("{line}"));
     }
     let saved = &report.artifacts;
-    let create = |path: &Path, content: String| {
-        write_file(path, &content).map_err(|reason| {
+    let create = |path: &Path, text: String, is_input: bool| {
+        let content =
+            if is_input { cib_file::compressed_like(path, text) } else { Ok(text.into()) };
+        content.and_then(|content| write_file(path, content)).map_err(|reason| {
             let code = if reason.kind() == std::io::ErrorKind::NotFound {
                 exit::NO_SUCH
             } else {
@@ -265,13 +274,13 @@ fn finish(
         })
     };
     if let (Some(path), Some(document)) = (&a.save_input, &saved.input) {
-        create(path, document.to_xml())?;
+        create(path, document.to_xml(), false)?;
     }
     // `CIB_file` is changed in place, but a live CIB is not.
     let stand_in = if a.live() { host.cib_file() } else { None };
     let input = stand_in.as_deref().or(a.file()).filter(|_| a.in_place);
     if let (Some(path), Some(document)) = (input.or(a.save_output.as_deref()), &saved.output) {
-        create(path, document.to_xml())?;
+        create(path, document.to_xml(), input.is_some())?;
     }
     let artifact = |path: &Path, content: &str| {
         write_file(path, content).map_err(|reason| {
@@ -293,9 +302,9 @@ fn finish(
 }
 
 /// Writes a file; `-` is standard output.
-fn write_file(path: &Path, content: &str) -> std::io::Result<()> {
+fn write_file(path: &Path, content: impl AsRef<[u8]>) -> std::io::Result<()> {
     if path == Path::new("-") {
-        return std::io::stdout().write_all(content.as_bytes());
+        return std::io::stdout().write_all(content.as_ref());
     }
     std::fs::write(path, content)
 }

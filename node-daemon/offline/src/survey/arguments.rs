@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 #[derive(Args, Debug, Clone)]
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
-    /// The CIB: a file, or - for standard input
+    /// A CIB, policy file or report, or - for standard input
     #[arg(value_name = "CIB")]
     pub cib: PathBuf,
 

@@ -66,9 +66,11 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
         let document = input::complete(voice, input::read_live(host, voice)?, warn)?;
         (invocation.votes.of_cluster(host).map(Environment::of), document)
     } else {
-        let (bytes, assumed) = input::read_with_environment(voice, arguments.file())?;
-        let document = input::prepare(host, voice, bytes, warn)?;
-        (invocation.votes.complete(host, assumed, &document), document)
+        let path = arguments.file().unwrap_or("-".as_ref());
+        let file = input::open(voice, path)?;
+        let votes = invocation.votes.or_report(file.corosync_conf.as_deref());
+        let (document, assumed) = input::load(host, voice, path, file)?;
+        (votes.complete(host, assumed, &document), document)
     };
     let target = Target::of(&document);
     let ignored = target.findings(&document).into_iter().map(|it| it.message);

@@ -9,11 +9,11 @@ use std::time::Duration;
 use cluster_configuration::directories;
 use cluster_drill::MAX_REPORT;
 use cluster_files::AtomicFile;
+use cluster_input::FileError;
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, Here};
-use crate::input::FileError;
 
 const DIRECTORY: &str = "drill";
 const FILE: &str = "last.json";

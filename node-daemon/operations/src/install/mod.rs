@@ -11,10 +11,11 @@ mod stand_ins;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use cluster_input::FileError;
+
 pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
 use self::contents::{Content, Item};
 use self::files::Found;
-use crate::input::FileError;
 use crate::systemd::{self, ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
 #[derive(Debug, Clone, Copy)]

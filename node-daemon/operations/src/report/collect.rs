@@ -13,8 +13,6 @@ pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 
-use crate::input;
-
 /// The directory of scheduler inputs.
 pub(super) const INPUTS: &str = "pengine";
 /// Bytes that are taken from the end of a log.
@@ -74,7 +72,7 @@ pub(super) fn node(
     for (name, path) in files(state, INPUTS) {
         if name.extension().is_some_and(|extension| extension == "bz2")
             && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
-            && let Ok(text) = input::read(&path)
+            && let Ok(text) = cluster_input::read(&path)
         {
             let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
             encoder.write_all(&mask(&text))?;

@@ -17,11 +17,10 @@ use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
 use cluster_files::AtomicFile;
+use cluster_input::FileError;
 use cluster_input::archive::{self, Member};
-pub use cluster_input::report::{Input, Report, open};
 
 pub use self::collect::Selection;
-use crate::input::FileError;
 use crate::peers::{self, Unreachable, is_file_name};
 use crate::shell::{self, quoted};
 

@@ -3,13 +3,13 @@
 use std::io;
 
 use cluster_client::cib::CibError;
+use cluster_input::FileError;
 use policy_engine::forecast::{self, End};
 
 use super::record::Record;
 use super::store::NAME;
 use super::view::Concern;
 use crate::calls::CallError;
-use crate::input::FileError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_input::FileError;
+
 use super::calls::{Inspect, Output, Progress, ask};
 use super::files::{Files, RESULT};
 use super::record::{Phase, Record, State, Step};
 use super::view::Report;
 use super::{Error, Event, POLL, Status, store};
 use crate::calls::CallError;
-use crate::input::FileError;
 
 /// How long a driver may be missing, as it is during a handover.
 const DRIVER_MISSING: Duration = Duration::from_secs(45);

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use cluster_files::AtomicFile;
 use cluster_files::sync_parent;
+pub use cluster_input::FileError;
 
 use super::{Error, Event};
-pub use crate::input::FileError;
 
 /// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
 /// written, and of whether a file was in the way.

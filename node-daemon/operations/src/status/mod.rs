@@ -25,7 +25,6 @@ use cluster_health::{
 use policy_engine::lint::Agents;
 
 use crate::fencing_events::{self, State};
-use crate::input;
 use crate::installed::InstalledAgents;
 
 /// The client name in the daemons' logs.
@@ -49,11 +48,6 @@ impl<'o> Options<'o> {
     pub fn new(state: &'o Path, config: &'o Path) -> Options<'o> {
         Options { state, config, timeout: Duration::from_secs(8), messaging_only: false }
     }
-}
-
-/// The facts in a CIB file; `-` is standard input.
-pub fn of_file(path: &Path) -> Facts {
-    Facts::of_cib(cib_of_file(path), now(), program::name())
 }
 
 /// The facts of the running node, without the agents' metadata.
@@ -156,12 +150,7 @@ fn in_background<T: Send + 'static>(
     }
 }
 
-fn cib_of_file(path: &Path) -> Probe<Document> {
-    let read = || upgraded(Document::parse_bytes(&input::read(path)?).map_err(io::Error::other)?);
-    read().map_or_else(|error| Probe::Failed(format!("{}: {error}", path.display())), Probe::Known)
-}
-
-pub(crate) fn upgraded(cib: Document) -> io::Result<Document> {
+pub fn upgraded(cib: Document) -> io::Result<Document> {
     if cib.root().name() != "cib" {
         return Err(io::Error::other(format!(
             "the root element is <{}>, not <cib>",

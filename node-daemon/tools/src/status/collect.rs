@@ -3,9 +3,13 @@
 use std::path::Path;
 
 use cib_model::Document;
-use cluster_health::Facts;
+use cluster_configuration::program;
+use cluster_health::{Facts, Probe};
+use cluster_infrastructure::Environment;
 pub(crate) use cluster_operations::status::local_ring_addresses;
 use cluster_operations::status::{self, Options};
+use understudy_policy::file::{File, warn_of_masks, whole_cib};
+use understudy_policy::votes::VotesArguments;
 
 use super::Arguments;
 use crate::source;
@@ -13,10 +17,24 @@ use crate::source;
 pub(super) fn facts(arguments: &Arguments) -> Facts {
     let Arguments { ref state, ref config, timeout, messaging_only, .. } = *arguments;
     let facts = match arguments.file.clone().or_else(source::file) {
-        Some(path) => status::of_file(&path),
+        Some(path) => of_file(&path),
         None => status::collect(&Options { state, config, timeout, messaging_only }, None),
     };
     Facts { suppressions: arguments.suppress.clone(), ..facts }
+}
+
+fn of_file(path: &Path) -> Facts {
+    let facts = |cib| Facts::of_cib(cib, source::now(), program::name());
+    let read = || -> Result<Facts, Box<dyn std::error::Error>> {
+        let file = File::open(path)?;
+        let votes = VotesArguments::default().or_report(file.corosync_conf.as_deref()).given()?;
+        let (bytes, assumed) = file.into_xml()?;
+        let cib = status::upgraded(whole_cib(Document::parse_bytes(&bytes)?)?)?;
+        warn_of_masks(&cib);
+        let environment = Environment { votes: votes.or(assumed.votes), ..assumed };
+        Ok(Facts { environment, ..facts(Probe::Known(cib)) })
+    };
+    read().unwrap_or_else(|error| facts(Probe::Failed(format!("{}: {error}", path.display()))))
 }
 
 pub(crate) fn live_facts_with(state: &Path, config: &Path, cib: Option<Document>) -> Facts {

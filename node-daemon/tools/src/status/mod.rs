@@ -22,7 +22,7 @@ use crate::arguments::{StateDirectory, duration_in};
 /// Options of `status`.
 #[derive(Debug, Clone, Args)]
 pub struct Arguments {
-    /// A CIB file to assess instead of the running cluster; `-` is standard input
+    /// A CIB, policy file or report to assess instead of the running cluster; `-` is standard input
     #[arg(conflicts_with = "state")]
     file: Option<PathBuf>,
     /// List all findings, even if they do not fit on one screen

@@ -1,0 +1,94 @@
+//! Opens the file of a command that needs one CIB or policy.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anstream::eprintln;
+use cib_model::{Document, Element};
+use cib_text::secret::{MASK, has_placeholder};
+use cluster_infrastructure::Environment;
+use cluster_input::report::CorosyncConf;
+use cluster_input::{Error, Input};
+use cluster_policy::{Context, Policy};
+
+use crate::policy::text::listed;
+use crate::time::now;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Form {
+    Xml,
+    Toml,
+    Report,
+}
+
+pub struct File {
+    pub form: Form,
+    /// Of a report, its newest CIB.
+    pub bytes: Vec<u8>,
+    pub corosync_conf: Option<Box<CorosyncConf>>,
+}
+
+impl File {
+    pub fn open(path: &Path) -> Result<File, Error> {
+        File::of(cluster_input::open(path)?)
+    }
+
+    /// Prints a note on the member that it takes from a report.
+    pub(crate) fn of(input: Input) -> Result<File, Error> {
+        let (form, bytes, corosync_conf) = match input {
+            Input::Xml(bytes) => (Form::Xml, bytes, None),
+            Input::Toml(bytes) => (Form::Toml, bytes, None),
+            Input::Report(report) => {
+                report.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+                let caveat = if report.cib.has_status() { "" } else { "; none has a status" };
+                eprintln!("note: using the CIB in {}{caveat}", report.cib.name);
+                (Form::Report, report.cib.content()?, report.corosync_conf)
+            }
+        };
+        Ok(File { form, bytes, corosync_conf })
+    }
+
+    /// Converts a policy to its cluster at rest, and returns what it assumes.
+    pub fn into_xml(self) -> Result<(Vec<u8>, Environment), cluster_policy::Error> {
+        if self.form != Form::Toml {
+            return Ok((self.bytes, Environment::default()));
+        }
+        let policy = Policy::parse(&self.bytes)?;
+        let cib = policy.at_rest(&Context::at(now()))?;
+        Ok((cib.to_xml().into_bytes(), policy.environment(&cib)?))
+    }
+}
+
+/// Wraps a bare `configuration` element in a CIB.
+pub fn whole_cib(document: Document) -> Result<Document, cluster_policy::Error> {
+    match document.root().name() {
+        "configuration" => Policy::from_cib(document)?.to_cib(),
+        _ => Ok(document),
+    }
+}
+
+/// The ids of the resources and other objects with a value that a report has masked.
+pub(crate) fn masked(cib: &Document) -> Option<String> {
+    let elements = cib.root().children_named("configuration").flat_map(Element::descendants);
+    let masked = elements.filter(|it| {
+        it.attributes().any(|(name, value)| {
+            name != "description" && value.contains(MASK) && has_placeholder(value)
+        })
+    });
+    let ids = BTreeSet::from_iter(masked.filter_map(|it| {
+        let owner = it
+            .ancestors()
+            .find(|it| matches!(it.name(), "primitive" | "template" | "bundle" | "alert"));
+        owner.and_then(Element::xml_id).or(it.xml_id()).map(str::to_owned)
+    }));
+    (!ids.is_empty()).then(|| listed(&ids))
+}
+
+/// The digests in the status are those of the real values.
+pub fn warn_of_masks(cib: &Document) {
+    if let Some(ids) = masked(cib) {
+        eprintln!(
+            "warning: secrets of {ids} are masked; a predicted change, restart or reload may come from that alone"
+        );
+    }
+}

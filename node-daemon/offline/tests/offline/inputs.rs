@@ -1,0 +1,222 @@
+//! The forms of input. Archives are made by the installed `tar`, `gzip`, `bzip2` and `xz`.
+
+#![cfg(unix)]
+
+use std::fs;
+use std::process::Command;
+
+const SHOP: &str = include_str!("../../../examples/shop.xml");
+const POLICY: &str = "# pcs resource create web Dummy\nnodes = ['a', 'b']\n[resource.web]\nagent = 'ocf:heartbeat:Dummy'\n";
+
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    fn with(files: &[(&str, &str)]) -> Folder {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, content) in files {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, content).unwrap();
+        }
+        Folder(folder)
+    }
+
+    /// Runs a shell line in which `u` is the binary, and returns standard output and standard error.
+    #[track_caller]
+    fn run(&self, code: i32, line: &str) -> (String, String) {
+        let script = format!("set -e; u() {{ \"$0\" \"$@\"; }}; {line}");
+        let arguments = ["-c", &script, env!("CARGO_BIN_EXE_understudy-policy")];
+        let output = Command::new("sh").args(arguments).current_dir(&self.0).output().unwrap();
+        let [out, errors] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
+        assert_eq!(output.status.code(), Some(code), "{line}\n{out}{errors}");
+        (out, errors)
+    }
+
+    #[track_caller]
+    fn reports(&self, code: i32, line: &str, message: &str) {
+        let (_, errors) = self.run(code, line);
+        assert!(errors.contains(message), "{line}\n{errors}");
+    }
+}
+
+fn corosync_conf(votes_of_cleo: u32) -> String {
+    let nodes =
+        [(1, "anna", 1), (2, "bert", 1), (3, "cleo", votes_of_cleo)].map(|(id, name, votes)| {
+            format!("node {{\nnodeid: {id}\nname: {name}\nquorum_votes: {votes}\n}}\n")
+        });
+    format!("nodelist {{\n{}}}\n", nodes.concat())
+}
+
+fn without_status() -> String {
+    format!("{}</cib>", SHOP.split_once("<status").unwrap().0)
+}
+
+#[test]
+fn every_command_reads_every_form() {
+    let bare = without_status().replace("</cib>", "");
+    let bare = &bare[bare.find("<configuration").unwrap()..];
+    let folder = Folder::with(&[
+        ("r/anna/cib.xml", SHOP),
+        ("cib", SHOP),
+        ("policy", POLICY),
+        ("bare", bare),
+    ]);
+    folder.run(0, "tar cf - r | xz >report; gzip <policy >packed");
+    for command in [
+        "simulate",
+        "survey --single",
+        "verify --no-agents",
+        "export",
+        "plan --no-agents cib --against",
+    ] {
+        let expected = folder.run(0, &format!("u {command} cib")).0;
+        for form in ["r", "- <report"] {
+            assert_eq!(folder.run(0, &format!("u {command} {form}")).0, expected);
+        }
+        folder.run(0, &format!("u {command} bare"));
+    }
+    for command in ["simulate", "export"] {
+        assert!(folder.run(0, &format!("u {command} - <packed")).0.contains("web"));
+    }
+}
+
+#[test]
+fn all_streams_are_read_and_verified_to_their_end() {
+    let folder = Folder::with(&[("r/cib.xml", SHOP)]);
+    folder.run(0, "tar cf r.tar r");
+    for tool in ["gzip", "bzip2", "xz"] {
+        folder.run(0, &format!("(head -c 1500 r.tar | {tool}; tail -c +1501 r.tar | {tool}) >f"));
+        folder.run(0, "(cat f; head -c 512 /dev/zero) | u simulate -");
+        let path = folder.0.path().join("f");
+        let mut bytes = fs::read(&path).unwrap();
+        let end = bytes.len() - 3;
+        folder.reports(65, &format!("head -c {end} f | u simulate -"), "truncated");
+        bytes[end] ^= 1;
+        fs::write(path, bytes).unwrap();
+        folder.reports(65, "u simulate f", "corrupt");
+    }
+    for length in [512, 2000] {
+        folder.reports(65, &format!("head -c {length} r.tar | u simulate -"), "truncated");
+    }
+}
+
+#[test]
+fn a_collection_of_sosreports_yields_the_live_cib_and_its_votes() {
+    let folder = Folder::with(&[
+        ("a/etc/corosync/corosync.conf", &corosync_conf(1)),
+        ("a/var/lib/pacemaker/cib/cib.xml", &without_status()),
+        ("b/corosync.conf", &corosync_conf(5)),
+        ("b/sos_commands/pacemaker/crm_report/bert/cib.xml.live", SHOP),
+        (
+            "b/sos_commands/pacemaker/crm_report/bert/pengine/pe-input-1",
+            &SHOP.replace("192.0.2.10", "****"),
+        ),
+        ("b/var/lib/pacemaker/pengine/pe-input-1", SHOP),
+        ("all/._a.tar.xz", "metadata"),
+    ]);
+    folder.run(0, "ln -s ../../../../corosync.conf b/sos_commands/pacemaker/crm_report/bert");
+    folder.run(0, "tar cJf all/a.tar.xz a; tar czf all/b.tgz ./b; tar cjf collected all");
+    let (out, notes) = folder.run(0, "u survey --single collected");
+    let node = "all/b.tgz/b/sos_commands/pacemaker/crm_report/bert";
+    assert_eq!(
+        notes,
+        format!(
+            "note: using the CIB in {node}/cib.xml.live\nnote: using the votes in {node}/corosync.conf\n"
+        )
+    );
+    assert!(out.contains("quorum is lost"), "{out}");
+    let (out, _) =
+        folder.run(0, "u survey --single all --corosync-conf a/etc/corosync/corosync.conf");
+    assert!(!out.contains("quorum is lost"), "{out}");
+    let (out, _) = folder.run(0, "u simulate --profile collected");
+    assert!(out.matches("pe-input-1").count() == 1 && out.contains("var/lib"), "{out}");
+    folder.reports(0, "u simulate a", "none has a status");
+    folder.reports(
+        65,
+        "tar cf 2.tar all; tar cf 3.tar 2.tar; tar cf - 3.tar | u simulate -",
+        "nested",
+    );
+}
+
+#[test]
+fn clusters_are_not_mixed_silently() {
+    let renamed = SHOP.replace(r#"value="shop""#, r#"value="staging""#);
+    for other in [renamed, SHOP.replace("uname=\"", "uname=\"other-")] {
+        let folder = Folder::with(&[
+            ("a/cib.xml", SHOP),
+            ("a/pengine/pe-input-1", &other),
+            ("b/cib.xml", &other),
+        ]);
+        folder.reports(65, "u simulate .", "different clusters");
+        folder.reports(0, "u simulate a", "pe-input-1: another cluster name or other nodes");
+    }
+}
+
+#[test]
+fn a_masked_password_is_reported_and_never_written() {
+    let with = |value| {
+        SHOP.replacen(
+            "</instance_attributes>",
+            &format!("<nvpair id='p' name='db_passwd' value='{value}'/></instance_attributes>"),
+            1,
+        )
+    };
+    for mask in ["****", "******"] {
+        let folder = Folder::with(&[("r/cib.xml", &with(mask)), ("live", &with("real"))]);
+        folder.reports(0, "u simulate r", "are masked; a predicted");
+        folder.reports(
+            1,
+            "u export r >p; u plan --no-agents p --against r --save-cib new",
+            "not saved",
+        );
+        folder.reports(
+            1,
+            "export CIB_file=live; u apply --no-agents --yes --force r",
+            "placeholder",
+        );
+        folder.run(0, "test ! -e new; grep -q \"'real'\" live");
+    }
+}
+
+#[test]
+fn in_place_keeps_the_format_or_refuses() {
+    let folder = Folder::with(&[("cib.xml", SHOP), ("policy", POLICY)]);
+    for (code, make) in [(64, "tar cjf - cib.xml"), (64, "bzip2 <policy"), (73, "gzip <cib.xml")] {
+        folder.reports(code, &format!("{make} >f; cp f old; u simulate f --in-place"), "place");
+        folder.run(0, "cmp f old");
+    }
+    let line =
+        "bzip2 <cib.xml >f; u simulate f --in-place -d bert >out; bzip2 -d <f | u simulate -p";
+    assert!(folder.run(0, line).0.contains("OFFLINE: [ bert ]"));
+}
+
+#[test]
+fn other_forms_are_named() {
+    for (text, form) in [
+        ("node 1: anna\nprimitive ip IPaddr2 \\\n\tparams ip=192.0.2.1\n", "crmsh's"),
+        ("sudo crm configure primitive a Dummy\n", "crm commands"),
+        ("#!/bin/sh\n# setup\nF=x\n/usr/sbin/pcs -f $F resource create a Dummy\n", "pcs commands"),
+        ("[root@anna ~]# pcs property set a=b\r\n", "pcs commands"),
+        ("# pcs resource create a IPaddr2 \\\n    ip=192.0.2.1\n", "pcs commands"),
+        ("# pcs property set a=b\n", "pcs commands"),
+        ("$ pcs config\nCluster Name: shop\n", "`pcs config`"),
+        ("<?xml version='1.0'?>\n<crm_mon version='2.1.5'/>", "crm_mon"),
+        (&corosync_conf(1), "--corosync-conf"),
+        ("PK\x03\x04", "unzip"),
+        (&format!("{POLICY}group = ["), "line 5"),
+    ] {
+        let folder = Folder::with(&[("f", text)]);
+        folder.reports(65, "u simulate f", form);
+        assert!(folder.run(1, "gzip <f | u verify --json -").0.contains("\"invalid\""));
+    }
+}
+
+#[test]
+fn an_error_has_its_line_and_dot_is_escaped() {
+    let folder =
+        Folder::with(&[("twice", &SHOP.replace("\"shop-web\"", "\"shop-ip\"")), ("cib", SHOP)]);
+    let line = SHOP.lines().position(|line| line.contains("id=\"shop-web\"")).unwrap() + 1;
+    folder.reports(1, "u export twice", &format!("line {line}: "));
+    let (dot, _) = folder.run(0, r#"u simulate cib -Q -u 'a"b\' -D -"#);
+    assert!(dot.contains(r#" a\"b\\" ["#), "{dot}");
+}
