@@ -73,6 +73,13 @@ pub struct Switches {
     pub all_actions: bool,
     /// Whether the transition is for a live cluster, so that it may differ from Pacemaker's.
     pub live: bool,
+    /// Whether a recorded input is being explained: reasons lead to their root cause, and a digest that covers a masked
+    /// value counts as unchanged.
+    pub replay: bool,
+}
+
+fn is_mask(value: &str) -> bool {
+    value.len() >= 3 && value.bytes().all(|byte| byte == b'*')
 }
 
 impl Switches {
@@ -80,7 +87,6 @@ impl Switches {
     /// asterisks, as in `crm_report` output. Always treating them as masked would hide the restart that a changed
     /// password causes.
     pub fn for_document(document: &Document) -> Switches {
-        let is_mask = |value: &str| value.len() >= 3 && value.bytes().all(|byte| byte == b'*');
         let configuration = document.root().child("configuration");
         let mut elements = configuration.into_iter().flat_map(Element::descendants);
         let sanitized = elements.any(|element| element.attribute("value").is_some_and(is_mask));

@@ -296,7 +296,10 @@ pub(super) fn state(graph: &Graph<'_, '_>, id: NodeId) -> String {
     if presence.shutdown {
         words.push("shutting down");
     }
-    if node.standby {
+    // The scheduler also puts a joining node in standby.
+    if node.pending && graph.cluster.switches.replay {
+        words.extend(presence.online.then_some("joining"));
+    } else if node.standby {
         words.push(if node.standby_on_fail { "in standby after a failure" } else { "in standby" });
     }
     if node.maintenance {

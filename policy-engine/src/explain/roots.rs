@@ -334,7 +334,7 @@ fn failed_inside(graph: &Graph<'_, '_>, r: ResourceId) -> Option<ResourceId> {
 }
 
 /// The failed operation of a resource.
-fn failure_of(graph: &Graph<'_, '_>, r: ResourceId) -> Option<Because> {
+pub(super) fn failure_of(graph: &Graph<'_, '_>, r: ResourceId) -> Option<Because> {
     let res = graph.resource(r);
     let own = |f: &&crate::cluster::FailedOperation<'_>| f.resource == r;
     if let Some(failed) = graph.cluster.failed_operations.iter().rev().find(own) {

@@ -1,5 +1,6 @@
 //! Derives per-resource changes from the executed actions of a transition.
 
+use crate::cluster::Switches;
 use crate::cluster::situation::Situation;
 use crate::explain::Decider;
 use crate::report::summary::ResourceLine;
@@ -285,22 +286,33 @@ impl<'r, 't, 'd> Reasons<'r, 't, 'd> {
     }
 
     fn complete(&self, change: &mut Change) {
+        let graph = self.turn.graph;
+        let Switches { trace, replay, .. } = graph.cluster.switches;
+        let node = change.from.as_ref().or(change.to.as_ref());
         let fits = |line: &&&ResourceLine| {
-            let node = change.from.as_ref().or(change.to.as_ref());
             [&line.origin, &line.destination].iter().any(|end| end.as_ref() == node)
         };
         let lines = self.lines.get(change.resource.as_str());
-        let Some(line) = lines.and_then(|lines| lines.iter().find(fits)) else { return };
+        let Some(line) = lines.and_then(|lines| lines.iter().find(fits)) else {
+            if let Some(node) = node.filter(|_| replay) {
+                let decider = self.decider.get_or_init(|| Decider::of(graph));
+                change.reason = decider.cause_on_node(&change.resource, node);
+            }
+            return;
+        };
         if change.kind == ChangeKind::Restart && line.verb == "Recover" {
             change.kind = ChangeKind::Recover;
         }
-        let graph = self.turn.graph;
-        if !graph.cluster.switches.trace || (line.verb == "Start" && !line.blocked) {
+        if !trace || (line.verb == "Start" && !line.blocked && !replay) {
             return;
         }
         let Some(r) = graph.cluster.find_resource(&line.resource) else { return };
         let decider = self.decider.get_or_init(|| Decider::of(graph));
         change.reason = match line.verb {
+            _ if replay => Some(match change.kind {
+                ChangeKind::Promote | ChangeKind::Demote => decider.cause_of_role(r),
+                _ => decider.cause_of_placement(r),
+            }),
             "Restart" | "Recover" | "Reload" | "Re-promote" => decider.cause_of_restart(r),
             _ => Some(decider.decide(r).cause),
         };

@@ -30,6 +30,7 @@
 mod assume;
 mod changes;
 mod events;
+mod replay;
 pub(crate) mod split;
 pub(crate) mod times;
 
@@ -43,6 +44,8 @@ pub use crate::model::assumptions::Assumptions;
 pub use crate::simulate::{Place, Places, TicketChange};
 pub use changes::{Change, ChangeKind, Operation};
 pub use events::Event;
+#[doc(hidden)]
+pub use replay::{Replay, replay};
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;

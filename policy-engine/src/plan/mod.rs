@@ -120,6 +120,7 @@ fn schedule(document: &Document, now: DateTime, options: &Options, live: bool) -
         trace: options.explain,
         all_actions: options.explain || options.dot,
         live,
+        replay: false,
     };
     let cluster = Cluster::read(document, &generated, now, switches).for_planning();
     let placement = placement::assign(&cluster);

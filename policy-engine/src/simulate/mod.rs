@@ -17,6 +17,7 @@ mod working;
 
 pub use crate::report::modification::{Modification, NodeChange, TicketChange};
 pub use crate::report::step::Step;
+pub(crate) use execute::execute;
 pub use inject::Injections;
 pub use opspec::{OperationKey, OperationSpec, OperationSpecError};
 pub use places::{Overload, Place, Places};

@@ -367,6 +367,7 @@ fn read<'d>(document: &'d Document, generated: &'d Document, request: &Request) 
         trace: false,
         all_actions: request.dot,
         live: false,
+        replay: false,
     };
     Cluster::read(document, generated, now, switches)
 }

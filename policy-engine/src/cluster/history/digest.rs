@@ -140,13 +140,17 @@ impl<'d> Cache<'d> {
         entry: &Entry<'d>,
         notes: &mut Notes,
     ) -> bool {
-        let Some(recorded) = entry.secure_digest() else { return false };
+        let recorded = entry.secure_digest();
         let first = self.compute(at, r, node, entry, notes).first;
         let first = Entry::read(at.cluster().document.element(first));
         let feature_set = first.feature_set().unwrap_or("");
         let secrets = first.secure_params().unwrap_or("");
         let sources = Sources::of(at, r, entry.task, entry.interval_ms, node, notes);
-        sources.secure(at.cluster(), r, feature_set, secrets).all() == recorded
+        let public = sources.secure(at.cluster(), r, feature_set, secrets);
+        // A report masks by name, also parameters that the agent does not mark as private.
+        recorded.is_some_and(|recorded| public.all() == recorded)
+            || at.cluster().switches.replay
+                && public.iter().any(|(_, value)| crate::cluster::is_mask(value))
     }
 
     fn hash(&mut self, parameters: &ParameterSet<'_>) -> Rc<str> {

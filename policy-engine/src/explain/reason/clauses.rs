@@ -59,12 +59,16 @@ impl Decider<'_, '_> {
             }
             Cause::ColocationWith(c) => Objection::Plain(self.follows(r, c, it)),
             Cause::DependentPreference(c) => {
-                around(format!("{} avoids ", self.dependent(c, it)), "")
+                let ban = self.ban_of_dependent(c, node).unwrap_or_default();
+                around(format!("{} avoids ", self.dependent(c, it)), &ban)
             }
             Cause::FailLimit => around(
-                "it has failed too often on ".to_owned(),
+                format!("{} has failed too often on ", self.failing(r)),
                 &format!(" ({})", self.failure_limit(r)),
             ),
+            Cause::Failure if graph.cluster.switches.replay => {
+                around(format!("{} is banned from ", self.failing(r)), " by a failure")
+            }
             Cause::Failure | Cause::MaskedProbe => {
                 around("a failed operation bans it from ".to_owned(), "")
             }
@@ -148,7 +152,8 @@ impl Decider<'_, '_> {
             "#uname" => String::new(),
             attribute => format!(" (by the node attribute {attribute})"),
         };
-        let rest = if self.lacks_primary(id) { self.and_then(primary) } else { String::new() };
+        let leads_on = self.lacks_primary(id) || self.is_drawn_away(r, primary);
+        let rest = if leads_on { self.and_then(primary) } else { String::new() };
         format!("{it} {verb} {whom}{attribute}{how}{rest}")
     }
 

@@ -11,7 +11,7 @@ use crate::placement::trace::{RankCause, Refusal, RoleChoice};
 
 impl<'t> Decider<'t, '_> {
     /// Will the primitive run?
-    fn is_served(&self, leaf: ResourceId) -> bool {
+    pub(super) fn is_served(&self, leaf: ResourceId) -> bool {
         self.graph.assigned(leaf).is_some() && self.obstacle(leaf, Task::Start).is_none()
     }
 

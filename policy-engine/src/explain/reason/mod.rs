@@ -4,6 +4,7 @@ mod clauses;
 mod collectives;
 mod nodes;
 pub(super) mod origin;
+mod root_cause;
 
 use super::chain::Chains;
 use super::promotion::Roles;

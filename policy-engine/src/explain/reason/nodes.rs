@@ -92,6 +92,10 @@ impl<'t> Decider<'t, '_> {
         (state, cause.unwrap_or_else(|| "no other node can take it".to_owned()))
     }
 
+    pub(super) fn unavailable(&self, node: NodeId) -> String {
+        Objection::Unavailable(state(self.graph, node)).text(&[self.name(node)])
+    }
+
     fn chosen(
         &self,
         ballot: &Ballot<'_>,
@@ -104,7 +108,7 @@ impl<'t> Decider<'t, '_> {
         let best = self.rival(ballot, winner).map(versus);
         let Some(left) = left else { return best };
         if !self.graph.presence(left).available() {
-            let gone = Objection::Unavailable(state(self.graph, left)).text(&[self.name(left)]);
+            let gone = self.unavailable(left);
             return Some(best.map_or(gone.clone(), |best| format!("{gone}, and {best}")));
         }
         match ballot.candidates.iter().find(|candidate| candidate.node == left) {
