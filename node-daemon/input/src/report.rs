@@ -205,7 +205,7 @@ pub struct Input {
     /// Seconds since 1970: the `execution-date`, else when the file was modified.
     pub time: i64,
     /// Orders the inputs of one second. Their numbers do not: each node has three series, which wrap around.
-    version: [Option<i64>; 3],
+    pub version: [Option<i64>; 3],
     state: State,
     /// A hash that is equal for copies, even if one is masked.
     identity: u64,

@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 // The commands.
+pub mod history;
 #[cfg(feature = "page")]
 pub mod page;
 pub mod policy;
@@ -42,6 +43,8 @@ pub enum Command {
     Simulate(Box<simulate::Arguments>),
     /// Predict the outcome of every single and double failure
     Survey(survey::Invocation),
+    /// Explain past transitions from a report or from scheduler inputs
+    History(history::Arguments),
     /// Print the configuration of a cluster or a CIB as a TOML policy file
     Export(policy::ExportArguments),
     /// Lint a policy file and check its expectations, without a cluster
@@ -59,6 +62,7 @@ impl Command {
                 simulate::run(host, Voice::of(host, "simulate"), arguments)
             }
             Command::Survey(arguments) => survey::run(host, arguments),
+            Command::History(arguments) => history::run(host, arguments),
             Command::Export(arguments) => policy::export(host, arguments),
             Command::Verify(arguments) => policy::verify(host, arguments),
             Command::Plan(arguments) => policy::plan(host, arguments),

@@ -21,6 +21,8 @@ const EXAMPLES: &str = "Examples:
       understudy-policy simulate cib.xml --node-fail node2
   Which failures does the cluster survive?
       understudy-policy survey cib.xml
+  Why did web move? (`crm_report` collects the input.)
+      understudy-policy history report.tar.bz2 --resource web
   Edit the configuration as a policy file, and see what the change would do:
       understudy-policy export cib.xml > cluster.toml
       understudy-policy verify cluster.toml

@@ -2,13 +2,14 @@
 
 use crate::board::Seen;
 use crate::picture::Picture;
-use cib_model::{DateTime, Document, Element};
+use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
+use cluster_policy::post_mortem::{State, changes};
 use policy_engine::report::summary::Summary;
 use policy_engine::simulate;
 use policy_engine::simulate::Bounds;
 use serde::Serialize;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Inputs that stay parsed: the one that is shown and its neighbours.
@@ -33,8 +34,8 @@ fn as_text<S: serde::Serializer>(time: &DateTime, to: S) -> Result<S::Ok, S::Err
 /// The causes and the outcome of one transition.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
-    /// Descriptions of how this transition's scheduler input differs from the previous one, in nodes, quorum, failures
-    /// and configuration.
+    /// Descriptions of how this transition's scheduler input differs from the previous one, in nodes, quorum, failures,
+    /// attributes and configuration.
     pub news: Vec<String>,
     /// The predicted cluster state after the transition, if every action succeeds.
     pub after: Picture,
@@ -102,7 +103,8 @@ impl Incident {
         let seen = self.seen(index)?;
         let mut news = match before {
             Some(Ok(before)) => {
-                [events(&before.picture, &seen.picture), edits(&before.cib, &seen.cib)].concat()
+                let [old, new] = [&before, &seen].map(|it| State::new(it.cib.clone(), it.now));
+                changes(Some(&old), &new).into_iter().map(|item| item.text).collect()
             }
             Some(Err(_)) => vec!["unknown: failed to read the previous scheduler input".to_owned()],
             None => Vec::new(),
@@ -115,65 +117,4 @@ impl Incident {
             simulate(&seen.cib, &[], seen.now, &Bounds { transitions: 1, ..Bounds::default() });
         Ok(Step { news, after: Picture::before(&end.cib, seen.now, Summary::default()) })
     }
-}
-
-fn events(old: &Picture, new: &Picture) -> Vec<String> {
-    let mut news = Vec::new();
-    if old.quorate != new.quorate {
-        news.push(if new.quorate { "quorum is back" } else { "quorum is lost" }.to_owned());
-    }
-    if old.dc != new.dc {
-        news.extend(new.dc.iter().map(|dc| format!("{dc} became the DC")));
-    }
-    for node in &new.nodes {
-        let before = old.nodes.iter().find(|old| old.name == node.name && old.state != node.state);
-        news.extend(before.map(|old| format!("{}: {} → {}", node.name, old.state, node.state)));
-    }
-    for failure in new.failures.iter().filter(|failure| !old.failures.contains(failure)) {
-        let reason = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
-        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
-        news.push(format!(
-            "{} failed on {} (exit code {}){reason}",
-            failure.op_key, failure.node, failure.exit_code
-        ));
-    }
-    for ticket in &new.tickets {
-        if ticket.granted != old.tickets.iter().any(|old| old.id == ticket.id && old.granted) {
-            news.push(format!(
-                "ticket {} is {}",
-                ticket.id,
-                if ticket.granted { "granted" } else { "revoked" }
-            ));
-        }
-    }
-    news
-}
-
-/// Names the entries of the configuration that differ. Values are left out: they may be secret.
-fn edits(old: &Document, new: &Document) -> Vec<String> {
-    let (mut old, mut news) = (entries(old), Vec::new());
-    for (name, entry) in entries(new) {
-        match old.remove(&name) {
-            None => news.push(format!("{name} was added")),
-            Some(old) if old.to_xml_compact() != entry.to_xml_compact() => {
-                news.push(format!("{name} was changed"))
-            }
-            Some(_) => {}
-        }
-    }
-    news.extend(old.into_keys().map(|name| format!("{name} was removed")));
-    news
-}
-
-fn entries(cib: &Document) -> BTreeMap<String, Element<'_>> {
-    let sections = cib.root().children_named("configuration").flat_map(|all| all.children());
-    let entries = sections.flat_map(|section| section.children());
-    entries
-        .filter_map(|entry| {
-            Some((
-                format!("{} {}", entry.name(), entry.attribute("uname").or(entry.xml_id())?),
-                entry,
-            ))
-        })
-        .collect()
 }

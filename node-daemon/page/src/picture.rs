@@ -2,6 +2,7 @@
 
 use crate::secrets::{MASK, mask, mask_value};
 use cib_model::{DateTime, Document, Element};
+use cluster_policy::post_mortem::node_state;
 use policy_engine::report::monitor::{Failure, Monitored, TicketStatus, monitor_with_status};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceFacts, ResourceStatus};
 use policy_engine::report::summary::Summary;
@@ -255,17 +256,7 @@ impl Column {
     fn of(node: &NodeStatus) -> Column {
         Column {
             name: node.name.clone(),
-            state: match node {
-                NodeStatus { unclean: true, .. } => "unclean",
-                NodeStatus { pending: true, .. } => "joining",
-                NodeStatus { online: false, .. } => "offline",
-                NodeStatus { shutdown: true, .. } => "leaving",
-                NodeStatus { maintenance: true, .. } => "maintenance",
-                NodeStatus { standby: true, .. } | NodeStatus { standby_onfail: true, .. } => {
-                    "standby"
-                }
-                _ => "online",
-            },
+            state: node_state(node),
             kind: node.kind,
             health: node.health,
         }

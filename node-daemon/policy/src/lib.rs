@@ -13,6 +13,8 @@ pub mod installed;
 mod outcome;
 mod plan;
 mod policy;
+#[doc(hidden)]
+pub mod post_mortem;
 mod proposal;
 mod stop;
 mod store;

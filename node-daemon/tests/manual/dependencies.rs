@@ -27,9 +27,9 @@ const ALLOWED: &str = "
     messaging: agent-process configuration control files incident ipc mailbox services transport cpg quorum
     node-daemon: cib-model client configuration controller files ipc mailbox messaging operations subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
-    page: cib-model drill health incident infrastructure policy-engine
+    page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model
-    policy: cib-model census client infrastructure policy-engine
+    policy: cib-model census client incident infrastructure policy-engine
     services: ipc cpg quorum
     subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
     tools: agent-process cib-model client configuration drill health incident infrastructure input ipc operations page policy understudy-policy cpg fencing lrm policy-engine quorum

@@ -43,6 +43,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon claims",
     "node-daemon demo",
     "node-daemon drill",
+    "node-daemon history",
     "node-daemon init",
     "node-daemon install",
     "node-daemon join",

@@ -2,4 +2,5 @@
 
 mod commands;
 mod dependencies;
+mod history;
 mod inputs;

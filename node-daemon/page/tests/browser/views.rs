@@ -118,7 +118,7 @@ fn a_report_is_stepped_through() {
     page.shows("#next", "shop-web Move bert → anna");
     page.shows("#next .steps", "1 fence bert 2 start shop-ip on anna");
     page.load("3");
-    page.shows("#news", "rsc_location shop-on-bert was changed");
+    page.shows("#news", "~ location.shop-on-bert.score = 50 -> 5");
     page.click(&row("shop"));
     page.shows("#why .lead", "shop runs on anna");
     page.shows(".stepper", "Transition 3 of 4");

@@ -95,6 +95,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Certify a corosync cluster", "arbiter sign qdevice-net-node.crq >cluster.crt"),
         ]),
         "why" => (USUAL, &[STATE], &[("Show the last incident of a node or resource", "why node2")]),
+        "history" => (USUAL, &[INPUTS], &[]),
         "report" => (PACEMAKER, &[CONF, INPUTS], &[("Collect everything since a date", "report --from 2030-01-31 incident")]),
         "simulate" => (&[SUCCESS, USAGE, ("other", "As for crm_simulate; crm_error -X STATUS explains it.")],
             &[INPUTS, CIB_FILE], &[]),

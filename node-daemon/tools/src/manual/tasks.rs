@@ -6,7 +6,7 @@ use clap::Command;
 pub const TASKS: [(&str, &[&str]); 7] = [
     ("Daily work", &["status", "resource", "node", "maintenance", "roll"]),
     ("Configuration", &["agent", "export", "verify", "plan", "apply", "rollback"]),
-    ("Troubleshooting", &["why", "check", "claims", "report", "page"]),
+    ("Troubleshooting", &["why", "history", "check", "claims", "report", "page"]),
     ("Testing failover", &["drill", "survey", "simulate", "demo"]),
     ("Building a cluster", &["install", "init", "join", "token", "arbiter", "ring", "keygen"]),
     ("Migration from and to Pacemaker", &["adopt", "release"]),
