@@ -150,6 +150,17 @@ fn a_lost_node_explains_fencing_and_moves() {
 }
 
 #[test]
+fn lost_quorum_explains_stops_and_blocked_starts() {
+    let cluster = Cluster::after(|it| it.set("have-quorum", "0"));
+    let expected = [
+        "quorum is lost",
+        "stop ip on n1 because the partition has no quorum",
+        "start ip on n1 (blocked) because the partition has no quorum",
+    ];
+    cluster.shows(&["-r", "ip"], &expected, &[]);
+}
+
+#[test]
 fn the_reason_of_a_dependent_leads_to_the_root_cause() {
     for member in ["ip", "web"] {
         let failed =

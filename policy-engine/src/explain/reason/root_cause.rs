@@ -18,8 +18,10 @@ impl Decider<'_, '_> {
                 _ => self.decide(r).cause,
             };
         };
-        if let Some(start) = self.stories(r, Task::Start).find(|it| !it.blocked_by.is_empty()) {
-            return self.blocked_by(r, &start.blocked_by);
+        // Without quorum a start is not even required, so it is no obstacle.
+        let mut reasons = self.stories(r, Task::Start).filter_map(|it| it.reason.as_deref());
+        if reasons.any(|reason| matches!(reason, "no quorum" | "quorum freeze")) {
+            return "the partition has no quorum".to_owned();
         }
         match graph.current_node(r) {
             None if graph.resource(r).instance.is_some() => {
