@@ -85,7 +85,7 @@ fn read_report(report: &Path) -> io::Result<Records> {
         Err(error) => return Err(failure(error.to_string())),
     };
     warnings.iter().for_each(|warning| eprintln!("node-daemon why: {warning}"));
-    records.ok_or_else(|| failure("it has no NODE/events directory with a record".to_owned()))
+    records.ok_or_else(|| failure("it has no NODE/events directory with a record; use `understudy history`, which explains its scheduler inputs".to_owned()))
 }
 
 fn read_node(directory: &Path) -> Option<Record> {
