@@ -10,6 +10,7 @@ use flate2::bufread::GzDecoder;
 use lzma_rust2::XzReader;
 
 use crate::file::{Checked, peek};
+use crate::members::Deadline;
 
 /// Bytes of memory for an xz decoder. `xz -9` needs 65 MiB.
 const MAX_XZ_MEMORY: u32 = 256 << 20;
@@ -48,6 +49,11 @@ type Source<'r> = BufReader<Box<dyn Read + 'r>>;
 /// The content of a stream that may be compressed.
 pub(crate) fn decoder<'r>(from: impl Read + 'r) -> io::Result<Source<'r>> {
     let (start, from) = peek(from)?;
+    // Empty blocks take time without any output.
+    let deadline = Compression::of(&start).map(|_| Deadline::new());
+    let from = Checked(from, move |read: io::Result<usize>| {
+        deadline.map_or(Ok(()), Deadline::check).and(read)
+    });
     let from: Source = BufReader::new(Box::new(from));
     let decoder: Box<dyn Read> = match Compression::of(&start) {
         None => return Ok(from),

@@ -37,6 +37,10 @@ pub(crate) struct Budget {
 pub(crate) struct Deadline(Instant);
 
 impl Deadline {
+    pub fn new() -> Deadline {
+        Deadline(Instant::now() + MAX_TIME)
+    }
+
     pub fn check(self) -> io::Result<()> {
         require(Instant::now() < self.0, || {
             format!("reading it takes more than {} s", MAX_TIME.as_secs())
@@ -51,11 +55,7 @@ fn require(is_within_limit: bool, excess: impl Fn() -> String) -> io::Result<()>
 
 impl Budget {
     pub fn new() -> Budget {
-        Budget {
-            deadline: Deadline(Instant::now() + MAX_TIME),
-            packed: Cell::new(0),
-            unpacked: Cell::new(0),
-        }
+        Budget { deadline: Deadline::new(), packed: Cell::new(0), unpacked: Cell::new(0) }
     }
 
     pub fn packed(&self, from: impl Read) -> impl Read {
