@@ -75,14 +75,16 @@ fn time_of(cib: &Document) -> DateTime {
 }
 
 impl PolicyArguments {
-    fn parse(&self, bytes: &[u8]) -> Result<Policy, Error> {
+    fn parse(&self, file: &File) -> Result<Policy, Error> {
+        let policy =
+            if file.form == Form::Report { parse_saved(file) } else { Policy::parse(&file.bytes) };
         let suppress =
             |policy: Policy, (code, subject): &(String, String)| policy.suppress(code, subject);
-        Ok(self.checks.suppress.iter().fold(Policy::parse(bytes)?, suppress))
+        Ok(self.checks.suppress.iter().fold(policy?, suppress))
     }
 
     fn load(&self) -> Result<Policy, CommandError> {
-        self.parse(&open(&self.file)?.bytes).map_err(|error| about(&self.file, error))
+        self.parse(&open(&self.file)?).map_err(|error| about(&self.file, error))
     }
 
     fn with_votes_of(&self, file: &File) -> PolicyArguments {
@@ -229,7 +231,7 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
             file => file.map_err(|error| about(&input.file, error))?,
         };
         let input = &input.with_votes_of(&file);
-        let parsed = input.parse(&file.bytes).and_then(|policy| Ok((policy.to_cib()?, policy)));
+        let parsed = input.parse(&file).and_then(|policy| Ok((policy.to_cib()?, policy)));
         let votes = parsed
             .as_ref()
             .map_or(Ok(None), |(cib, policy)| input.offline_votes(host, policy, cib))?;

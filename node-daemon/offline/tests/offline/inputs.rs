@@ -179,6 +179,12 @@ fn a_masked_password_is_reported_and_never_written() {
 }
 
 #[test]
+fn an_empty_cib_in_a_report_is_not_an_empty_policy() {
+    let folder = Folder::with(&[("r/cib.xml", ""), ("live", SHOP)]);
+    folder.reports(1, "export CIB_file=live; u apply --yes --force r", "no element");
+}
+
+#[test]
 fn in_place_keeps_the_format_or_refuses() {
     let folder = Folder::with(&[("cib.xml", SHOP), ("policy", POLICY)]);
     for (code, make) in [(64, "tar cjf - cib.xml"), (64, "bzip2 <policy"), (73, "gzip <cib.xml")] {
