@@ -52,6 +52,12 @@ impl<'p> AtomicFile<'p> {
         AtomicFile { mode: other.mode() & 0o777, owner: Some((other.uid(), other.gid())), ..self }
     }
 
+    /// Without modes and owners there is nothing to take.
+    #[cfg(not(unix))]
+    pub fn like(self, _: &fs::Metadata) -> Self {
+        self
+    }
+
     /// Does not wait for the disk, for a file that has to outlive a process but not the host.
     pub fn no_sync(self) -> Self {
         AtomicFile { syncs: false, ..self }

@@ -38,7 +38,15 @@ fn with_full_examples(command: clap::Command) -> clap::Command {
     command.after_help(help)
 }
 
-fn main() -> ExitCode {
+/// As for the main thread on Linux, where the limits on nesting are tested. On Windows the main thread has 1 MiB.
+const STACK_BYTES: usize = 8 << 20;
+
+fn main() -> std::io::Result<ExitCode> {
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run)?;
+    Ok(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+}
+
+fn run() -> ExitCode {
     let matches = Cli::command().mut_subcommands(with_full_examples).get_matches();
     let applies_acls = matches!(matches.subcommand_name(), Some("simulate" | "survey" | "page"));
     if variable(USER_VARIABLE).is_some() && !applies_acls {
