@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_infrastructure::Votes;
+use cluster_policy::catalog::Catalog;
 use cluster_policy::installed::Presence;
 use cluster_policy::{Plan, Store};
-use policy_engine::lint::{Agents, NoAgents};
 
+use crate::agents::CrmResource;
 use crate::cib_file::{self, FileCib, REMOTE_VARIABLES, USER_VARIABLE};
 use crate::cibadmin::Cibadmin;
 use crate::{exit, tool};
@@ -32,7 +33,7 @@ pub trait Host: Sync {
     fn groups_of(&self, user: &str) -> Vec<String>;
 
     /// The installed agents.
-    fn agents(&self) -> Box<dyn Agents>;
+    fn agents(&self) -> Box<dyn Catalog>;
 
     /// The votes of this host's cluster.
     fn votes(&self) -> Option<Votes>;
@@ -105,8 +106,8 @@ impl Host for Standalone {
         String::from_utf8_lossy(&names).split_whitespace().map(str::to_owned).collect()
     }
 
-    fn agents(&self) -> Box<dyn Agents> {
-        Box::new(NoAgents)
+    fn agents(&self) -> Box<dyn Catalog> {
+        Box::new(CrmResource::default())
     }
 
     fn votes(&self) -> Option<Votes> {

@@ -15,6 +15,7 @@ pub mod simulate;
 pub mod survey;
 
 // Their access to a cluster.
+pub mod agents;
 pub mod cib_file;
 pub mod cibadmin;
 pub mod file;
@@ -53,6 +54,8 @@ pub enum Command {
     Plan(policy::PlanArguments),
     /// Apply a policy file to the running cluster
     Apply(policy::ApplyArguments),
+    /// Save the metadata of this node's agents, for checks on other hosts
+    SaveAgents(agents::SaveArguments),
 }
 
 impl Command {
@@ -67,6 +70,9 @@ impl Command {
             Command::Verify(arguments) => policy::verify(host, arguments),
             Command::Plan(arguments) => policy::plan(host, arguments),
             Command::Apply(arguments) => policy::apply(host, arguments),
+            Command::SaveAgents(arguments) => {
+                policy::finish(host, "save-agents", agents::save(host, arguments))
+            }
         }
     }
 }

@@ -12,7 +12,9 @@ use cluster_infrastructure::Environment;
 use cluster_input::Report;
 use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Server};
+use policy_engine::lint::{AgentLookup, Agents};
 
+use crate::agents::{AgentsArguments, Saved, secrets_in};
 use crate::file::File;
 use crate::host::Host;
 use crate::simulate::{Voice, input};
@@ -35,10 +37,14 @@ pub struct Arguments {
     listen: SocketAddr,
     #[command(flatten)]
     votes: VotesArguments,
+    #[command(flatten)]
+    agents: AgentsArguments,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[error(transparent)]
+    Agents(cluster_input::FileError),
     #[error(transparent)]
     Votes(#[from] cluster_input::votes::Error),
     #[error("{}", reason(.0))]
@@ -59,7 +65,7 @@ pub fn run(host: &'static dyn Host, arguments: &Arguments) -> ExitCode {
         if !arguments.listen.ip().is_loopback() {
             return Err(Error::NotLoopback(arguments.listen));
         }
-        let board = open(host, &arguments.file, &arguments.votes)?;
+        let board = open(host, &arguments.file, &arguments.votes, &arguments.agents)?;
         let server = Server::bind(arguments.listen, Access::default(), board)?;
         anstream::println!("{}", server.url());
         server.run();
@@ -73,10 +79,12 @@ pub fn open(
     host: &'static dyn Host,
     path: &Path,
     votes: &VotesArguments,
+    agents: &AgentsArguments,
 ) -> Result<Arc<Board>, Error> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
     let board =
         if host.has_daemon() { board } else { board.without_daemon(crate::advice::without_daemon) };
+    let board = with_agents(board, agents.saved(Some(path)).map_err(Error::Agents)?);
     let (time, failed) = (changed_at(path), |error| Error::File(path.to_owned(), error));
     // An invalid file is an error at the start, and only a notice later.
     match cluster_input::open(path).map_err(failed)? {
@@ -90,6 +98,18 @@ pub fn open(
     let (shown, path, votes) = (Arc::clone(&board), path.to_owned(), votes.clone());
     thread::spawn(move || follow_file(host, &shown, &path, &votes, time));
     Ok(board)
+}
+
+/// The installed agents are not asked: a file from elsewhere must not choose programs to run.
+fn with_agents(board: Board, saved: Option<Saved>) -> Board {
+    let Some(saved) = saved.map(Arc::new) else { return board };
+    eprintln!("note: using the agents in {}", saved.path.display());
+    let shared = Arc::clone(&saved);
+    let board = board.with_secrets(move |cib| secrets_in(cib, &*shared));
+    board.with_agents(move |agent, operation| match saved.lookup(agent) {
+        AgentLookup::Found(agent) => agent.timeout_ms(operation),
+        _ => None,
+    })
 }
 
 fn with_report(

@@ -1,12 +1,14 @@
 //! The agents that are installed on this host, and their metadata.
 
 use std::collections::HashMap;
+use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::configuration::Secrets;
 use cluster_policy::Context;
+use cluster_policy::catalog::{self, Catalog};
 use fencing::agent::normalised_xml;
 use fencing::name::AgentName;
 use fencing::outcome::ExecutionStatus;
@@ -17,7 +19,7 @@ use lrm::driver::{AgentPaths, Driver, DriverConfig, SystemdConfig, describe_unit
 use lrm::executor::EventKind;
 use lrm::metadata::systemd_metadata;
 use lrm::operation::ClientId;
-use policy_engine::lint::{Agent, AgentLookup, Agents};
+use policy_engine::lint::{AgentLookup, Agents};
 
 /// Names the directory of fence agents, if it is not the usual one.
 const AGENTS_VARIABLE: &str = "UNDERSTUDY_FENCE_AGENTS";
@@ -141,23 +143,20 @@ pub struct InstalledAgents(Mutex<HashMap<String, AgentLookup>>);
 impl Agents for InstalledAgents {
     fn lookup(&self, agent: &str) -> AgentLookup {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let ask = || lookup(agent).unwrap_or(AgentLookup::Unknown);
+        let ask = || self.find(agent).unwrap_or(AgentLookup::Unknown);
         known.entry(agent.to_owned()).or_insert_with(ask).clone()
     }
 }
 
-/// Only OCF and fence agents: units and init scripts have no parameters, and come with their services,
-/// which the node that checks a configuration need not have.
-fn lookup(agent: &str) -> Option<AgentLookup> {
-    let spec = agent.parse::<AgentSpec>().ok()?;
-    let installed = matches!(spec.standard(), Standard::Ocf | Standard::Stonith)
-        .then(|| full_names(spec.standard()))?;
-    if !installed.iter().any(|name| name == agent) {
-        return Some(AgentLookup::Missing { installed });
+impl Catalog for InstalledAgents {
+    fn names(&self, standard: &str) -> io::Result<Vec<String>> {
+        Ok(full_names(&Standard::from_name(standard)))
     }
-    let metadata = Document::parse(&metadata(spec).ok()?).ok()?;
-    let is_metadata = metadata.root().name() == "resource-agent";
-    is_metadata.then(|| AgentLookup::Found(Agent::from_metadata(&metadata)))
+
+    fn metadata(&self, agent: &str) -> io::Result<Document> {
+        let text = metadata(agent.parse().map_err(io::Error::other)?).map_err(io::Error::other)?;
+        catalog::document(text.as_bytes())
+    }
 }
 
 /// A function of agent and operation that gives the advised timeout in milliseconds.

@@ -26,11 +26,12 @@ use crate::cache::Cache;
 use crate::change::Change;
 use crate::http::{Request, Response};
 use crate::incident::{Incident, Step};
-use crate::secrets::mask;
+use crate::secrets::{mask, mask_with};
 use crate::survival::Surveys;
 use crate::timeline::Timelines;
 use crate::{assets, health, metrics, policy, steps, whatif, why};
 use cib_model::Document;
+use cib_model::configuration::Secrets;
 use cluster_health::Assessment;
 use policy_engine::explain::advice::advise_with;
 use serde::{Deserialize, Serialize};
@@ -190,15 +191,20 @@ impl Answers {
         let question = Question::of(request)?;
         let seen = self.seen(request)?;
         let _turn = self.calculation.lock().unwrap_or_else(PoisonError::into_inner);
+        let secrets = || (self.board.secrets)(&seen.cib);
         match request.path.as_str() {
             "/api/why" => {
                 let id = question.id.ok_or_else(|| Response::error(400, "the id is missing"))?;
                 let unknown =
                     || Response::error(404, &format!("no resource or node is called '{id}'"));
                 let answer = if question.changes.is_empty() {
-                    why::detailed(&seen, &id)
+                    why::detailed(&seen, &id, &secrets())
                 } else {
-                    why::detailed(&whatif::after(&seen, &question.changes).map_err(refused)?, &id)
+                    why::detailed(
+                        &whatif::after(&seen, &question.changes).map_err(refused)?,
+                        &id,
+                        &secrets(),
+                    )
                 };
                 answer.map(|answer| json(&answer)).ok_or_else(unknown)
             }
@@ -206,7 +212,7 @@ impl Answers {
                 let advised =
                     |agent: &str, operation: &str| self.board.advised_timeout(agent, operation);
                 // Advice quotes values.
-                let cib = Document::parse(&mask(&seen.cib.to_xml()));
+                let cib = Document::parse(&masked(&seen.cib, &secrets()));
                 let cib = cib.map_err(|error| unreadable(error.to_string()))?;
                 let assumptions = seen.environment.clone().assumptions();
                 Ok(json(&advise_with(&cib, seen.now, &assumptions, &advised)))
@@ -226,10 +232,11 @@ impl Answers {
                     .map_err(refused)
             }
             "/api/policy" => {
-                let text = policy::export(&seen.cib, &question.changes).map_err(unreadable)?;
+                let text =
+                    policy::export(&seen.cib, &question.changes, &secrets()).map_err(unreadable)?;
                 Ok(download("application/toml", "what-if.toml", text))
             }
-            _ => export(&seen, &question.changes).map_err(refused),
+            _ => export(&seen, &question.changes, &secrets()).map_err(refused),
         }
     }
 }
@@ -274,9 +281,17 @@ fn json(answer: &impl Serialize) -> Response {
     }
 }
 
-fn export(seen: &Seen, changes: &[Change]) -> Result<Response, whatif::WhatIfError> {
+fn export(
+    seen: &Seen,
+    changes: &[Change],
+    secrets: &Secrets,
+) -> Result<Response, whatif::WhatIfError> {
     let (cib, _) = whatif::changed(&seen.cib, changes)?;
-    Ok(download("application/xml", "cib.xml", mask(&cib.to_xml())))
+    Ok(download("application/xml", "cib.xml", masked(&cib, secrets)))
+}
+
+fn masked(cib: &Document, secrets: &Secrets) -> String {
+    mask_with(&cib.to_xml(), &|name| secrets.names.contains(name))
 }
 
 fn download(media_type: &'static str, name: &str, content: String) -> Response {

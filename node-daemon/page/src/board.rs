@@ -4,6 +4,7 @@ use crate::incident::Incident;
 use crate::metrics::Ring;
 use crate::picture::{Annex, Picture, is_masked};
 use crate::secrets::mask;
+use cib_model::configuration::Secrets;
 use cib_model::{DateTime, Document};
 use cluster_health::Assessment;
 use cluster_incident::exchange::Records;
@@ -79,12 +80,14 @@ pub struct Board {
     changed: Condvar,
     ring: Option<LookAtRing>,
     agents: Option<AskAgent>,
+    pub(crate) secrets: FindSecrets,
     incident: Option<Incident>,
     serves: Option<crate::load_balancer::Serves>,
     drill: Option<std::path::PathBuf>,
 }
 
 type AskAgent = Box<dyn Fn(&str, &str) -> Option<u64> + Send + Sync>;
+type FindSecrets = Box<dyn Fn(&Document) -> Secrets + Send + Sync>;
 type Assess = Box<dyn Fn(Option<Document>) -> Assessment + Send + Sync>;
 type ReadRecords = Box<dyn Fn() -> Result<Records, String> + Send + Sync>;
 type LookAtRing = Box<dyn Fn() -> Option<Ring> + Send + Sync>;
@@ -122,6 +125,7 @@ impl Board {
             changed: Condvar::new(),
             ring: None,
             agents: None,
+            secrets: Box::new(Secrets::of),
             incident: None,
             serves: None,
             drill: None,
@@ -183,6 +187,16 @@ impl Board {
         ask: impl Fn(&str, &str) -> Option<u64> + Send + Sync + 'static,
     ) -> Board {
         Board { agents: Some(Box::new(ask)), ..self }
+    }
+
+    /// Sets the function that recognises the secrets of a CIB with the metadata of its agents.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_secrets(
+        self,
+        find: impl Fn(&Document) -> Secrets + Send + Sync + 'static,
+    ) -> Board {
+        Board { secrets: Box::new(find), ..self }
     }
 
     pub(crate) fn advised_timeout(&self, agent: &str, operation: &str) -> Option<u64> {

@@ -4,16 +4,21 @@ use crate::change::{Change, command};
 use crate::secrets::mask_sentence;
 use crate::whatif::changed;
 use cib_model::Document;
-use cib_model::configuration::{Configuration, ExportOptions, is_secret_name};
+use cib_model::configuration::{Configuration, ExportOptions, Secrets, is_secret_name};
 use std::fmt::Write;
 
 /// The whole configuration after the changes. A secret is a reference to an environment variable, so that applying the
 /// file leaves it as it is.
-pub(crate) fn export(cib: &Document, changes: &[Change]) -> Result<String, String> {
+pub(crate) fn export(
+    cib: &Document,
+    changes: &[Change],
+    secrets: &Secrets,
+) -> Result<String, String> {
     let (changed, _) = changed(cib, changes).map_err(|error| error.to_string())?;
     let mut options = ExportOptions::default();
     options.hide_secrets = true;
-    let export = Configuration::export(&changed, options).map_err(|error| error.to_string())?;
+    let export = Configuration::export_with(&changed, options, secrets)
+        .map_err(|error| error.to_string())?;
     let toml = export.configuration.to_toml();
     let mut notes = introduction(&changed, changes);
     notes.extend(export.notes);

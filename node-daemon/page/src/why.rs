@@ -112,7 +112,7 @@ pub(crate) struct Detailed {
     graph: Option<Graph>,
 }
 
-pub(crate) fn detailed(seen: &Seen, id: &str) -> Option<Detailed> {
+pub(crate) fn detailed(seen: &Seen, id: &str, secrets: &Secrets) -> Option<Detailed> {
     let why = why(seen, id)?;
     if why.kind == "node" {
         return Some(Detailed { why, reason: None, primitives: Vec::new(), graph: None });
@@ -121,7 +121,7 @@ pub(crate) fn detailed(seen: &Seen, id: &str) -> Option<Detailed> {
     let profile = profile(&seen.cib, seen.now, id);
     let (primitives, graph) = profile.map(|profile| (profile.primitives, profile.graph)).unzip();
     let mut primitives = primitives.unwrap_or_default();
-    let private = Secrets::of(&seen.cib).names;
+    let private = &secrets.names;
     for (name, value) in primitives.iter_mut().flat_map(|primitive| &mut primitive.parameters) {
         *value = if private.contains(name) { MASK.to_owned() } else { mask_value(name, value) };
     }

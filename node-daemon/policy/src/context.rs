@@ -78,11 +78,8 @@ impl<'c> Context<'c> {
     #[doc(hidden)]
     pub fn secrets_in(&self, cib: &Document) -> Secrets {
         let mut secrets = Secrets::of(cib);
-        for resource in cib.elements().filter(|it| matches!(it.name(), "primitive" | "template")) {
-            let parts =
-                ["class", "provider", "type"].iter().filter_map(|it| resource.attribute(it));
-            if let AgentLookup::Found(agent) = self.agents.lookup(&Vec::from_iter(parts).join(":"))
-            {
+        for name in crate::catalog::used_by(cib) {
+            if let AgentLookup::Found(agent) = self.agents.lookup(&name) {
                 secrets.names.extend(agent.private_parameters().map(str::to_owned));
             }
         }

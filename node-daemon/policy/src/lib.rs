@@ -3,6 +3,8 @@
 
 mod apply;
 mod assume;
+#[doc(hidden)]
+pub mod catalog;
 mod checks;
 mod context;
 mod effects;

@@ -197,3 +197,15 @@ fn the_manual_lists_the_catalogue_of_findings() {
     let page = include_str!("../../../docs/reference/findings.md");
     assert!(page.contains(&format!("---|\n{table}\n")), "the table must be:\n{table}");
 }
+
+#[test]
+#[ignore = "needs Debian's agents"]
+fn saved_metadata_gives_the_findings_of_the_installed_agents() {
+    let directory = Directory::new();
+    directory.save("shop.toml", &SHOP.replace("{ ip =", "{ ipp ="));
+    let installed = directory.run(1, "verify shop.toml");
+    assert_eq!(installed.matches("unknown-parameter").count(), 2, "{installed}");
+    directory.run(0, "save-agents shop.toml -o saved.xml");
+    let saved = directory.run(1, "verify shop.toml --agents saved.xml");
+    assert_eq!(saved.replace("note: using the agents in saved.xml\n", ""), installed);
+}

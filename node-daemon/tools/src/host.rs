@@ -12,8 +12,8 @@ use cluster_ipc::Place;
 use cluster_operations::installed::InstalledAgents;
 use cluster_operations::{drill, status, votes};
 use cluster_policy::Plan;
+use cluster_policy::catalog::Catalog;
 use cluster_policy::target::Target;
-use policy_engine::lint::Agents;
 use understudy_policy::cibadmin::Cibadmin;
 use understudy_policy::host::{Connection, Failure, Host, Standalone};
 
@@ -61,7 +61,7 @@ impl Host for Native {
         cluster_ipc::server::groups_of(user)
     }
 
-    fn agents(&self) -> Box<dyn Agents> {
+    fn agents(&self) -> Box<dyn Catalog> {
         Box::new(InstalledAgents::default())
     }
 

@@ -19,6 +19,7 @@ use cluster_operations::{page, votes};
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
+use understudy_policy::agents::AgentsArguments;
 use understudy_policy::votes::VotesArguments;
 
 use crate::arguments::StateDirectory;
@@ -38,7 +39,7 @@ const SILENCE: Duration = Duration::from_secs(60);
 
 /// Options of `page`.
 #[derive(Debug, Clone, Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("agents", |option| option.requires("cib")))]
 pub struct Arguments {
     /// A CIB file (reloaded when it changes), an archive of `report` or a directory of scheduler inputs; without
     /// one, the running cluster
@@ -69,6 +70,8 @@ pub struct Arguments {
     state: StateDirectory,
     #[command(flatten)]
     votes: VotesArguments,
+    #[command(flatten)]
+    agents: AgentsArguments,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -103,7 +106,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 fn serve(arguments: &Arguments) -> Result<(), Error> {
     let mut access = access(arguments)?;
     let board = match &arguments.cib {
-        Some(path) => understudy_policy::page::open(&Native, path, &arguments.votes)?,
+        Some(path) => {
+            understudy_policy::page::open(&Native, path, &arguments.votes, &arguments.agents)?
+        }
         None if arguments.health_only => {
             access = access.for_health_only();
             Arc::new(

@@ -22,6 +22,8 @@ pub struct ExportArguments {
     /// Print passwords instead of references to environment variables
     #[arg(long)]
     pub(super) show_secrets: bool,
+    #[command(flatten)]
+    pub agents: crate::agents::AgentsArguments,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -37,8 +39,10 @@ pub struct CheckArguments {
     /// Accept a finding for this run; unlike a [[suppress]] table, it is not stored
     #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
     pub suppress: Vec<(String, String)>,
-    /// Do not run the installed agents to check their names, parameters and operations
-    #[arg(long)]
+    #[command(flatten)]
+    pub agents: crate::agents::AgentsArguments,
+    /// Do not check the names, parameters and operations of agents, and run none of them
+    #[arg(long, conflicts_with = "agents")]
     pub no_agents: bool,
     #[command(flatten)]
     pub votes: crate::votes::VotesArguments,
@@ -55,7 +59,7 @@ pub struct VerifyArguments {
     /// Print the result as JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Exit with 1 on warnings and on any expectation that is not checked, too
+    /// Exit with 1 on warnings, on any expectation that is not checked, and if saved metadata is incomplete, too
     #[arg(long)]
     pub(super) strict: bool,
 }

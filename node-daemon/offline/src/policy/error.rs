@@ -22,6 +22,8 @@ pub enum CommandError {
     #[error(transparent)]
     Votes(#[from] cluster_input::votes::Error),
     #[error(transparent)]
+    Agents(#[from] cluster_input::FileError),
+    #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error("failed to {0}: {1}")]
     Io(&'static str, io::Error),

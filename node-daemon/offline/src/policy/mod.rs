@@ -25,6 +25,7 @@ use serde_json::json;
 
 use self::arguments::PolicyArguments;
 use self::error::{CommandError, about, with_advice};
+use crate::agents::Metadata;
 use crate::file::{File, Form, masked, warn_of_masks};
 use crate::host::{Connection, Host};
 use crate::time::now;
@@ -32,6 +33,7 @@ use crate::{advice, cib_file};
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
+const UNCHECKED: &str = "parameters were not checked";
 
 pub fn finish(
     host: &dyn Host,
@@ -54,6 +56,11 @@ fn parse_saved(file: &File) -> Result<Policy, Error> {
         Form::Toml => Policy::parse(&file.bytes),
         _ => Policy::from_cib(Document::parse_bytes(&file.bytes)?),
     }
+}
+
+/// A policy or a saved CIB, as a CIB.
+pub(crate) fn configuration(path: &Path) -> Result<Document, CommandError> {
+    parse_saved(&open(path)?).and_then(|it| it.to_cib()).map_err(|error| about(path, error))
 }
 
 pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
@@ -93,15 +100,20 @@ impl PolicyArguments {
         arguments
     }
 
+    fn agents(&self, host: &dyn Host, is_live: bool) -> Result<Metadata, CommandError> {
+        if self.checks.no_agents {
+            return Ok(Metadata::default());
+        }
+        Ok(Metadata::new(host, self.checks.agents.saved(Some(&self.file))?, is_live))
+    }
+
     fn with_context<T>(
         &self,
-        host: &dyn Host,
+        agents: &dyn Agents,
         now: DateTime,
         votes: Option<Votes>,
         work: impl FnOnce(Context<'_>) -> T,
     ) -> T {
-        let installed = host.agents();
-        let agents: &dyn Agents = if self.checks.no_agents { &NoAgents } else { &*installed };
         let directory = self.file.parent().unwrap_or(Path::new(""));
         crate::progress::with_progress(|progress| {
             work(Context::at(now).agents(agents).progress(progress).secrets(directory).votes(votes))
@@ -111,7 +123,6 @@ impl PolicyArguments {
     /// A saved CIB, or the cluster of an earlier version of the policy, with the same secrets.
     fn saved_cluster(
         &self,
-        host: &dyn Host,
         next: &Policy,
         path: &Path,
         file: &File,
@@ -121,7 +132,7 @@ impl PolicyArguments {
             return cib.inspect(warn_of_masks).map_err(|error| about(path, error));
         }
         let at_rest = |earlier: Policy| {
-            self.with_context(host, now(), None, |context| earlier.before(next, &context))
+            self.with_context(&NoAgents, now(), None, |context| earlier.before(next, &context))
         };
         parse_saved(file).and_then(at_rest).map_err(|error| about(path, error))
     }
@@ -155,7 +166,8 @@ impl PolicyArguments {
             self.offline_votes(host, policy, current)?
         };
         let ring = if is_live { host.ring_addresses() } else { Vec::new() };
-        let plan = self.with_context(host, time_of(current), votes, |context| {
+        let agents = self.agents(host, is_live)?;
+        let plan = self.with_context(&agents, time_of(current), votes, |context| {
             cluster_policy::plan(
                 policy,
                 current,
@@ -163,6 +175,7 @@ impl PolicyArguments {
             )
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
+        plan.verification.notes.extend(agents.notes(UNCHECKED));
         if is_live && !self.checks.no_agents {
             host.check_installed(&mut plan);
         }
@@ -200,7 +213,14 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
         let mut options = ExportOptions::default();
         options.hide_secrets = !arguments.show_secrets;
         options.omit_run_time_state = arguments.no_run_time_state;
-        let secrets = Context::at(now()).agents(&*host.agents()).secrets_in(&cib);
+        let agents = Metadata::new(host, arguments.agents.saved(arguments.file.as_deref())?, false);
+        let secrets = agents.secrets_in(host, &cib);
+        if options.hide_secrets {
+            agents
+                .notes("secrets with unusual names may be shown")
+                .iter()
+                .for_each(|note| eprintln!("note: {note}"));
+        }
         let mut export = Configuration::export_with(&cib, options, &secrets)?;
         let target = Target::of(&cib);
         if let Some(version) = target.pacemaker() {
@@ -235,8 +255,9 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
         let votes = parsed
             .as_ref()
             .map_or(Ok(None), |(cib, policy)| input.offline_votes(host, policy, cib))?;
+        let agents = input.agents(host, false)?;
         let result = parsed.and_then(|(cib, policy)| {
-            input.with_context(host, time_of(&cib), votes, |context| {
+            input.with_context(&agents, time_of(&cib), votes, |context| {
                 cluster_policy::verify(&policy, &context)
             })
         });
@@ -245,12 +266,14 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
             result => result.map_err(|error| about(&input.file, error))?,
         };
         advice::adapt_verification(host, &mut verification);
+        verification.notes.extend(agents.notes(UNCHECKED));
         if *json {
             print_json(&verification)?;
         } else {
             print!("{}", text::verification(&verification));
         }
         let is_clean = verification.count(Severity::Warning) == 0
+            && !agents.is_incomplete()
             && verification.expectations.iter().all(|it| it.holds());
         let passes = verification.passes() && (is_clean || !*strict);
         Ok(if passes { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -280,7 +303,7 @@ pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
                 let file = open(path)?;
                 (
                     arguments.policy.with_votes_of(&file),
-                    arguments.policy.saved_cluster(host, &policy, path, &file)?,
+                    arguments.policy.saved_cluster(&policy, path, &file)?,
                 )
             }
             None => (arguments.policy.clone(), connect(host)?.1),

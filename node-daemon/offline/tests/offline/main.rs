@@ -1,5 +1,6 @@
 //! Tests of the `understudy-policy` binary.
 
+mod agents;
 mod commands;
 mod dependencies;
 mod history;

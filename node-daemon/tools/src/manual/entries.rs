@@ -110,6 +110,9 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Check every single node failure", "drill"),
             ("Read the result of the last drill in a script", "drill --last --json"),
         ]),
+        "save-agents" => (USUAL, &[AGENTS, CIB_FILE], &[
+            ("Save the metadata of a policy's agents beside it", "save-agents cluster.toml"),
+        ]),
         "export" => (USUAL, &[CIB_FILE], &[
             ("Save the running cluster's configuration", "export -L --no-run-time-state >cluster.toml"),
         ]),
