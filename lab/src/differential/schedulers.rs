@@ -15,11 +15,7 @@ use crate::{Cluster, Outcome};
 const MAX_INPUTS: usize = 40;
 
 /// The actions that only one of the schedulers orders, for the inputs since `begun`.
-pub(super) fn disagreements(
-    pacemaker: &Cluster,
-    binary: &Path,
-    begun: SystemTime,
-) -> BTreeSet<String> {
+pub fn disagreements(pacemaker: &Cluster, binary: &Path, begun: SystemTime) -> BTreeSet<String> {
     let folders =
         pacemaker.nodes().into_iter().map(|node| node.host_path("/var/lib/pacemaker/pengine"));
     let files =

@@ -19,7 +19,6 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("understudy survey", "understudy-policy survey"),
     ("node-daemon survey", "understudy-policy survey"),
     ("`understudy-policy status`", "`crm_mon`"),
-    ("see `status`", "see `crm_mon`"),
     (" or undo it with `rollback --unfinished`", ""),
     (" `understudy rollback --unfinished` undoes that.", ""),
     (" (`check` compares the timeouts on a node)", ""),

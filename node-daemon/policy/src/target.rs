@@ -110,7 +110,9 @@ impl Target {
     /// The software of the CIB's DC. If it names none, the oldest Pacemaker 2 with its feature set.
     pub fn of(cib: &Document) -> Target {
         let by_feature_set = || {
-            let features = Version(cib.root().attribute("crm_feature_set")?);
+            // The history has the feature set of the software that runs now.
+            let all = cib.elements().filter_map(|it| it.attribute("crm_feature_set"));
+            let features = all.map(Version).max()?;
             let (version, _, newest) = RELEASES.iter().rfind(|it| Version(it.1) <= features)?;
             (claimed(cib).ok()? <= *newest && *newest < Schema::V4_0).then(|| Target::new(version))
         };
@@ -318,6 +320,16 @@ impl Target {
             findings.iter_mut().for_each(|it| it.message = setting.unadvised(&it.message));
         }
         findings.extend(self.findings(source).into_iter().chain(self.schema_finding(source)));
+        let pairs = source.root().child("configuration").filter(|_| self.is_before("2.1.6"));
+        for pair in pairs.into_iter().flat_map(Element::descendants) {
+            if let [Some(owner), Some(name), Some(value)] = identity(pair)
+                && value.contains(['\t', '\n'])
+            {
+                let text =
+                    format!("{self} does not keep the tab or line break in {name} of {owner}");
+                findings.push(Finding::new(Code::InvalidValue, owner, text));
+            }
+        }
         let notes = schema::upgrade(&mut source.clone()).into_iter().flat_map(|it| it.notes);
         // The other notes are about rewrites that keep the meaning.
         let lost = notes.filter(|it| it.contains(" is dropped") || it.contains(" is disabled"));

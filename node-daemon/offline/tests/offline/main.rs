@@ -5,3 +5,4 @@ mod commands;
 mod dependencies;
 mod history;
 mod inputs;
+mod target;

@@ -1,15 +1,16 @@
 //! Compares the plans for random edits with the agent calls that `apply` then causes.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use cluster_lab::{Call, Cluster, Fault, Machine, wait_for};
+use cluster_lab::differential::disagreements;
+use cluster_lab::{Call, Cluster, Fault, Machine, Stack, wait_for};
 use fastrand::Rng;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::generate::{Policy, STOP_TIMEOUT_MS};
-use super::{cluster, run};
+use super::{BINARY, assert_unchanged, cluster, cluster_of, run};
 
 #[derive(Deserialize)]
 struct Operation {
@@ -96,8 +97,10 @@ fn plan_and_apply(node: &Machine, file: &str) -> (Value, Result<String, String>)
 fn the_agent_calls_and_their_order_are_the_plans() {
     let variable = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
     let (seed, count) = (variable("CLUSTER_SEED", 11), variable("LAB_EDITS", 14));
-    let (cluster, mut random, mut policy) = (cluster(), Rng::with_seed(seed), Policy::default());
-    let (dc, agents) = (cluster.machine(&cluster.settle()), cluster.agents());
+    let on_pacemaker = variable("LAB_PACEMAKER", 0) == 1;
+    let cluster = if on_pacemaker { cluster_of(Stack::Pacemaker) } else { cluster() };
+    let (mut random, mut policy) = (Rng::with_seed(seed), Policy::default());
+    let agents = cluster.agents();
     let (mut seen, mut overlaps, mut staged, mut failed) = (0, 0, 0, BTreeSet::new());
     for number in 1..=count {
         let old = policy.clone();
@@ -111,8 +114,9 @@ fn the_agent_calls_and_their_order_are_the_plans() {
             }
         }
         let (node, file) = (random.choice(cluster.nodes()).unwrap(), policy.to_toml());
+        let begun = SystemTime::now();
         let (plan, printed) = plan_and_apply(&node, &file);
-        wait_for("the DC is idle", || dc.controller_state().filter(|state| state == "S_IDLE"));
+        wait_for("the DC is idle", || cluster.idle_dc());
         let calls = calls(&cluster).split_off(seen);
         seen += calls.len();
         staged += usize::from(plan["stop_stage"].is_object());
@@ -128,6 +132,12 @@ fn the_agent_calls_and_their_order_are_the_plans() {
             let calls = Vec::from_iter(calls.iter().map(describe)).join(", ");
             println!("=== edit {number}\n{}\n--- calls\n{calls}", found.join("\n"));
             println!("--- apply\n{printed}--- old file\n{}--- new file\n{file}", old.to_toml());
+            if on_pacemaker {
+                let actions = disagreements(&cluster, BINARY.as_ref(), begun);
+                println!("--- ordered by only one scheduler, for the DC's inputs\n{actions:#?}");
+            }
+        } else if on_pacemaker {
+            assert_unchanged(run(&node, "plan", &file));
         }
         assert_eq!(cluster.fence_device().targets(), [""; 0], "fenced in edit {number}");
     }

@@ -1,8 +1,8 @@
 //! A rename is interrupted while its stop stage waits for the agent.
 
-use cluster_lab::{Cluster, Daemon, Fault, Machine, Signal, TIMEOUT, wait_until};
+use cluster_lab::{Cluster, Daemon, Fault, Machine, Signal, Stack, TIMEOUT, wait_until};
 
-use super::{BASE, FILE, assert_unchanged, cluster, run};
+use super::{BASE, BINARY, FILE, assert_unchanged, cluster, cluster_of, run};
 
 /// The resource `old` runs on the client's node, which is not the DC.
 struct Rename {
@@ -11,8 +11,7 @@ struct Rename {
 }
 
 impl Rename {
-    fn new() -> Rename {
-        let cluster = cluster();
+    fn new(cluster: Cluster) -> Rename {
         let dc = cluster.settle();
         let client = cluster.nodes().into_iter().find(|node| node.name() != dc).unwrap();
         let rename = Rename { cluster, client };
@@ -39,8 +38,7 @@ impl Rename {
     fn begin(&self, options: &str) -> Daemon {
         self.cluster.agents().inject("old.stop", Fault::Hold);
         self.client.write(FILE, self.policy("new"));
-        let apply =
-            self.client.spawn("apply", &format!("node-daemon apply --yes {options} {FILE}"));
+        let apply = self.client.spawn("apply", &format!("{BINARY} apply --yes {options} {FILE}"));
         wait_until("the stop begins", || self.cluster.agents().is_delayed("old.stop"));
         apply
     }
@@ -69,7 +67,7 @@ impl Rename {
 #[test]
 #[ignore = "needs root"]
 fn sigint_or_a_timeout_undoes_the_stage() {
-    let rename = Rename::new();
+    let rename = Rename::new(cluster());
     let is_undone = |apply: Daemon, cause| {
         assert_eq!(apply.wait(TIMEOUT), Some(1), "{}", apply.log());
         assert!(apply.log().contains(cause), "{}", apply.log());
@@ -85,7 +83,7 @@ fn sigint_or_a_timeout_undoes_the_stage() {
 #[test]
 #[ignore = "needs root"]
 fn after_sigkill_the_old_file_undoes_the_stage_and_the_new_one_finishes_it() {
-    let rename = Rename::new();
+    let rename = Rename::new(cluster());
     for id in ["old", "new"] {
         let apply = rename.begin("");
         apply.signal(Signal::KILL);
@@ -101,11 +99,34 @@ fn after_sigkill_the_old_file_undoes_the_stage_and_the_new_one_finishes_it() {
 #[test]
 #[ignore = "needs root"]
 fn the_change_is_completed_when_the_dc_dies() {
-    let rename = Rename::new();
+    let rename = Rename::new(cluster());
     let dc = rename.cluster.settle();
     let apply = rename.begin("");
     rename.cluster.machine(&dc).power_off();
     rename.release();
     assert_eq!(apply.wait(TIMEOUT), Some(0), "{}", apply.log());
     rename.assert_runs_as("new", &[&dc]);
+}
+
+#[test]
+#[ignore = "needs root and Pacemaker"]
+fn on_pacemaker_a_stage_is_finished_or_undone_after_a_concurrent_change() {
+    let rename = Rename::new(cluster_of(Stack::Pacemaker));
+    let client = &rename.client;
+    assert_unchanged(run(client, "plan", &client.run(&format!("{BINARY} export -L"))));
+    let tried = run(client, "apply --yes --try 1m", &rename.policy("new")).text();
+    assert!(tried.contains("cannot try this change: only a DC that runs Understudy"), "{tried}");
+
+    let apply = rename.begin("");
+    client.run("crm_attribute --name batch-limit --update 9");
+    rename.release();
+    assert_eq!(apply.wait(TIMEOUT), Some(1), "{}", apply.log());
+    assert!(apply.log().contains("has changed since the plan was made"), "{}", apply.log());
+    client.run(
+        "crm_attribute --name batch-limit --query && crm_attribute --name batch-limit --delete",
+    );
+    rename.assert_runs_as("old", &[]);
+
+    rename.apply("new");
+    rename.assert_runs_as("new", &[]);
 }

@@ -7,6 +7,7 @@ mod interruption;
 
 use cluster_lab::{Cluster, Machine, Outcome, Setup, Stack, cib};
 
+const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
 const FILE: &str = "/run/policy.toml";
 
 /// The start of every policy.
@@ -17,7 +18,16 @@ resource.power = { agent = 'stonith:fence_lab', params.pcmk_host_list = 'node1 n
 
 /// Three idle nodes with the configuration of [`BASE`].
 fn cluster() -> Cluster {
-    let mut setup = Setup::new(Stack::Understudy(env!("CARGO_BIN_EXE_node-daemon").into()), 3);
+    cluster_of(Stack::Understudy(BINARY.into()))
+}
+
+fn cluster_of(stack: Stack) -> Cluster {
+    let mut setup = Setup::new(stack, 3);
+    if setup.stack == Stack::Pacemaker {
+        // The first election waits this long, and corosync spends less CPU time.
+        setup = setup.option("dc-deadtime", "2s").corosync("totem.seqno_unchanged_const", 3);
+        setup = setup.corosync("totem.token", 10000);
+    }
     setup.resources = cib::fence_device("power", "node1 node2 node3", &[]);
     let cluster = setup.build();
     for node in cluster.nodes() {
@@ -34,7 +44,7 @@ fn cluster() -> Cluster {
 /// Runs `node-daemon` with the policy as its file.
 fn run(node: &Machine, arguments: &str, policy: &str) -> Outcome {
     node.write(FILE, policy);
-    node.sh(&format!("node-daemon {arguments} {FILE}"))
+    node.sh(&format!("{BINARY} {arguments} {FILE}"))
 }
 
 #[track_caller]
