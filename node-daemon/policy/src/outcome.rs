@@ -31,7 +31,8 @@ pub struct Applied {
 pub enum Outcome {
     /// The change was kept, and all resources that were predicted to run are running.
     Running,
-    /// The change was kept, but the resources named in the text are not running as predicted.
+    /// The change was kept, but the resources named in the text are not running as predicted, or Pacemaker has
+    /// unplanned actions left.
     Degraded(String),
     /// The DC has reverted the trial change; the text gives the reason, and says whether the resources that ran before
     /// run again.
@@ -100,7 +101,9 @@ impl Applied {
                 Outcome::TimedOut(format!("still pending: {}", summary(&pending)))
             }
             _ => match self.required.shortfall(&census(&upgraded, self.now())).as_slice() {
-                [] => Outcome::Running,
+                [] if activity == Some(Activity::Stalled) => Outcome::Degraded(
+"Pacemaker has actions left that are blocked or wait for its next recheck (`crm_simulate -LR`)".to_owned()),
+[] => Outcome::Running,
                 missing => Outcome::Degraded(missing.join(", ")),
             },
         };

@@ -15,8 +15,8 @@ use crate::{Error, Store};
 /// A DC that leaves the CIB unchanged for this long, although operations are due, is taken to be idle.
 const STALL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Actions that an idle DC has not begun this long after a prompt and its `transition-delay` can never run.
-const BLOCKED: Duration = Duration::from_secs(10);
+/// How long an idle DC gets to notice a change, besides its `transition-delay`.
+const NOTICE: Duration = Duration::from_secs(10);
 
 /// The state of a DC by its own account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,14 +25,19 @@ pub enum Activity {
     Busy,
     /// Idle, although its scheduler finds actions.
     Due,
+    /// [`Activity::Due`] for so long that it will not begin them.
+    Stalled,
     /// Idle, with nothing to do.
     Idle,
 }
 
 /// What keeps a cluster from being idle. The DC's own account overrules our scheduler.
 pub(crate) fn pending(cib: &Document, now: DateTime, activity: Option<Activity>) -> Vec<Pending> {
-    let mut pending =
-        if activity == Some(Activity::Idle) { Vec::new() } else { scheduled(cib, now) };
+    let mut pending = if matches!(activity, Some(Activity::Idle | Activity::Stalled)) {
+        Vec::new()
+    } else {
+        scheduled(cib, now)
+    };
     pending.extend(in_flight(cib));
     if pending.is_empty() && matches!(activity, Some(Activity::Busy | Activity::Due)) {
         pending.push(Pending::Scheduled {
@@ -79,18 +84,18 @@ pub(crate) fn follow<T, E: From<Error>>(
             changed = Instant::now();
         }
         let (is_due, quiet) = (activity == Some(Activity::Due), changed.elapsed());
-        // Another scheduler may need a transition more than ours.
+        // Another scheduler may need a transition more than ours. It is prompted only while ours finds actions too,
+        // because Pacemaker 2.1.5 restarts some clones at every run.
         let may_prompt = prompted < prompts + usize::from(is_due);
-        if is_due && quiet >= BLOCKED + transition_delay(&cib) {
-            activity = Some(Activity::Idle);
+        if is_due && quiet >= NOTICE + transition_delay(&cib) {
+            activity = Some(Activity::Stalled);
         }
         let (observed, is_final) = observe(&cib, activity)?;
         if is_final || started.elapsed() >= limit {
             return Ok(observed);
         }
         if may_prompt && quiet >= STALL {
-            prompted +=
-                usize::from(prompt_scheduler(store, &cib, wall_clock(utc_offset), activity)?);
+            prompted += usize::from(prompt_scheduler(store, &cib, wall_clock(utc_offset))?);
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -103,15 +108,10 @@ fn transition_delay(cib: &Document) -> Duration {
 
 /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If
 /// operations are due and none is in flight, this touches the option that Pacemaker's tools use to run the scheduler.
-fn prompt_scheduler(
-    store: &mut dyn Store,
-    cib: &Document,
-    now: DateTime,
-    activity: Option<Activity>,
-) -> Result<bool, Error> {
+fn prompt_scheduler(store: &mut dyn Store, cib: &Document, now: DateTime) -> Result<bool, Error> {
     const OPTION: &str = "last-lrm-refresh";
     let upgraded = for_scheduler(cib)?;
-    if in_flight(&upgraded).next().is_some() || pending(&upgraded, now, activity).is_empty() {
+    if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, now).is_empty() {
         return Ok(false);
     }
     let options = cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));
