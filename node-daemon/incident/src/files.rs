@@ -2,6 +2,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,7 +184,14 @@ impl Writer {
 impl OpenFile {
     /// Opens a stream's current file, after rotating it if it is full or has another format.
     fn new(directory: &Path, stream: Stream) -> io::Result<OpenFile> {
-        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let (mut builder, mut options) = (DirBuilder::new(), OpenOptions::new());
+        // Other platforms only read records.
+        #[cfg(unix)]
+        {
+            builder.mode(0o700);
+            options.mode(0o600);
+        }
+        builder.recursive(true).create(directory)?;
         let [old, current] = paths(directory, stream);
         let kept = match read_file(File::open(&current)) {
             Ok(text) => Some(text).filter(|text| text.len() < MAX_BYTES),
@@ -195,7 +203,7 @@ impl OpenFile {
             fs::rename(&current, old)?;
         }
         let text = kept.unwrap_or_default();
-        let file = OpenOptions::new().append(true).create(true).mode(0o600).open(current)?;
+        let file = options.append(true).create(true).open(current)?;
         let mut open = OpenFile { file, length: text.len(), is_synced: false };
         if text.is_empty() {
             open.append(&format::header())?;

@@ -17,7 +17,6 @@
 pub mod analysis;
 pub mod event;
 pub mod exchange;
-#[cfg(unix)]
 pub mod files;
 pub mod format;
 pub mod journal;
