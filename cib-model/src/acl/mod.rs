@@ -31,6 +31,8 @@ mod visible;
 pub use change::Refusal;
 pub use marks::Marks;
 pub use permissions::{Permissions, User, is_enabled, is_exempt};
+#[doc(hidden)]
+pub use visible::with_schema;
 
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,15 @@ use super::marks::Marks;
 use super::permissions::Permissions;
 use crate::document::{Document, ElementId, NodeId};
 
+/// If ACLs hide a CIB's `validate-with` attribute, marks the CIB as not validated, so that it can still be interpreted.
+#[doc(hidden)]
+pub fn with_schema(mut cib: Document) -> Document {
+    if cib.root().attribute("validate-with").is_none() {
+        cib.set_attribute(cib.root_id(), "validate-with", "none");
+    }
+    cib
+}
+
 impl Permissions {
     /// Filters a document down to the subtrees that the user may read, with their ancestors as bare elements. Returns
     /// `None` if nothing is readable.

@@ -71,14 +71,8 @@ fn violations(cib: &Document) -> Vec<String> {
         .collect()
 }
 
-/// If ACLs hide a CIB's `validate-with` attribute, marks the CIB as not validated, so that it can still be interpreted.
 #[doc(hidden)]
-pub fn with_schema(mut cib: Document) -> Document {
-    if cib.root().attribute("validate-with").is_none() {
-        cib.set_attribute(cib.root_id(), "validate-with", "none");
-    }
-    cib
-}
+pub use cib_model::acl::with_schema;
 
 /// A connection to the CIB manager.
 #[derive(Debug)]

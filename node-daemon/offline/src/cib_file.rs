@@ -5,6 +5,7 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use cib_model::acl::with_schema;
 use cib_model::model::CibVersion;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{Document, schema, validate};
@@ -49,14 +50,6 @@ pub fn visible(host: &dyn Host, document: Document) -> Result<Document, Failure>
         None => Ok(document),
         Some(_) => FileCib::new(host, PathBuf::new(), document).whole().map(with_schema),
     }
-}
-
-/// If ACLs hide `validate-with`, marks the CIB as not validated, so that it can still be interpreted.
-pub(crate) fn with_schema(mut cib: Document) -> Document {
-    if cib.root().attribute("validate-with").is_none() {
-        cib.set_attribute(cib.root_id(), "validate-with", "none");
-    }
-    cib
 }
 
 /// A CIB that is read from a file, changed in memory and then saved.

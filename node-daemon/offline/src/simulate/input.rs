@@ -1,10 +1,11 @@
 //! Reading and preparing the simulator's input.
 
 use super::Voice;
-use crate::cib_file::{visible, with_schema};
+use crate::cib_file::visible;
 use crate::file::{File, warn_of_masks, whole_cib};
 use crate::host::{Failure, Host};
 use cib_model::Document;
+use cib_model::acl::with_schema;
 use cib_model::document::ParseLimits;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
