@@ -20,9 +20,11 @@ impl Terminal {
         for folder in ["bin", "etc", "node-daemon/examples"] {
             fs::create_dir_all(path.join(folder)).unwrap();
         }
-        for tool in
-            cluster_tools::TOOLS.iter().map(|tool| tool.name).chain(["node-daemon", "understudy"])
-        {
+        for tool in cluster_tools::TOOLS.iter().map(|tool| tool.name).chain([
+            "crm_simulate",
+            "node-daemon",
+            "understudy",
+        ]) {
             symlink(PROGRAM, path.join("bin").join(tool)).unwrap();
         }
         let offline = Path::new(PROGRAM).with_file_name("understudy-policy");
