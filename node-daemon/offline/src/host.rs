@@ -118,12 +118,20 @@ impl Host for Standalone {
         Vec::new()
     }
 
+    /// Other nodes cannot be asked. An agent that this one lacks is far more often misspelt than installed elsewhere.
     fn check_installed(&self, plan: &mut Plan) {
-        let unknown = || Presence::Unknown("cibadmin cannot ask for that".to_owned());
+        let local = CrmResource::default();
+        let presence = |agent: &str| match local.lacks(agent) {
+            true => {
+                Presence::Missing(format!("{agent} is probably missing, as it is on this node"))
+            }
+            false => Presence::Unknown("only this node can be asked".to_owned()),
+        };
         plan.check_installed(|questions| {
             let all =
                 questions.iter().flat_map(|(node, agents)| agents.iter().map(|it| (*node, *it)));
-            all.map(|(node, agent)| ((node.to_owned(), agent.to_owned()), unknown())).collect()
+            all.map(|(node, agent)| ((node.to_owned(), agent.to_owned()), presence(agent)))
+                .collect()
         });
     }
 }

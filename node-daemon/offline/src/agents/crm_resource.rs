@@ -18,6 +18,21 @@ const EMPTY: [&str; 2] = ["No agents found", "No OCF providers found"];
 #[derive(Default)]
 pub(crate) struct CrmResource(RefCell<BTreeMap<String, io::Result<Vec<String>>>>);
 
+impl CrmResource {
+    /// False if that is not known.
+    pub fn lacks(&self, agent: &str) -> bool {
+        let Some((standard, _)) = agent.split_once(':') else { return false };
+        // Units are listed without this suffix, and instances by their template.
+        let stem =
+            |name: &str| name.trim_end_matches(".service").split('@').next().map(str::to_owned);
+        // A script may be given by its path.
+        !agent.contains(":/")
+            && self
+                .names(standard)
+                .is_ok_and(|all| !all.is_empty() && all.iter().all(|it| stem(it) != stem(agent)))
+    }
+}
+
 impl Catalog for CrmResource {
     fn names(&self, standard: &str) -> io::Result<Vec<String>> {
         match self.0.borrow_mut().entry(standard.to_owned()).or_insert_with(|| names(standard)) {

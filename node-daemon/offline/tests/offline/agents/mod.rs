@@ -128,6 +128,26 @@ fn on_a_running_cluster_the_installed_agents_take_precedence() {
 }
 
 #[test]
+fn a_new_agent_that_this_node_lacks_is_an_error() {
+    let node = Node::new();
+    for (agent, is_missing) in [
+        ("ocf:shop:Cache", true),
+        ("systemd:wbe", true),
+        ("ocf:shop:cache", false),
+        ("systemd:web.service", false),
+        ("systemd:pool@1", false),
+        ("lsb:unlisted", false),
+    ] {
+        node.write(
+            "new.toml",
+            &format!("options.fencing-enabled = false\n{POLICY}[resource.new]\nagent = '{agent}'"),
+        );
+        let plan = node.expect("plan new.toml", "start new");
+        assert_eq!(plan.contains("error[missing-agent]"), is_missing, "{plan}");
+    }
+}
+
+#[test]
 fn an_invalid_file_is_refused() {
     let node = Node::new();
     let many = String::from_iter((0..4096).map(|n| format!("<agent name='stonith:{n}'/>")));
