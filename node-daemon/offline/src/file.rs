@@ -92,3 +92,15 @@ pub fn warn_of_masks(cib: &Document) {
         );
     }
 }
+
+/// Refuses an output file that holds a policy or a report. Naming one is a slip, and it may be the only copy.
+pub(crate) fn check_output(path: &Path) -> std::io::Result<()> {
+    let form = match path.is_file().then(|| cluster_input::open(path)) {
+        Some(Ok(Input::Report(_))) => "a report",
+        Some(Ok(Input::Toml(text))) if !text.is_empty() && Policy::parse(&text).is_ok() => {
+            "a policy"
+        }
+        _ => return Ok(()),
+    };
+    Err(std::io::Error::other(format!("this would overwrite {form}; name another output file")))
+}

@@ -72,6 +72,7 @@ fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if path == Path::new("-") {
         io::stdout().write_all(bytes)
     } else if path.exists() {
+        crate::file::check_output(path)?;
         crate::cib_file::write(path, bytes)
     } else {
         AtomicFile::new(path).mode(0o644).write(bytes)

@@ -327,7 +327,8 @@ pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
                     ),
                 ));
             }
-            cib_file::write(path, plan.cib().to_xml().as_bytes())
+            crate::file::check_output(path)
+                .and_then(|()| cib_file::write(path, plan.cib().to_xml().as_bytes()))
                 .map_err(|error| about(path, cause(&error)))?;
         }
         if on_conflict == OnConflict::Refuse && !plan.conflicts.is_empty() {

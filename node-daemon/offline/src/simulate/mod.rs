@@ -306,5 +306,6 @@ fn write_file(path: &Path, content: impl AsRef<[u8]>) -> std::io::Result<()> {
     if path == Path::new("-") {
         return std::io::stdout().write_all(content.as_ref());
     }
+    crate::file::check_output(path)?;
     std::fs::write(path, content)
 }

@@ -129,7 +129,7 @@ fn save(path: &Path, text: &str) -> Result<(), SurveyError> {
     let result = if path == Path::new("-") {
         std::io::stdout().write_all(text.as_bytes())
     } else {
-        std::fs::write(path, text)
+        crate::file::check_output(path).and_then(|()| std::fs::write(path, text))
     };
     result.map_err(|reason| SurveyError::Output { path: path.display().to_string(), reason })
 }

@@ -226,3 +226,24 @@ fn an_error_has_its_line_and_dot_is_escaped() {
     let (dot, _) = folder.run(0, r#"u simulate cib -Q -u 'a"b\' -D -"#);
     assert!(dot.contains(r#" a\"b\\" ["#), "{dot}");
 }
+
+#[test]
+fn no_output_replaces_a_policy_or_a_report() {
+    let folder = Folder::with(&[("cib.xml", SHOP), ("policy", POLICY)]);
+    folder.run(0, "tar czf report cib.xml; cat policy report >before");
+    for (code, command) in [
+        (1, "plan --no-agents cib.xml --against cib.xml --save-cib"),
+        (1, "survey --single cib.xml --html"),
+        (73, "simulate cib.xml --save-output"),
+    ] {
+        for form in ["policy", "report"] {
+            folder.reports(
+                code,
+                &format!("u {command} {form}"),
+                &format!("would overwrite a {form}"),
+            );
+        }
+        folder.run(0, &format!("u {command} output"));
+    }
+    folder.run(0, "cat policy report | cmp - before");
+}
