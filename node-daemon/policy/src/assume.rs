@@ -9,6 +9,7 @@ use cib_model::configuration::Assumptions as Table;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::Environment;
 use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, predict, settle};
+use policy_engine::status::{Role, Status};
 
 use crate::effects::active;
 use crate::proposal::Proposal;
@@ -90,6 +91,17 @@ impl Assumed {
 
     pub fn settle(&self, cib: &Document) -> Result<Forecast, Error> {
         Ok(settle(cib, self.now, &if self.is_real { self.facts() } else { self.all(cib) })?)
+    }
+
+    /// The promotable primitives that run at rest, but are promoted nowhere.
+    pub fn unpromoted(&self, cib: &Document) -> Result<BTreeSet<String>, Error> {
+        let status = Status::of_current(self.settle(cib)?.cib(), self.now);
+        let [replicas, primaries] = [Role::Unpromoted, Role::Promoted].map(|role| {
+            BTreeSet::from_iter(
+                status.instances().filter(|it| it.role == role).map(|it| it.primitive.clone()),
+            )
+        });
+        Ok(&replicas - &primaries)
     }
 
     pub fn predict(&self, before: &Document, after: &Document) -> Result<Forecast, Error> {

@@ -115,6 +115,11 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
             .notes
             .extend((!down.is_empty()).then(|| format!("enabled, but not running: {down}")));
     }
+    if plan.has_changes() && !assumed.is_real {
+        plan.verification.notes.extend(assumed.unpromoted(&before)?.iter().map(|id| {
+            format!("{id} has no primary in this model, so effects on one are not shown; set assume.promotion")
+        }));
+    }
     if plan.has_changes() || !expectations.is_empty() {
         let caveat = plan.proposal.target.caveat();
         plan.verification.notes.extend(caveat.map(|it| it + " (`plan --save-cib` writes the CIB)"));

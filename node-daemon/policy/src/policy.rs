@@ -123,6 +123,22 @@ impl Policy {
         Ok(cib)
     }
 
+    /// Adds the nodes that only `next` lists, and returns them. A node joins a cluster before a policy can name it.
+    #[doc(hidden)]
+    pub fn add_nodes_of(&mut self, next: &Policy) -> Vec<String> {
+        let Configuration { nodes, node, .. } = &mut self.configuration;
+        let tables =
+            next.configuration.node.iter().filter(|(_, it)| it.id.is_none() && it.kind.is_none());
+        let mut added = next.configuration.nodes.clone();
+        added.retain(|name| !next.configuration.node.contains_key(name));
+        added.extend(tables.map(|(name, _)| name.clone()));
+        let has_nodes = !nodes.is_empty() || !node.is_empty();
+        added.retain(|name| has_nodes && !nodes.contains(name) && !node.contains_key(name));
+        // Last, so that the other nodes keep their ids.
+        node.extend(added.iter().map(|name| (name.clone(), Default::default())));
+        added
+    }
+
     /// [`Policy::at_rest`] as the target of `next` would store it, to plan that policy against.
     #[doc(hidden)]
     pub fn before(mut self, next: &Policy, context: &Context<'_>) -> Result<Document, Error> {

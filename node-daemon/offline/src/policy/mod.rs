@@ -131,7 +131,12 @@ impl PolicyArguments {
             let cib = parse_saved(file).and_then(|it| it.to_cib());
             return cib.inspect(warn_of_masks).map_err(|error| about(path, error));
         }
-        let at_rest = |earlier: Policy| {
+        let at_rest = |mut earlier: Policy| {
+            for node in earlier.add_nodes_of(next) {
+                eprintln!(
+                    "note: {node} is a new node; this plan assumes that it has already joined"
+                );
+            }
             self.with_context(&NoAgents, now(), None, |context| earlier.before(next, &context))
         };
         parse_saved(file).and_then(at_rest).map_err(|error| about(path, error))

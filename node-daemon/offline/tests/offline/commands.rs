@@ -165,3 +165,18 @@ fn page_serves_a_file_on_loopback() {
     }
     assert_suggests_no_daemon(&answers);
 }
+
+#[test]
+fn a_plan_between_two_files_states_what_it_assumes() {
+    let files = Files::new();
+    let clone =
+        "[resource.all]\nclone = 'db'\nmeta.promotable = true\n[resource.db]\nagent = 'ocf:x:db'\n";
+    files.edit("policy.toml", "[[expect]]", &format!("{clone}[[expect]]"));
+    fs::copy(files.0.path().join("policy.toml"), files.0.path().join("old.toml")).unwrap();
+    files.edit("policy.toml", r#""cleo"]"#, r#""cleo", "dora"]"#);
+    files.edit("policy.toml", "bert cleo", "bert cleo dora");
+    let plan = "plan --no-agents policy.toml --against old.toml";
+    assert!(files.expect(plan, 0, "dora is a new node").contains("db has no primary"));
+    files.edit("policy.toml", "[[expect]]", "[assume.promotion.db]\nanna = 5\n[[expect]]");
+    assert!(!files.expect(plan, 0, "dora is a new node").contains("no primary"));
+}
