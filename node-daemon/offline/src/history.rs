@@ -150,8 +150,12 @@ fn print(host: &dyn Host, arguments: &Arguments) -> Result<(), Error> {
 
 /// The inputs in order, and the report's newest CIB.
 fn open(host: &dyn Host, path: &Path) -> Result<(Vec<Input>, Box<Input>), Error> {
-    let opened =
-        cluster_input::open(path).map_err(io::Error::other).map_err(FileError::at(path))?;
+    let opened = cluster_input::open(path).map_err(|error| match error {
+        cluster_input::Error::NoCib { warnings, .. } if warnings.is_empty() => {
+            Error::NoInputs(path.to_owned())
+        }
+        error => FileError::at(path)(io::Error::other(error)).into(),
+    })?;
     let cluster_input::Input::Report(report::Report { mut inputs, cib, warnings, .. }) = opened
     else {
         return Err(Error::NotAReport(path.to_owned()));

@@ -337,7 +337,9 @@ fn failed_inside(graph: &Graph<'_, '_>, r: ResourceId) -> Option<ResourceId> {
 pub(super) fn failure_of(graph: &Graph<'_, '_>, r: ResourceId) -> Option<Because> {
     let res = graph.resource(r);
     let own = |f: &&crate::cluster::FailedOperation<'_>| f.resource == r;
-    if let Some(failed) = graph.cluster.failed_operations.iter().rev().find(own) {
+    let failures = graph.cluster.failed_operations.iter().filter(own);
+    // Failures on other nodes are earlier ones.
+    if let Some(failed) = failures.max_by_key(|it| Some(it.node) == graph.current_node(r)) {
         let e = failed.element;
         let text = format!(
             "{} of {} failed on {} (rc={})",

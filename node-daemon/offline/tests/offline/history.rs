@@ -270,3 +270,21 @@ fn a_period_keeps_its_neighbours_and_mistakes_are_errors() {
         assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
     }
 }
+
+#[test]
+fn the_cause_is_the_event_of_this_transition() {
+    let probe = [Event::Result("backup_monitor_0@n2=5".into())];
+    Cluster::after(|it| it.play(&probe, 0)).shows(
+        &["-r", "backup"],
+        &["probe of backup on n2 failed"],
+        &[],
+    );
+
+    let plain = Cluster::after(|it| it.edit("name=\"promotable\"", "name=\"interleave\""));
+    plain.shows(&[], &["demote db on n1 because it is not promotable"], &[]);
+
+    let mut cluster = Cluster::new();
+    let earlier = [Event::Result("ip_start_0@n3=1".into())];
+    cluster.play(&earlier, 3).fail("ip").save("pe-input-1");
+    cluster.shows(&["-r", "ip"], &["because monitor of ip failed on n1"], &["because start"]);
+}

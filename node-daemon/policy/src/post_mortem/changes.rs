@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Difference, DifferenceKind};
 use cib_model::model::CibVersion;
 use cib_model::{DateTime, Score};
@@ -9,6 +10,7 @@ use cluster_incident::event::{self, agent_text};
 use cluster_incident::secrets::{MASK, mask_value};
 use policy_engine::report::monitor::{Failure, failed_resource};
 use policy_engine::report::snapshot::NodeStatus;
+use policy_engine::report::status::is_masked_probe;
 
 use super::{Item, State, redactor};
 
@@ -16,6 +18,13 @@ use super::{Item, State, redactor};
 pub fn changes(old: Option<&State>, new: &State) -> Vec<Item> {
     let mut out = membership(old, new);
     out.extend(failures(old, new));
+    let known = old.map(State::failed_probes).unwrap_or_default();
+    out.extend(new.failed_probes().difference(&known).map(|&(resource, node, exit, status)| {
+        let result = event::Failure { exit, status };
+        Item::new("failure", format!("probe of {resource} on {node} {result}"))
+            .of(resource)
+            .on(node)
+    }));
     match old {
         Some(old) => {
             out.extend([configuration(old, new), tickets(old, new), attributes(old, new)].concat())
@@ -41,6 +50,17 @@ pub fn node_state(node: &NodeStatus) -> &'static str {
 impl State {
     pub(super) fn node(&self, name: &str) -> Option<&NodeStatus> {
         self.monitored.snapshot.nodes.iter().find(|node| node.name == name)
+    }
+
+    /// Resource, node, exit code and status of the probes that ban a resource without being listed as failures.
+    fn failed_probes(&self) -> BTreeSet<(&str, &str, i32, i32)> {
+        let entries =
+            self.cib.elements().filter(|it| it.name() == "lrm_rsc_op" && is_masked_probe(*it));
+        BTreeSet::from_iter(entries.filter_map(|entry| {
+            let number = |name| entry.attribute(name)?.parse().ok();
+            let node = entry.ancestors().find_map(|it| it.attribute("uname"))?;
+            Some((entry.parent()?.xml_id()?, node, number("rc-code")?, number("op-status")?))
+        }))
     }
 
     fn attributes(&self) -> BTreeMap<(&str, &str), &str> {
@@ -159,10 +179,18 @@ fn configuration(old: &State, new: &State) -> Vec<Item> {
         return Vec::new();
     }
     let subject = match last.saturating_sub(first) {
-        count @ 2.. => format!("{count} configuration changes, the last"),
+        // Pacemaker raises the epoch twice for a patch.
+        2.. => "configuration changed, last".to_owned(),
         _ => "configuration change".to_owned(),
     };
     let mut out = Vec::from_iter(author(new, &subject));
+    let [was, is] =
+        both.map(|it| Stage::read(&it.cib).map(|stage| stage.resources).unwrap_or_default());
+    for (verb, ids) in [("stops", &is - &was), ("no longer stops", &was - &is)] {
+        out.extend(
+            ids.iter().map(|id| Item::new("configuration", format!("`apply` {verb} {id}")).of(id)),
+        );
+    }
     let Ok(differences) = Difference::between(&old.cib, &new.cib, &BTreeSet::new()) else {
         out.push(Item::new(
             "configuration",

@@ -52,6 +52,10 @@ impl Decider<'_, '_> {
         if was_promoted(r) && (leaves(r) || graph.next_role(r) == Role::Promoted) {
             return self.cause_of_placement(r);
         }
+        let mut lineage = std::iter::successors(Some(r), |it| graph.resource(*it).parent);
+        if !lineage.any(|it| graph.resource(it).flags.promotable) {
+            return "it is not promotable".to_owned();
+        }
         let cause = self.decide(r).cause;
         let mut peers = graph.leaves(graph.cluster.top(r)).into_iter();
         match peers.find(|peer| !was_promoted(r) && was_promoted(*peer) && leaves(*peer)) {
