@@ -37,7 +37,7 @@ fn failed(reason: impl ToString) -> StoreError {
 impl Cibadmin {
     pub fn connect() -> Result<(Box<dyn Connection>, Document), Failure> {
         let cib = query().map_err(|error| {
-            Failure::because(format!("{error}; run this on a running cluster node, or name a file"))
+            Failure::because(format!("{error}; run this as root on a running cluster node, or name a saved CIB (for `plan`, with --against)"))
         })?;
         Ok((Box::new(Cibadmin), cib))
     }

@@ -109,6 +109,14 @@ fn commit(
     }
     let result = plan.apply_with(source, &options);
     signalled.store(true, Ordering::Relaxed);
+    let is_undone = result.as_ref().is_err_and(|it| {
+        !matches!(it, cluster_policy::Error::Unfinished(_) | cluster_policy::Error::Store(_))
+    });
+    if is_undone && plan.stop_stage.is_some() && source.is_live() {
+        eprintln!(
+            "note: resources that have already stopped may start again; this command does not wait for them"
+        );
+    }
     Ok(result?)
 }
 

@@ -76,9 +76,14 @@ impl Voice {
 }
 
 /// Scripts that are written for `crm_simulate --xml-file` may compare both streams with its output.
-fn note_target(arguments: &Arguments, cib: &Document) {
+fn note_caveats(arguments: &Arguments, cib: &Document) {
     if arguments.quiet || arguments.xml_file.is_some() && !std::io::stderr().is_terminal() {
         return;
+    }
+    if cib.root().child("status").and_then(|it| it.child("node_state")).is_none() {
+        eprintln!(
+            "note: this CIB has no status, so no node is up; `cibadmin --query` saves one that has"
+        );
     }
     let target = Target::of(cib);
     let ignored = target
@@ -131,7 +136,7 @@ fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, F
         !voice.classic && arguments.live() && arguments.has_no_task() && request.injections.any();
     if !voice.classic {
         warn_of_unmatched(voice, arguments, &document, &request);
-        note_target(arguments, &document);
+        note_caveats(arguments, &document);
     }
     if !arguments.explain.is_empty() {
         return explain(tool, arguments, document, &request);
