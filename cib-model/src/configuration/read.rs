@@ -208,7 +208,9 @@ impl<'d> Reader<'d> {
 
     /// Whether to leave out a pair or a constraint.
     pub(super) fn omits(&self, element: Element<'_>) -> bool {
-        let is_state = self.state.as_ref().is_some_and(|state| state.includes(element));
+        // The cluster writes its name, but a file needs it to be refused on other clusters.
+        let is_state = self.state.as_ref().is_some_and(|state| state.includes(element))
+            && element.attribute("name") != Some("cluster-name");
         (is_state || run_time::is_bookkeeping(element) || Suppression::stored_in(element).is_some())
             && self.id(element).is_none()
     }

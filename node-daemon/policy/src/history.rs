@@ -153,7 +153,10 @@ impl History {
     pub fn policy(&self, revision: &Revision) -> Result<Policy, Error> {
         let mut options = ExportOptions::default();
         options.omit_run_time_state = true;
-        let mut restored = Configuration::export(&revision.cib, options)?.configuration;
+        // The cluster keeps its present name.
+        let mut cib = revision.cib.clone();
+        crate::assume::option(&revision.cib, "cluster-name").inspect(|pair| cib.remove(pair.id()));
+        let mut restored = Configuration::export(&cib, options)?.configuration;
         let today = Configuration::from_cib(&self.current)?;
         let mut old = Configuration::from_cib(&revision.cib)?;
         let renames = restored.renames_in(&self.current)?;

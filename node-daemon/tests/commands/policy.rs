@@ -176,8 +176,9 @@ fn all_tools_report_a_finding_until_the_cib_suppresses_it() {
 #[test]
 fn the_policy_of_another_cluster_is_refused() {
     let directory = Directory::new();
-    let other =
-        directory.run(0, "export").replace("cluster-name = \"shop", "cluster-name = \"staging");
+    let other = directory
+        .run(0, "export --no-run-time-state")
+        .replace("cluster-name = \"shop", "cluster-name = \"staging");
     directory.save("other.toml", &other);
     assert!(
         directory.run(1, "apply other.toml --no-agents --yes").contains("error[other-cluster]")
