@@ -141,6 +141,7 @@ fn show_file(
     votes: &VotesArguments,
 ) -> Result<(), Error> {
     let (cib, assumed) = input::load(host, VOICE, path, file)?;
+    crate::file::warn_of_masks(&cib);
     let environment = votes.complete(host, assumed, &cib)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
     board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));

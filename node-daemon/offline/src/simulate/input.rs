@@ -2,7 +2,7 @@
 
 use super::Voice;
 use crate::cib_file::visible;
-use crate::file::{File, warn_of_masks, whole_cib};
+use crate::file::{File, whole_cib};
 use crate::host::{Failure, Host};
 use cib_model::Document;
 use cib_model::acl::with_schema;
@@ -121,9 +121,7 @@ pub(crate) fn load(
 ) -> Result<(Document, Environment), InputError> {
     let (bytes, assumed) = file.into_xml().map_err(unreadable(voice, path))?;
     let cib = prepare(host, voice, bytes, &mut |line| eprintln!("{line}"))?;
-    if !voice.classic {
-        warn_of_masks(&cib);
-    }
+
     Ok((cib, assumed))
 }
 

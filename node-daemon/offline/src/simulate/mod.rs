@@ -16,7 +16,7 @@ use cluster_policy::target::Target;
 use policy_engine::Options;
 use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
-use crate::file::Form;
+use crate::file::{Form, warn_of_masks};
 use crate::host::Host;
 use crate::time::now;
 use crate::{cib_file, exit};
@@ -85,6 +85,7 @@ fn note_caveats(arguments: &Arguments, cib: &Document) {
             "note: this CIB has no status, so no node is up; `cibadmin --query` saves one that has"
         );
     }
+    warn_of_masks(cib);
     let target = Target::of(cib);
     let ignored = target
         .findings(cib)

@@ -70,6 +70,7 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
         let file = input::open(voice, path)?;
         let votes = invocation.votes.or_report(file.corosync_conf.as_deref());
         let (document, assumed) = input::load(host, voice, path, file)?;
+        crate::file::warn_of_masks(&document);
         (votes.complete(host, assumed, &document), document)
     };
     let target = Target::of(&document);

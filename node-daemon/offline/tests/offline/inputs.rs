@@ -164,6 +164,7 @@ fn a_masked_password_is_reported_and_never_written() {
     for mask in ["****", "******"] {
         let folder = Folder::with(&[("r/cib.xml", &with(mask)), ("live", &with("real"))]);
         folder.reports(0, "u simulate r", "are masked; a predicted");
+        assert_eq!(folder.run(0, "u simulate -x r/cib.xml").1, "");
         folder.reports(
             1,
             "u export r >p; u plan --no-agents p --against r --save-cib new",
