@@ -47,7 +47,7 @@ pub struct Arguments {
 
 const EXAMPLES: &str = "Examples:
   Why did web move last night?
-      history report.tar.bz2 --resource web --since '2026-03-01 22:00'
+      history report.tar.bz2 --resource web --since 2026-03-01T22:00
   What this node decided while it was the DC:
       history /var/lib/pacemaker/pengine";
 

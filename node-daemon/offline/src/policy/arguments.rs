@@ -36,7 +36,7 @@ pub struct PolicyArguments {
 
 #[derive(Debug, Clone, Args)]
 pub struct CheckArguments {
-    /// Accept a finding for this run; unlike a [[suppress]] table, it is not stored
+    /// Accept a finding for this run; unlike a `[[suppress]]` table, it is not stored
     #[arg(long, value_name = "CODE:SUBJECT", value_parser = suppression)]
     pub suppress: Vec<(String, String)>,
     #[command(flatten)]
