@@ -23,7 +23,12 @@ const OCF: [(&str, &[u8]); 6] = [
     ("remote", include_bytes!("../../../agents/remote")),
 ];
 /// The path, Pacemaker's path if it has such an agent, and the script.
-const OTHERS: [(&str, Option<&str>, &[u8]); 3] = [
+const OTHERS: [(&str, Option<&str>, &[u8]); 4] = [
+    (
+        "/usr/lib/ocf/resource.d/understudy/postgresql",
+        None,
+        include_bytes!("../../../agents/postgresql"),
+    ),
     (
         "/usr/libexec/understudy/fence_watchdog",
         Some("/usr/sbin/fence_watchdog"),
