@@ -9,6 +9,7 @@
 
 #![doc(hidden)]
 
+mod background;
 mod process;
 mod wait;
 
@@ -29,10 +30,12 @@ mod stack;
 mod status;
 
 pub mod differential;
+pub mod postgresql;
 pub mod prediction;
 pub mod scenario;
 
 pub use agents::{Agents, Fault, Instance};
+pub use background::Background;
 pub use cluster::{Cluster, Setup, node_name};
 pub use corosync_conf::CorosyncConf;
 pub use journal::{Call, Event, now};

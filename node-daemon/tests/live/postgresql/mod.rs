@@ -2,25 +2,25 @@
 //! while the active node dies, is cut off, and the group is moved. No acknowledged row may be lost, and no
 //! two servers may ever run at once.
 
-mod background;
-mod client;
 mod service;
 mod witness;
 
 use std::time::{Duration, Instant};
 
-use cluster_lab::FenceMode;
+use cluster_lab::postgresql::{Client, Database};
+use cluster_lab::{FenceMode, Kind, Machine};
 
-use client::Client;
-use service::Service;
+use service::{ADDRESS, Service};
 use witness::Witness;
 
 use crate::bed::{Bed, Cluster};
 
-/// Waits until the client has new rows; how long it had none before.
-fn writes_again(cluster: &Cluster, client: &Client, what: &str) {
-    let before = client.acknowledged();
-    cluster.wait(what, || client.acknowledged() > before + 20);
+/// Counts the rows that were stored after a higher number, or by an older server after a newer one.
+const OUT_OF_ORDER: &str = "select count(*) from (select number < lag(number) over stored \
+    or server < lag(server) over stored as late from rows window stored as (order by place)) pairs where late";
+
+fn database_from(machine: &Machine) -> Database {
+    Database::new(machine, &format!("host={ADDRESS}"))
 }
 
 /// Where the group is, all of it.
@@ -56,11 +56,12 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     let begun = Instant::now();
     let (service, cluster, witness) = serving(&[], "5s");
     let first = place(&cluster);
-    let client = Client::start(&cluster, &service);
-    writes_again(&cluster, &client, "rows are written");
+    let database = database_from(&cluster.add("client", Kind::Light));
+    let client = Client::start(&database, 1);
+    client.wait_for_writes("rows are written");
 
     cluster.kill(&first);
-    writes_again(&cluster, &client, "rows are written after the active node died");
+    client.wait_for_writes("rows are written after the active node died");
     cluster.start(&first);
     cluster.until("it is back", |status| status.online.contains(&first));
     cluster.settle();
@@ -69,7 +70,7 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     cluster.cable(&second, false);
     cluster.until("the one cut off is gone", |status| !status.online.contains(&second));
     cluster.wait("it is fenced", || cluster.fenced().contains(&second));
-    writes_again(&cluster, &client, "rows are written after the active node was cut off");
+    client.wait_for_writes("rows are written after the active node was cut off");
     cluster.start(&second);
     cluster.until("it is back", |status| status.online.contains(&second));
     cluster.settle();
@@ -78,23 +79,25 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
     let target = cluster.other_than(&[&third]);
     cluster.run(&format!("crm_resource --move -r shop -N {target}"));
     cluster.until("it has moved", |status| status.places("address") == [target.as_str()]);
-    writes_again(&cluster, &client, "rows are written after the move");
+    client.wait_for_writes("rows are written after the move");
 
     let written = client.stop();
-    let rows = service.rows(&cluster.machine(&target));
-    assert_eq!(written.faults(&rows), [] as [String; 0]);
+    let rows = database.rows();
+    assert_eq!(written.lost(&rows), [0_u64; 0]);
+    assert!(rows.len() <= written.acknowledged.len() + written.unknown.len());
+    assert_eq!(database.query(OUT_OF_ORDER).unwrap(), "0\n");
     let servers = witness.stop();
     assert_eq!(servers.most_at_once, 1, "{servers:?}");
     service.check_starts(&servers);
     assert_eq!(cluster.fenced(), [first, second]);
     eprintln!(
         "postgresql: {} rows acknowledged, {} there; {} servers in turn, looked at {} times; longest \
-         silences {:?}; {:.1} s",
+         gap {:?}; {:.1} s",
         written.acknowledged.len(),
         rows.len(),
         servers.seen.len(),
         servers.looks,
-        written.silences(3),
+        written.longest_gap(begun),
         begun.elapsed().as_secs_f64()
     );
     // It takes a third of a minute where nothing else runs.
@@ -107,24 +110,25 @@ fn no_acknowledged_row_is_lost_and_never_two_servers_run() {
 fn a_switch_that_only_claims_to_fence_is_found_out_by_two_servers_and_lost_rows() {
     // Nobody looks: the first server would be found to have lost its files to the second, and ended.
     let options = [("no-quorum-policy", "ignore")];
-    let (service, cluster, witness) = serving(&options, "1h");
+    let (_, cluster, witness) = serving(&options, "1h");
     let first = place(&cluster);
-    let client = Client::start(&cluster, &service);
-    writes_again(&cluster, &client, "rows are written");
+    let database = database_from(&cluster.add("client", Kind::Light));
+    let client = Client::start(&database, 1);
+    client.wait_for_writes("rows are written");
     // What the node that is cut off acknowledges goes to nobody else.
-    let stranded = Client::on(cluster.machine(&first), &service, 1_000_000_000);
-    writes_again(&cluster, &stranded, "rows are written on the node");
+    let stranded = Client::start(&database_from(&cluster.machine(&first)), 1_000_000_000);
+    stranded.wait_for_writes("rows are written on the node");
     cluster.fencing(FenceMode::Lies);
     cluster.cable(&first, false);
     cluster.wait("the switch is asked", || {
         cluster.orders().iter().any(|order| order.target == first && order.by != first)
     });
     cluster.wait("two servers run at once", || witness.most_at_once() > 1);
-    writes_again(&cluster, &client, "rows are written to the second server");
-    writes_again(&cluster, &stranded, "rows are written to the first server");
+    client.wait_for_writes("rows are written to the second server");
+    stranded.wait_for_writes("rows are written to the first server");
     let astray = stranded.stop();
-    let rows = service.rows(&cluster.machine(&cluster.other_than(&[&first])));
-    assert!(astray.lost(&rows) > 0, "nothing is lost: {} rows", rows.len());
+    let rows = database.rows();
+    assert!(!astray.lost(&rows).is_empty(), "nothing is lost: {} rows", rows.len());
     drop(client);
     assert!(witness.stop().most_at_once > 1);
 }

@@ -7,6 +7,7 @@ use std::process::{Command, Output};
 
 use cluster_lab::Machine;
 use cluster_lab::cib::pairs;
+use cluster_lab::postgresql::binaries;
 
 use super::witness::Servers;
 use crate::bed::Cluster;
@@ -19,14 +20,6 @@ pub struct Service {
     shared: PathBuf,
 }
 
-/// A row as the server has it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Row {
-    pub number: u64,
-    /// When the server that took it was started.
-    pub server: String,
-}
-
 fn must(output: Output) -> String {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
@@ -35,16 +28,12 @@ fn must(output: Output) -> String {
 impl Service {
     /// The server's programs and agents.
     pub fn find(cluster: &Cluster) -> Service {
-        let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-        let programs = versions.map(|entry| entry.path().join("bin"));
-        let programs = programs.filter(|path| path.join("pg_ctl").exists()).max();
         let agents = ["pgsql", "IPaddr2"];
         let agents = agents
             .iter()
             .all(|agent| Path::new("/usr/lib/ocf/resource.d/heartbeat").join(agent).exists());
-        let programs = programs.filter(|_| agents);
-        let programs = programs.expect("needs Debian's postgresql and resource-agents");
-        Service { programs, shared: cluster.folder().join("storage") }
+        assert!(agents, "needs Debian's resource-agents");
+        Service { programs: binaries(), shared: cluster.folder().join("storage") }
     }
 
     /// Where its data is.
@@ -136,24 +125,6 @@ impl Service {
             self.data().display()
         );
         must(node.command("su").args(["postgres", "-c", &line]).output().unwrap());
-    }
-
-    /// The client program.
-    pub fn psql(&self) -> PathBuf {
-        self.programs.join("psql")
-    }
-
-    /// All rows in the order in which the server took them.
-    pub fn rows(&self, node: &Machine) -> Vec<Row> {
-        let mut command = node.command(self.psql().to_str().unwrap());
-        command.args(["-XqAt", "-U", "postgres", "-h", ADDRESS, "postgres", "-F", " "]);
-        let sql = "select number, extract(epoch from server) from rows order by place";
-        let text = must(command.args(["-c", sql]).output().unwrap());
-        let row = |line: &str| {
-            let (number, server) = line.split_once(' ').unwrap();
-            Row { number: number.parse().unwrap(), server: server.to_owned() }
-        };
-        text.lines().map(row).collect()
     }
 
     /// Whether every server that was seen is in the record of starts.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use super::background::Background;
+use cluster_lab::Background;
 
 /// What was seen.
 #[derive(Debug, Clone, Default)]

@@ -1,4 +1,4 @@
-//! What goes on beside a test until it is told to stop, or the test ends.
+//! A thread that runs until its handle is dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,12 +10,12 @@ pub struct Background {
 }
 
 impl Background {
-    /// Does one round of work after the other.
+    /// Calls `round` in a loop.
     pub fn start(mut round: impl FnMut() + Send + 'static) -> Background {
         let stop = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&stop);
+        let stopped = Arc::clone(&stop);
         let thread = thread::spawn(move || {
-            while !told.load(Ordering::Relaxed) {
+            while !stopped.load(Ordering::Relaxed) {
                 round();
             }
         });
