@@ -23,6 +23,7 @@ mod switch;
 mod agents;
 mod journal;
 
+mod checks;
 pub mod cib;
 mod cluster;
 mod corosync_conf;
@@ -32,10 +33,12 @@ mod status;
 pub mod differential;
 pub mod postgresql;
 pub mod prediction;
+pub mod recipe;
 pub mod scenario;
 
 pub use agents::{Agents, Fault, Instance};
 pub use background::Background;
+pub use checks::run_on_all;
 pub use cluster::{Cluster, Setup, node_name};
 pub use corosync_conf::CorosyncConf;
 pub use journal::{Call, Event, now};

@@ -151,6 +151,13 @@ impl Machine {
         before
     }
 
+    /// A power loss as its peers see it. The links go first, because the host's kernel would close the machine's
+    /// connections and reject its datagrams.
+    pub fn cut_power(&self) {
+        self.set_links(false);
+        self.power_off();
+    }
+
     /// Powers it off if it has shut down or reset itself, and returns whether it has.
     pub(crate) fn reap(&self) -> bool {
         let Ok(mut boot) = self.boot.try_lock() else { return false };

@@ -5,7 +5,6 @@ use std::process::Command;
 
 use cluster_lab::{Lab, Machine, Outcome, UNPACKED, wait_until};
 
-use crate::checks::Checks;
 use crate::setup::{self, FENCE_DEVICE, load, run_on_all};
 
 const RESOURCES: &str = "node n3:remote

@@ -2,8 +2,7 @@
 
 use cluster_lab::{CorosyncConf, Machine, cib, wait_until};
 
-use crate::checks::Checks;
-use crate::setup::{self, INSTALL_PACKAGE, PURGE_PACEMAKER, cut_power, run_on_all};
+use crate::setup::{self, INSTALL_PACKAGE, PURGE_PACEMAKER, run_on_all};
 
 /// Fails where the resource does not run.
 const WEB_STARTED: &str = "stat -c %y /run/Dummy-web.state";
@@ -56,14 +55,14 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
     let (active, other) = if n1.sh(WEB_STARTED).succeeded() { (n1, n2) } else { (n2, n1) };
     for (victim, survivor) in [(active, other), (other, active)] {
         assert_eq!([victim, survivor].map(|node| node.sh(WEB_STARTED).succeeded()), [true, false]);
-        cut_power(victim);
+        victim.cut_power();
         survivor.until(WEB_STARTED);
         until_votes([victim, survivor], 3);
         survivor.until_online("n1 n2");
     }
 
     let started = active.run(WEB_STARTED);
-    cut_power(n3);
+    n3.cut_power();
     until_votes([n1, n2], 2);
     active.until("understudy status | grep -i 'quorum device'");
     n3.power_on();
@@ -137,7 +136,7 @@ fn corosync_qdevice_gets_its_vote() {
     until_alone(n2, true);
     n1.run("systemctl start corosync corosync-qdevice");
     until_votes(nodes, 3);
-    cut_power(n1);
+    n1.cut_power();
     until_alone(n2, true);
     n1.power_on();
     until_votes(nodes, 3);

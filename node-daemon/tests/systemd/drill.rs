@@ -6,8 +6,7 @@ use cluster_lab::{Lab, Machine, wait_until};
 use regex::Regex;
 use serde_json::Value;
 
-use crate::checks::Checks;
-use crate::setup::{self, cut_power, load, run_on_all};
+use crate::setup::{self, load, run_on_all};
 
 /// The effective timeout with three nodes.
 const TOKEN_SECONDS: f64 = 3.65;
@@ -176,7 +175,7 @@ fn predicted_durations_match_real_failovers() {
     let mut ratios = Vec::new();
     for (victim, resource, target) in [(&n3, "tick", &n1), (&n1, "worker", &n2), (&n2, "db", &n3)] {
         let began = Instant::now();
-        cut_power(victim);
+        victim.cut_power();
         wait_until("the node is fenced", || lab.fence_device().history().len() > ratios.len());
         target.until(&format!(
             r#"cibadmin -Q -A '//lrm_rsc_op[@on_node="{}"][@operation_key="{resource}_start_0"][@rc-code="0"]'"#,

@@ -2,7 +2,6 @@
 //!
 //! The tests need root, and what `.ci/install` installs.
 
-mod checks;
 mod setup;
 
 mod adopt;

@@ -2,8 +2,7 @@
 
 use cluster_lab::{FenceMode, wait_until};
 
-use crate::checks::Checks;
-use crate::setup::{self, cut_power, run_on_all};
+use crate::setup::{self, run_on_all};
 
 const POLICY: &str = "[resource]
 power = { agent = 'stonith:fence_lab', params = { pcmk_host_list = 'n1 n2' } }
@@ -42,7 +41,7 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     n2.run("journalctl --cursor-file /root/cursor -n 1");
     device.set_boot_delay(None);
     device.set_mode(FenceMode::Waits);
-    cut_power(n1);
+    n1.cut_power();
     n2.until("understudy node replace n1 --dry-run 2>&1 | grep confirm-down");
     device.set_mode(FenceMode::Works);
     let key = || n2.run("md5sum /etc/corosync/authkey");

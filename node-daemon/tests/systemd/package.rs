@@ -2,7 +2,6 @@
 
 use cluster_lab::{Machine, UNPACKED};
 
-use crate::checks::Checks;
 use crate::setup::{self, INSTALL_PACKAGE, PURGE_PACEMAKER};
 
 /// Longer than the intervals of the monitors, which would notice a missing agent or tool.

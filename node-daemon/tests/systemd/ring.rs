@@ -2,7 +2,6 @@
 
 use cluster_lab::{Fault, FenceMode, Lab, Machine, Signal, TIMEOUT, wait_until};
 
-use crate::checks::Checks;
 use crate::setup::{self, FENCE_DEVICE, load, run_on_all};
 
 const INTERRUPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/systemd/interrupt.py");
@@ -137,7 +136,7 @@ fn a_running_node_and_a_dead_one_are_removed() {
     n1.run("crm_attribute -n stonith-action -v off");
     n1.settle();
     // Until the token timeout, n2 still counts as a member.
-    setup::cut_power(n2);
+    n2.cut_power();
     n1.exits(1, &ring("remove-node n2"), "n2");
     n1.until_online("n1");
     n2.power_on();

@@ -2,7 +2,6 @@
 
 use cluster_lab::{Lab, Machine, Signal, TIMEOUT, poll};
 
-use crate::checks::Checks;
 use crate::setup::{self, BINARY, FENCE_DEVICE, load};
 
 const RESOURCES: &str = "rsc_defaults resource-stickiness=100

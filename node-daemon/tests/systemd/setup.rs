@@ -1,41 +1,15 @@
 //! Boots machines, and installs and configures a stack on them.
 
 use std::process::Command;
-use std::time::Duration;
 
-use cluster_lab::{CorosyncConf, Kind, Lab, Machine, Outcome, UNPACKED, cib};
-
-use crate::checks::Checks;
+use cluster_lab::{CorosyncConf, Lab, Machine, Outcome, UNPACKED, cib};
+pub use cluster_lab::{recipe::boot, run_on_all};
 
 pub const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
 pub const FENCE_DEVICE: &str =
     r#"primitive fence stonith:fence_lab params pcmk_host_list="n1 n2 n3""#;
 pub const PURGE_PACEMAKER: &str = "apt-get purge corosync pacemaker pacemaker-cli-utils pacemaker-common pacemaker-resource-agents";
 pub const INSTALL_PACKAGE: &str = "apt-get install /share/debian/understudy_*.deb";
-
-/// Machines on which corosync and Pacemaker are installed but do not run. They boot again after fencing.
-pub fn boot<const N: usize>(names: [&str; N]) -> (Lab, [Machine; N]) {
-    let lab = Lab::default();
-    lab.fence_device().set_boot_delay(Some(Duration::from_secs(5)));
-    let machines = names.map(|name| lab.add(name, Kind::Systemd));
-    machines.iter().for_each(Machine::wait_for_boot);
-    (lab, machines)
-}
-
-/// The link goes first, because the host's kernel would close the machine's connections and reject its datagrams.
-pub fn cut_power(machine: &Machine) {
-    machine.set_links(false);
-    machine.power_off();
-}
-
-/// Runs a script on all of these machines at once.
-pub fn run_on_all(machines: &[Machine], script: &str) {
-    std::thread::scope(|scope| {
-        for machine in machines {
-            scope.spawn(|| machine.run(script));
-        }
-    });
-}
 
 pub fn install_binary(machines: &[Machine]) {
     run_on_all(machines, &format!("'{BINARY}' install"));

@@ -1,26 +1,18 @@
 //! The listings of the first-cluster tutorial on machines without corosync and Pacemaker, and joins that fail.
 
+use cluster_lab::recipe::{Site, with_lab_addresses};
 use cluster_lab::{Lab, Machine, wait_until};
 use regex::Regex;
 
-use crate::checks::Checks;
 use crate::setup::{self, PURGE_PACEMAKER, run_on_all};
 
 const TUTORIAL: &str = include_str!("../../../docs/tutorial/first-cluster.md");
 const FETCH_PAGE: &str = "curl --fail --max-time 1 http://10.78.0.10/";
 
-/// Has the metadata of `fence_ipmilan`, and uses the lab's power switch in place of management boards.
-const FENCE_AGENT: &str = r#"#!/bin/sh
-[ $# = 0 ] && input=$(cat) || input=action=metadata
-case $input in *action=metadata*) exec cat /share/ipmilan.xml ;; *password=secret*) ;; *) exit 1 ;; esac
-echo "$input" | sed -n '/^action=/p; s/^ip=.*101/plug=anna/p; s/^ip=.*102/plug=bert/p; s/^ip=.*103/plug=cleo/p' |
-    /usr/sbin/fence_lab
-"#;
-
 /// The first listing that contains `text`, with the lab's addresses.
 fn listing(text: &str) -> String {
     let listing = TUTORIAL.split("```").skip(1).step_by(2).find(|block| block.contains(text));
-    listing.expect(text).split_once('\n').unwrap().1.replace("192.0.2.", "10.78.0.")
+    with_lab_addresses(listing.expect(text).split_once('\n').unwrap().1)
 }
 
 /// Runs the command of a console listing, whose other lines must be in the output. Returns the printed tokens.
@@ -36,16 +28,10 @@ fn follow(host: &Machine, listing: &str) -> Vec<String> {
 
 /// Steps 1 to 4.
 fn first_cluster() -> (Lab, [Machine; 3]) {
-    let (lab, hosts) = setup::boot(["anna", "bert", "cleo"]);
+    let Site { lab, nodes: hosts, .. } = Site::boot();
     let [anna, bert, cleo] = &hosts;
     setup::provide_package(&lab);
-    anna.run("fence_ipmilan -o metadata >/share/ipmilan.xml");
     for host in &hosts {
-        // As on a new Debian host, its own name resolves to loopback, and no other name resolves.
-        host.run(
-            "rm /etc/hosts; printf '127.0.0.1 localhost\n127.0.1.1 %s\n' $HOSTNAME >/etc/hosts",
-        );
-        host.write("/usr/sbin/fence_ipmilan", FENCE_AGENT);
         host.write("./shop.toml", listing("# shop.toml"));
     }
     run_on_all(&hosts, &format!("{PURGE_PACEMAKER}; mkdir -p target; ln -s /share/debian target/"));

@@ -6,9 +6,6 @@ use cluster_lab::{Fault, FenceMode, Lab, Signal, Stack, cib, poll};
 use regex::Regex;
 use serde_json::Value;
 
-use crate::checks::Checks;
-use crate::setup::cut_power;
-
 /// Shorter than the lab's timeout, because a run goes on after a failed case.
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -164,7 +161,7 @@ pub fn perform(lab: &Lab, script: &str) {
             ["link", number, state] => node.set_link(number.parse().unwrap(), state == "up"),
             ["clear", "log"] => run("journalctl --rotate; rm -f /run/log/journal/*/*@*"),
             ["firewall"] => node.filter("meta l4proto udp drop"),
-            ["off"] => cut_power(&node),
+            ["off"] => node.cut_power(),
             ["crash", name] => {
                 Stack::Understudy("".into()).subsystem(&node, name)[0].signal(Signal::KILL);
             }

@@ -9,7 +9,6 @@ use cluster_lab::{Kind, Lab, Machine};
 use regex::Regex;
 
 use self::case::{Case, case, check_all, perform};
-use crate::checks::Checks;
 use crate::setup;
 
 const WEB: &str = r#"add <primitive id="web" class="ocf" provider="lab" type="App"><operations>

@@ -1,28 +1,13 @@
 //! Assertions and waits on a machine.
 
-use cluster_lab::{Machine, Status, TIMEOUT, poll, wait_until};
 use regex::Regex;
 
-pub trait Checks {
+use crate::{Machine, Status, TIMEOUT, in_parallel, poll, wait_until};
+
+impl Machine {
     /// Repeats a script until it succeeds, and returns its standard output.
     #[track_caller]
-    fn until(&self, script: &str) -> String;
-
-    /// Runs a script that must exit with this status and print a match of `pattern`. Returns its output.
-    #[track_caller]
-    fn exits(&self, status: i32, script: &str, pattern: &str) -> String;
-
-    /// Waits until exactly these nodes are online, and the cluster has nothing left to do.
-    #[track_caller]
-    fn until_online(&self, names: &str);
-
-    /// Waits until the cluster has nothing left to do.
-    #[track_caller]
-    fn settle(&self);
-}
-
-impl Checks for Machine {
-    fn until(&self, script: &str) -> String {
+    pub fn until(&self, script: &str) -> String {
         let mut last = String::new();
         let output = poll(TIMEOUT, || {
             let outcome = self.sh(script);
@@ -33,7 +18,9 @@ impl Checks for Machine {
         output
     }
 
-    fn exits(&self, status: i32, script: &str, pattern: &str) -> String {
+    /// Runs a script that must exit with this status and print a match of `pattern`. Returns its output.
+    #[track_caller]
+    pub fn exits(&self, status: i32, script: &str, pattern: &str) -> String {
         let outcome = self.sh(script);
         let (actual, text) = (outcome.status, outcome.text());
         assert!(
@@ -43,7 +30,9 @@ impl Checks for Machine {
         text
     }
 
-    fn until_online(&self, names: &str) {
+    /// Waits until exactly these nodes are online, and the cluster has nothing left to do.
+    #[track_caller]
+    pub fn until_online(&self, names: &str) {
         wait_until(&format!("exactly {names} are online"), || {
             Status::of(self).is_some_and(|status| {
                 status.online.iter().eq(names.split(' ')) && status.unclean.is_empty()
@@ -52,7 +41,14 @@ impl Checks for Machine {
         self.settle();
     }
 
-    fn settle(&self) {
+    /// Waits until the cluster has nothing left to do.
+    #[track_caller]
+    pub fn settle(&self) {
         self.run(&format!("crm_resource --wait --timeout {}s", TIMEOUT.as_secs()));
     }
+}
+
+/// Runs a script on all of these machines at once. It must succeed.
+pub fn run_on_all(machines: &[Machine], script: &str) {
+    in_parallel(machines, |machine| machine.run(script));
 }
