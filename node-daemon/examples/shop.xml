@@ -42,6 +42,11 @@
           <nvpair id="storage-meta-interleave" name="interleave" value="true"/>
         </meta_attributes>
         <primitive id="mount" class="ocf" provider="heartbeat" type="Filesystem">
+          <instance_attributes id="mount-params">
+            <nvpair id="mount-params-device" name="device" value="192.0.2.200:/shop"/>
+            <nvpair id="mount-params-directory" name="directory" value="/srv/shop"/>
+            <nvpair id="mount-params-fstype" name="fstype" value="nfs"/>
+          </instance_attributes>
           <operations>
             <op id="mount-monitor-20s" name="monitor" interval="20s" timeout="40s"/>
           </operations>
@@ -69,8 +74,8 @@
             <lrm_rsc_op id="shop-web_last_0" operation_key="shop-web_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
           </lrm_resource>
           <lrm_resource id="mount" class="ocf" provider="heartbeat" type="Filesystem">
-            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
-            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="c2a712efd2293923763d9f0b4c6bad17"/>
+            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="3957a4770cfee1c136643d60207e544c"/>
+            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="anna" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="9550e8249b03e14b74f5967432cdc82c"/>
           </lrm_resource>
         </lrm_resources>
       </lrm>
@@ -90,8 +95,8 @@
             <lrm_rsc_op id="shop-web_monitor_10000" operation_key="shop-web_monitor_10000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="3" rc-code="0" op-status="0" interval="10000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="02a5bcf940fc8d3239701acb11438d6a"/>
           </lrm_resource>
           <lrm_resource id="mount" class="ocf" provider="heartbeat" type="Filesystem">
-            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
-            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="c2a712efd2293923763d9f0b4c6bad17"/>
+            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="3957a4770cfee1c136643d60207e544c"/>
+            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="bert" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="9550e8249b03e14b74f5967432cdc82c"/>
           </lrm_resource>
         </lrm_resources>
       </lrm>
@@ -109,8 +114,8 @@
             <lrm_rsc_op id="shop-web_last_0" operation_key="shop-web_monitor_0" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:7;1:-1:7:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="1" rc-code="7" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
           </lrm_resource>
           <lrm_resource id="mount" class="ocf" provider="heartbeat" type="Filesystem">
-            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>
-            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="c2a712efd2293923763d9f0b4c6bad17"/>
+            <lrm_rsc_op id="mount_last_0" operation_key="mount_start_0" operation="start" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;2:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="2" rc-code="0" op-status="0" interval="0" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="3957a4770cfee1c136643d60207e544c"/>
+            <lrm_rsc_op id="mount_monitor_20000" operation_key="mount_monitor_20000" operation="monitor" crm-debug-origin="crm_simulate" crm_feature_set="3.20.5" transition-key="3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" transition-magic="0:0;3:-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" exit-reason="" on_node="cleo" call-id="3" rc-code="0" op-status="0" interval="20000" last-rc-change="1797922945" exec-time="0" queue-time="0" op-digest="9550e8249b03e14b74f5967432cdc82c"/>
           </lrm_resource>
         </lrm_resources>
       </lrm>
