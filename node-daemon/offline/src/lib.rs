@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 // The commands.
+pub mod example;
 pub mod history;
 #[cfg(feature = "page")]
 pub mod page;
@@ -46,6 +47,8 @@ pub enum Command {
     Survey(survey::Invocation),
     /// Explain past transitions from a report or from scheduler inputs
     History(history::Arguments),
+    /// Print a commented policy file for a common service
+    Example(example::Arguments),
     /// Print the configuration of a cluster or a CIB as a TOML policy file
     Export(policy::ExportArguments),
     /// Lint a policy file and check its expectations, without a cluster
@@ -66,6 +69,7 @@ impl Command {
             }
             Command::Survey(arguments) => survey::run(host, arguments),
             Command::History(arguments) => history::run(host, arguments),
+            Command::Example(arguments) => policy::finish(host, "example", example::run(arguments)),
             Command::Export(arguments) => policy::export(host, arguments),
             Command::Verify(arguments) => policy::verify(host, arguments),
             Command::Plan(arguments) => policy::plan(host, arguments),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `rust` | it is an excerpt of a file that is compiled, or a whole example |
 //! | `sh`, `console` | each command succeeds and prints the lines shown, unless it is in one of the two lists below |
+//! | `sh` that begins with `# on`, in a recipe | none here: the `systemd` tests run it on those machines |
 //! | `xml` | it is saved as `shop.xml` for the commands that follow |
 //! | `toml` | it is saved under the name in its first line, or else added to the last such file, which must verify |
 //! | `yaml` | the arguments of each `understudy-policy` command in it are valid |
@@ -138,6 +139,9 @@ fn check_toml(terminal: &Terminal, text: &str) -> Result<(), String> {
 fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
     match listing.language.as_str() {
         "rust" => check_rust(listing),
+        "sh" if listing.place.starts_with("docs/recipes/") && listing.text.starts_with("# on ") => {
+            Ok(())
+        }
         "sh" | "console" => listing.commands().iter().try_for_each(|command| {
             check_command(terminal, command).map_err(|error| format!("{}: {error}", command.line))
         }),

@@ -9,6 +9,7 @@ mod arbiter;
 mod drill;
 mod nodes;
 mod package;
+mod recipes;
 mod remedies;
 mod ring;
 mod roll;

@@ -73,6 +73,20 @@ fn assert_suggests_no_daemon(text: &str) {
 }
 
 #[test]
+fn every_recipe_is_listed_and_passes_a_strict_check() {
+    let files = Files::new();
+    let list = files.expect("example", 0, "web          nginx on every node");
+    let recipes = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/recipes")).unwrap();
+    assert_eq!(list.lines().count(), recipes.count());
+    for name in list.lines().filter_map(|line| line.split(' ').next()) {
+        let printed = files.command(&format!("example {name}")).output().unwrap();
+        fs::write(files.0.path().join("recipe.toml"), printed.stdout).unwrap();
+        files.expect("verify --strict --no-agents recipe.toml", 0, "survives any 1 node failure");
+    }
+    files.expect("example reddis", 2, "'redis'");
+}
+
+#[test]
 fn help_and_errors_have_the_name_of_the_binary() {
     let files = Files::new();
     files.expect("--version", 0, concat!("understudy-policy ", env!("CARGO_PKG_VERSION")));

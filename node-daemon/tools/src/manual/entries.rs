@@ -113,6 +113,10 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
         "save-agents" => (USUAL, &[AGENTS, CIB_FILE], &[
             ("Save the metadata of a policy's agents beside it", "save-agents cluster.toml"),
         ]),
+        "example" => (USUAL, &[], &[
+            ("List the recipes", "example"),
+            ("Start a policy file for a web server", "example web >web.toml"),
+        ]),
         "export" => (USUAL, &[CIB_FILE], &[
             ("Save the running cluster's configuration", "export -L --no-run-time-state >cluster.toml"),
         ]),

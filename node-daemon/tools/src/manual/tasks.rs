@@ -5,7 +5,10 @@ use clap::Command;
 /// Each task with its subcommands.
 pub const TASKS: [(&str, &[&str]); 7] = [
     ("Daily work", &["status", "resource", "node", "maintenance", "roll"]),
-    ("Configuration", &["agent", "save-agents", "export", "verify", "plan", "apply", "rollback"]),
+    (
+        "Configuration",
+        &["example", "agent", "save-agents", "export", "verify", "plan", "apply", "rollback"],
+    ),
     ("Troubleshooting", &["why", "history", "check", "claims", "report", "page"]),
     ("Testing failover", &["drill", "survey", "simulate", "demo"]),
     ("Building a cluster", &["install", "init", "join", "token", "arbiter", "ring", "keygen"]),
