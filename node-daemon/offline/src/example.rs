@@ -8,6 +8,7 @@ use clap::Args;
 /// Names and files. A file's first line is a comment with its summary.
 const RECIPES: &[(&str, &str)] = &[
     ("web", include_str!("../recipes/web.toml")),
+    ("postgresql", include_str!("../recipes/postgresql.toml")),
     ("redis", include_str!("../recipes/redis.toml")),
     ("shared-disk", include_str!("../recipes/shared-disk.toml")),
 ];
