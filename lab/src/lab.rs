@@ -35,6 +35,8 @@ pub struct Lab {
     shared: Arc<Shared>,
     machines: Arc<Mutex<Vec<Machine>>>,
     fence_device: FenceDevice,
+    /// Whether the folder with the logs outlives the lab.
+    pub(crate) keep: bool,
 }
 
 impl Default for Lab {
@@ -61,7 +63,8 @@ impl Lab {
         let fence_device = FenceDevice::start(&folder, Arc::clone(&machines));
         let agents = Agents::install(&folder);
         let shared = Shared { folder, agents, host_folders, links, switch: OnceLock::new() };
-        Lab { shared: Arc::new(shared), machines, fence_device }
+        let keep = std::env::var_os("LAB_KEEP").is_some();
+        Lab { shared: Arc::new(shared), machines, fence_device, keep }
     }
 
     /// Adds a machine with the next number, and powers it on. Machines resolve each other's names.
@@ -133,7 +136,7 @@ impl Drop for Lab {
         for machine in self.machines() {
             machine.power_off();
         }
-        if std::env::var_os("LAB_KEEP").is_some() {
+        if self.keep {
             eprintln!("the logs are in {}", self.folder().display());
         } else {
             let _ = fs::remove_dir_all(self.folder());

@@ -35,6 +35,7 @@ pub mod postgresql;
 pub mod prediction;
 pub mod recipe;
 pub mod scenario;
+pub mod soak;
 
 pub use agents::{Agents, Fault, Instance};
 pub use background::Background;

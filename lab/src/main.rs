@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum};
 use cluster_lab::Stack;
 use cluster_lab::differential::{Comparison, compare, generate, shrink};
 use cluster_lab::scenario::{Player, Scenario};
+use cluster_lab::soak::{self, Fault};
 
-/// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an unlisted difference, or
-/// after an error or a rejected edit in a scenario file; with 2 if it could not start.
+/// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an unlisted difference, a
+/// failed soak, or an error or a rejected edit in a scenario file; with 2 if it could not start.
 #[derive(Parser)]
 struct Options {
     #[command(subcommand)]
@@ -50,6 +51,15 @@ enum Command {
         length: Length,
         #[command(flatten)]
         search: Search,
+    },
+    /// Inject random faults into the PostgreSQL recipe while a client writes
+    Soak {
+        seed: u32,
+        #[arg(default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+        count: u32,
+        /// The kinds of fault [default: all]
+        #[arg(long, value_delimiter = ',')]
+        only: Option<Vec<Fault>>,
     },
     /// Print the history of a seed as a scenario
     Show {
@@ -111,6 +121,9 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
         }
         Command::Seeds { first, count, length, search } => {
             search.seeds(first, count, &length, &binary?)
+        }
+        Command::Soak { seed, count, only } => {
+            soak::run(&binary?, seed, count, only.as_deref().unwrap_or(Fault::value_variants()))
         }
         Command::Show { seed, length } => {
             write!(std::io::stdout(), "{}", generate(seed.into(), length.steps.into())).is_ok()
