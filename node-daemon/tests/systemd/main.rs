@@ -9,6 +9,7 @@ mod arbiter;
 mod drill;
 mod nodes;
 mod package;
+mod postgresql;
 mod recipes;
 mod remedies;
 mod ring;

@@ -1,0 +1,160 @@
+//! The agent's guards, on real servers. The tests call its actions in place of a cluster, to fix the order of faults.
+
+use cluster_lab::recipe::{Site, listings, with_lab_addresses};
+use cluster_lab::{Machine, run_on_all};
+
+use super::{DATA, psql, until_replicas, write_locally};
+
+const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/agents/postgresql");
+const PARAMETERS: [&str; 10] = [
+    "bindir=/usr/lib/postgresql/15/bin",
+    "pgdata=/var/lib/postgresql/15/main",
+    "config=/etc/postgresql/15/main/postgresql.conf",
+    "hosts='anna=192.0.2.1 bert=192.0.2.2 cleo=192.0.2.3'",
+    "conninfo=connect_timeout=10",
+    "rejoin=true",
+    "CRM_meta_notify=true",
+    "CRM_meta_promoted_max=1",
+    "CRM_meta_clone_max=3",
+    "CRM_meta_interval=2000",
+];
+
+/// The guide's servers, with `anna` as the primary. `db ACTION [PARAMETER=VALUE]` runs the agent.
+fn site() -> Site {
+    let site = Site::boot();
+    let parameters = with_lab_addresses(&PARAMETERS.map(|it| format!("OCF_RESKEY_{it}")).join(" "));
+    let db = format!(
+        "#!/bin/sh\nexec env OCF_RESOURCE_INSTANCE=db {parameters} ${{2:+OCF_RESKEY_$2}} '{AGENT}' $1"
+    );
+    for node in &site.nodes {
+        node.write("/usr/sbin/db", &db);
+        node.write("/usr/sbin/attrd_updater", include_str!("attributes.sh"));
+        node.run("cd /usr/sbin; chmod +x db attrd_updater; ln -sf attrd_updater crm_attribute");
+    }
+    for listing in listings("postgresql", "Set up") {
+        site.run_listing(listing.split("understudy example").next().unwrap());
+    }
+    let [anna, bert, cleo] = &site.nodes;
+    anna.exits(1, "db start; db promote", "the first promotion needs 3 nodes");
+    run_on_all(&site.nodes, "db start");
+    bert.exits(1, "db promote", "this copy is incomplete");
+    anna.run("db promote");
+    until_streaming(&[bert, cleo]);
+    until_replicas(anna, 2);
+    site
+}
+
+fn until_streaming(replicas: &[&Machine]) {
+    for replica in replicas {
+        replica.until("db monitor; test -e /share/db-lag@$(hostname)");
+    }
+}
+
+fn elect(candidate: &Machine, voter: &Machine) {
+    candidate.run("db start");
+    voter.run("db start");
+    voter.until("db monitor; test -e /share/db-vote@$(hostname)");
+    candidate.run("db promote");
+}
+
+fn crash(node: &Machine) {
+    node.run(&format!("kill -KILL $(head -1 {DATA}/postmaster.pid)"));
+    node.until("db monitor && exit 1; test $? = 7");
+    node.run("db demote; db stop");
+}
+
+/// Repeats the start, which gives no result while the server is still replaying its WAL.
+fn assert_refuses(node: &Machine, parameter: &str, reason: &str) {
+    node.until(&format!("(db start {parameter} || true) 2>&1 | grep 'ocf-exit-reason:.*{reason}'"));
+    node.exits(7, "db stop; db monitor", "");
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_promotion_keeps_every_acknowledged_commit() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+
+    // A stale replica is not promoted alone, and catches up from a copy that has restarted.
+    crash(cleo);
+    anna.run(&psql("create table first as select generate_series(1, 999)"));
+    crash(anna);
+    crash(bert);
+    cleo.exits(1, "db start; db promote", "must compare 2 copies, and has 1");
+    cleo.run("db monitor; test ! -e /share/master-db@cleo");
+    elect(cleo, bert);
+    cleo.run(&psql("table first"));
+
+    // cleo's timeline has the longest WAL. anna never learns of it, and bert gets no record of it.
+    let wal = format!("cd {DATA}/pg_wal");
+    cleo.run(&format!("{wal}; cp -p 00000003.history $(ls 000000030* | head -1) /share"));
+    bert.run(&format!(
+        "db stop; {wal}; cp -p /share/00000003* .; truncate -s 8K 000000030*; truncate -s 16M 000000030*"
+    ));
+    write_locally(cleo);
+    crash(cleo);
+    elect(anna, bert);
+    until_streaming(&[bert]);
+    anna.run(&psql("create table second ()"));
+    crash(anna);
+    crash(bert);
+    elect(bert, cleo);
+    until_streaming(&[cleo]);
+    cleo.until(&psql("table second"));
+    cleo.exits(1, &psql("table diverged"), "does not exist");
+
+    anna.exits(9, "systemctl start postgresql@15-main; db monitor", "has not promoted it");
+    anna.run("db stop");
+
+    crash(bert);
+    cleo.exits(1, "db promote", "must compare 2 copies");
+    site.follow("postgresql", "If only one copy is left");
+    cleo.exits(8, "db promote; test ! -e /share/db-force@cleo; db monitor", "");
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+    run_on_all(&site.nodes[1..], "db stop");
+    write_locally(anna);
+    crash(anna);
+    elect(bert, cleo);
+    assert_refuses(anna, "rejoin=false", "has diverged from the primary, and rejoin is off");
+
+    // A rewind that stalls after it has damaged the copy.
+    let stalls = format!("#!/bin/sh\nrm -r {DATA}/base; exec sleep infinity");
+    anna.write("/usr/lib/postgresql/15/bin/pg_rewind", stalls);
+    anna.until(&format!("db start; test ! -e {DATA}/base"));
+    anna.run(&format!("grep -r diverged {DATA}.rejoin/wal-*; db stop"));
+    bert.run("db demote");
+    anna.exits(1, "db start; db promote", "this copy is incomplete");
+    anna.run(&format!("grep empty /share/db-vote@anna; test ! -e {DATA}/postmaster.pid"));
+    elect(bert, cleo);
+
+    anna.run("sed -i.good s/CHANGE-ME/wrong/ ~postgres/.pgpass");
+    anna.until("(db monitor || true) 2>&1 | grep 'cannot query the primary on bert'");
+    anna.exits(1, "db stop; db start", "password authentication failed");
+    anna.run("mv ~postgres/.pgpass.good ~postgres/.pgpass; db stop; db start");
+    until_streaming(&[anna]);
+    anna.run(&format!("test -e {DATA}.rejoin/previous/PG_VERSION"));
+
+    cleo.run("db stop");
+    cleo.run("su - postgres -c '/usr/lib/postgresql/15/bin/initdb -N other'");
+    cleo.run("mkdir /volume; mount -t tmpfs none /volume");
+    assert_refuses(cleo, "pgdata=/var/lib/postgresql/other", "has database system");
+    assert_refuses(cleo, "pgdata=/var/lib/postgresql", "neither empty nor a database");
+    assert_refuses(cleo, "pgdata=/volume", "mount point");
+    assert_refuses(cleo, "conninfo=password=sesame", "put the password in .pgpass");
+
+    // The primary removes WAL that cleo needs.
+    bert.run(&psql("alter system set wal_keep_size = 0"));
+    bert.run(&psql("select pg_reload_conf()"));
+    let segments = psql("checkpoint; select min(name) from pg_ls_waldir() where size > 9999");
+    bert.until(&format!("{segments} | grep ^00000004"));
+    bert.run(&psql("select pg_switch_wal(); checkpoint"));
+    cleo.run("db start");
+    until_streaming(&[cleo]);
+    cleo.run("grep 'needs WAL that the primary has removed' /var/log/postgresql/db.log");
+}

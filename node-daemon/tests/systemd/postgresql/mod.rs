@@ -1,0 +1,76 @@
+//! The PostgreSQL guide, with a client that writes throughout.
+
+mod agent;
+
+use cluster_lab::postgresql::{CREATE_TABLE, Client, Database};
+use cluster_lab::recipe::{FLOATING_ADDRESS, Site};
+use cluster_lab::{Machine, Status};
+
+use crate::setup::BINARY;
+
+const DATA: &str = "/var/lib/postgresql/15/main";
+
+fn psql(sql: &str) -> String {
+    format!("cd /; runuser -u postgres -- /usr/lib/postgresql/15/bin/psql -XAtqc \"{sql}\"")
+}
+
+fn until_replicas(primary: &Machine, count: usize) {
+    let query = psql("select count(*) from pg_stat_replication where sync_state = 'quorum'");
+    primary.until(&format!("{query} | grep -x {count}"));
+}
+
+/// Commits without waiting for a replica.
+fn write_locally(primary: &Machine) {
+    primary.run(&psql(
+        "set synchronous_commit = local; create table diverged as select generate_series(1, 9999)",
+    ));
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
+    let site = Site::formed(BINARY);
+    let [anna, bert, _] = &site.nodes;
+    site.lab.fence_device().set_boot_delay(None);
+    site.follow("postgresql", "Set up");
+    until_replicas(site.address_holder(), 2);
+    bert.until("attrd_updater -n db-lag -QA | grep -c 'value=\"[0-9]' | grep -x 2");
+    anna.run(&psql("create user app password 'sesame'; grant all on schema public to app"));
+    let login = |password| {
+        Database::new(
+            &site.client,
+            &format!("host={FLOATING_ADDRESS} user=app password={password}"),
+        )
+    };
+    let database = login("sesame");
+    database.query(CREATE_TABLE).unwrap();
+    assert!(!login("wrong").query("select 1").succeeded());
+    let client = Client::start(&database, 1);
+    client.wait_for_writes("after the set-up");
+
+    anna.run(
+        "nft 'add table ip t; add chain ip t c { type filter hook output priority 0; };
+              add rule ip t c tcp sport 5432 drop'",
+    );
+    write_locally(anna);
+    anna.cut_power();
+    client.wait_for_writes("after the power loss");
+    let second = site.address_holder();
+    anna.power_on();
+    until_replicas(second, 2);
+    anna.run(&format!("ls {DATA}.rejoin/wal-*/0000000200*; test ! -e {DATA}.rejoin/previous"));
+    anna.until("attrd_updater -n db-lag -Q | grep 'value=\"[0-9]'");
+    site.until_all_online();
+    assert_eq!(site.address_holder().name(), second.name());
+
+    site.follow("postgresql", "Switch over");
+    until_replicas(site.address_holder(), 2);
+    client.wait_for_writes("after the roll");
+    // The set-up, the power loss, the move and the roll have each promoted once.
+    anna.exits(0, "crm_attribute -n db-promotion -Gq", ":5:");
+    assert_eq!(client.stop().lost(&database.rows()), [0; 0]);
+    assert_eq!(site.lab.fence_device().targets(), ["anna"]);
+    assert_eq!(Status::of(anna).unwrap().failures, [].into());
+    anna.run("IPMI_PASSWORD=secret understudy plan --detailed-exitcode /root/postgresql.toml");
+    anna.exits(1, "(journalctl; cibadmin -Q; cat /var/log/postgresql/*) | grep CHANGE-ME", "");
+}
