@@ -63,6 +63,8 @@ impl Site {
             node.run(join);
         }
         site.until_all_online();
+        // Every node sees the whole host's load, and would run one action at a time.
+        anna.run("crm_attribute --name load-threshold --update 9000%");
         site
     }
 
@@ -90,7 +92,8 @@ impl Site {
         let prelude = if is_draft() { &draft } else { "" };
         // The reader would edit the addresses in the policy file, and confirm the plan.
         let example = Regex::new("understudy example [a-z-]+").unwrap();
-        let listing = example.replace_all(listing, "$0 | sed s/192.0.2./10.78.0./g");
+        let edit = r#"$0 | sed -e s/192.0.2./10.78.0./g -e '1i keep = ["load-threshold"]'"#;
+        let listing = example.replace_all(listing, edit);
         let apply = Regex::new(r"(?m)understudy apply \S+$").unwrap();
         let listing = apply.replace_all(&listing, "$0 --yes");
         in_parallel(machines, |machine| machine.run(&format!("cd; {prelude}\n{listing}"))).concat()
