@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::process::Command;
 
-use cluster_lab::recipe::{FLOATING_ADDRESS, Site};
+use cluster_lab::recipe::{FLOATING_ADDRESS, NODES, Site, listings};
 use cluster_lab::{FenceMode, Machine, Outcome, Status, run_on_all, wait_until};
 
 use crate::setup::BINARY;
@@ -93,16 +93,23 @@ fn redis_keeps_replicated_writes() {
     write();
     assert_eq!(site.lab.fence_device().targets().len(), 1);
 
-    // All servers stop, and the last primary stays away.
-    let [anna, bert, _] = &site.nodes;
-    bert.run("understudy resource move redis-servers anna; understudy resource stop redis-servers");
-    anna.run("systemctl stop understudy");
-    anna.cut_power();
-    bert.run("crm_resource --resource redis-servers --meta --delete-parameter target-role");
-    bert.settle();
-    let status = Status::of(bert).unwrap();
-    assert_eq!((status.places("redis"), status.promoted("redis")), (vec!["bert", "cleo"], vec![]));
-    site.follow("redis", "If the last primary is gone");
+    // All nodes lose power, and the last primary stays off. A full copy reaches the disk in the background.
+    for node in &site.nodes {
+        node.until(&format!(
+            "{REDIS_CLI} info | grep -cE '^aof_rewrite_(in_progress|scheduled):0' | grep -x 2"
+        ));
+    }
+    let gone = site.address_holder().name();
+    site.nodes.iter().for_each(Machine::cut_power);
+    let others = Vec::from_iter(NODES.into_iter().filter(|name| *name != gone));
+    others.iter().for_each(|name| site.lab.machine(name).power_on());
+    site.any_node().until_online(&others.join(" "));
+    let status = Status::of(site.any_node()).unwrap();
+    assert_eq!(status.places("redis"), others);
+    assert!(status.promoted("redis").is_empty());
+    site.run_listing(
+        &listings("redis", "If the last primary is gone")[0].replace("bert", others[0]),
+    );
     write();
 }
 
