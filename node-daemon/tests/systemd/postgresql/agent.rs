@@ -24,9 +24,10 @@ fn site() -> Site {
     let site = Site::boot();
     let parameters = with_lab_addresses(&PARAMETERS.map(|it| format!("OCF_RESKEY_{it}")).join(" "));
     let db = format!(
-        "#!/bin/sh\nexec env OCF_RESOURCE_INSTANCE=db {parameters} ${{2:+OCF_RESKEY_$2}} '{AGENT}' $1"
+        "#!/bin/sh\nexec env OCF_RESOURCE_INSTANCE=db {parameters} ${{2:+OCF_RESKEY_$2}} bash /root/agent $1"
     );
     for node in &site.nodes {
+        node.write("/root/agent", std::fs::read(AGENT).unwrap());
         node.write("/usr/sbin/db", &db);
         node.write("/usr/sbin/attrd_updater", include_str!("attributes.sh"));
         node.run("cd /usr/sbin; chmod +x db attrd_updater; ln -sf attrd_updater crm_attribute");
