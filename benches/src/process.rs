@@ -1,5 +1,8 @@
 //! Whole processes compared: time and memory as the operating system accounts them.
 
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use std::fs::File;
+use std::os::fd::AsFd;
 use std::process::{Command, Stdio};
 use wait4::Wait4;
 
@@ -47,4 +50,10 @@ pub fn wall(runs: usize, command: &mut dyn FnMut() -> Command) -> std::io::Resul
     }
     all.sort_by(f64::total_cmp);
     Ok(all[all.len() / 2])
+}
+
+/// Moves this thread to the network namespace of a process.
+pub fn enter_network(pid: i32) -> std::io::Result<()> {
+    let namespace = File::open(format!("/proc/{pid}/ns/net"))?;
+    Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
 }

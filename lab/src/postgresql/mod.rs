@@ -30,6 +30,14 @@ pub fn binaries() -> PathBuf {
     folders.filter(|path| path.join("pg_ctl").exists()).max().expect("needs Debian's postgresql")
 }
 
+/// The command for a query on the node's own server, as the superuser.
+pub fn local_query(node: &Machine, query: &str) -> Command {
+    let mut command = node.command("timeout");
+    command.args("120 setpriv --reuid postgres".split(' ')).arg(binaries().join("psql"));
+    command.args(["-XqAtc", query]);
+    command
+}
+
 /// A database, as seen from a machine that stays on.
 #[derive(Debug, Clone)]
 pub struct Database {

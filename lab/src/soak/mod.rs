@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 pub use faults::Fault;
 
-use crate::postgresql::{CREATE_TABLE, Client, Database, binaries};
+use crate::postgresql::{CREATE_TABLE, Client, Database, local_query};
 use crate::recipe::{FLOATING_ADDRESS, Site};
 use crate::{Machine, Outcome, Status};
 
@@ -157,9 +157,7 @@ impl<'a> Soak<'a> {
 
 /// Runs a query on the node's own server.
 fn sql(node: &Machine, query: &str) -> Outcome {
-    let mut command = node.command("timeout");
-    command.args("120 setpriv --reuid postgres".split(' ')).arg(binaries().join("psql"));
-    Outcome::of(command.env("PGOPTIONS", "-c search_path=soak").args(["-XqAtc", query]))
+    Outcome::of(local_query(node, query).env("PGOPTIONS", "-c search_path=soak"))
 }
 
 /// Runs a script now and after every boot, and appends its output to `NAME.log` in the node's folder.

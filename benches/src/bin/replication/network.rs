@@ -1,14 +1,13 @@
 //! Three machines of the lab, of which only the network is used. Link 0 carries the traffic between nodes, and link 1
 //! that of the clients, which is neither limited nor counted.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::AsFd;
 use std::process::{Child, Command};
 
+use benches::process::enter_network;
 use cluster_lab::{Kind, Lab, Machine, node_name};
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::Failure;
 
@@ -34,12 +33,6 @@ impl Addresses {
     }
 }
 
-/// Moves this thread to the network namespace of a process.
-fn enter(pid: i32) -> io::Result<()> {
-    let namespace = File::open(format!("/proc/{pid}/ns/net"))?;
-    Ok(move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?)
-}
-
 pub struct Network(Lab);
 
 impl Network {
@@ -50,7 +43,7 @@ impl Network {
             lab.add(&node_name(node), Kind::Light);
         }
         lab.switch().run("ip address add 10.78.1.254/24 dev br1");
-        enter(lab.switch().pid())?;
+        enter_network(lab.switch().pid())?;
         Ok(Network(lab))
     }
 
@@ -59,9 +52,9 @@ impl Network {
     }
 
     pub fn spawn(&self, node: u16, command: &mut Command) -> io::Result<Child> {
-        enter(self.machine(node).pid().expect("the machine is off"))?;
+        enter_network(self.machine(node).pid().expect("the machine is off"))?;
         let child = command.spawn();
-        enter(self.0.switch().pid())?;
+        enter_network(self.0.switch().pid())?;
         child
     }
 
