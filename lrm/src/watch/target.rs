@@ -116,7 +116,7 @@ fn ocf_targets(id: &ResourceId, kind: &str, parameters: &Parameters) -> Vec<Targ
         "Filesystem" => return Vec::from_iter(get("directory").map(|at| Target::Mount(at.into()))),
         "anything" => Some(PidFile::At(format!("/var/run/anything_{id}.pid").into())),
         "mysql" | "mariadb" | "galera" => Some(PidFile::At("/var/run/mysqld/mysqld.pid".into())),
-        "pgsql" | "pgsqlms" => {
+        "pgsql" | "pgsqlms" | "postgresql" => {
             let data = get("pgdata").unwrap_or("/var/lib/pgsql/data");
             Some(PidFile::At(Path::new(data).join("postmaster.pid")))
         }

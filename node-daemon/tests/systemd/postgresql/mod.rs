@@ -35,6 +35,7 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     site.follow("postgresql", "Set up");
     until_replicas(site.address_holder(), 2);
     bert.until("attrd_updater -n db-lag -QA | grep -c 'value=\"[0-9]' | grep -x 2");
+    anna.until(&format!("journalctl -u understudy | grep 'db: watching.*{DATA}/postmaster.pid'"));
     anna.run(&psql("create user app password 'sesame'; grant all on schema public to app"));
     let login = |password| {
         Database::new(
