@@ -34,6 +34,12 @@ pub trait Driver {
         true
     }
 
+    /// Whether a deferred action may be allowed later, although this transition has none in flight.
+    #[doc(hidden)]
+    fn is_waiting(&self) -> bool {
+        false
+    }
+
     /// Starts the action without waiting for it to complete.
     fn fire(&mut self, action: &GraphAction) -> Outcome;
 }
@@ -207,7 +213,7 @@ impl TransitionExecutor {
         if fired > 0 {
             return Progress::Active;
         }
-        if self.pending > 0 {
+        if self.pending > 0 || driver.is_waiting() {
             return Progress::Pending;
         }
         self.complete = true;
@@ -332,6 +338,31 @@ impl TransitionExecutor {
             *count += 1;
         }
         tally
+    }
+
+    /// The actions that will still be started if all succeed and there is no further abort.
+    #[doc(hidden)]
+    pub fn upcoming(&self) -> impl Iterator<Item = &GraphAction> {
+        let mut steps = self.steps.clone();
+        let in_flight = self.under_way().map(|action| self.step_of[&action.head.id]);
+        let mut open: Vec<u32> = in_flight.chain(self.ready.iter().copied()).collect();
+        let mut found = Vec::new();
+        while let Some(i) = open.pop() {
+            let (step, synapse) = (steps[i as usize], &self.transition.synapses()[i as usize]);
+            if !step.executed {
+                let pseudo = synapse.action.head.kind == ActionKind::Pseudo;
+                if step.failed || !pseudo && synapse.priority < self.abort_priority {
+                    continue;
+                }
+                found.push(&synapse.action);
+            }
+            for follower in self.followers.get(&synapse.action.head.id).into_iter().flatten() {
+                let waiting_for = &mut steps[*follower as usize].waiting_for;
+                open.extend((*waiting_for == 1).then_some(*follower));
+                *waiting_for = waiting_for.saturating_sub(1);
+            }
+        }
+        found.into_iter()
     }
 
     /// The actions in flight: started, but without a result yet.

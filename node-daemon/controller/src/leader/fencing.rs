@@ -65,6 +65,9 @@ impl Leader {
         cx.fence_failures.remove(target);
         record_fenced(cx, target);
         self.confirm_action(number, false);
+        self.failover.is_active = true;
+        // The stops that fencing implies may have linked other resources to busy ones.
+        self.wanted |= !self.failover.overtaken.is_empty();
     }
 
     fn fencing_failed(
@@ -93,6 +96,7 @@ impl Leader {
         if cx.peers.by_name(&notice.target).is_none() && !notice.is_outdated() {
             remote::record_fenced(cx, &notice.target);
         }
+        self.failover.is_active = true;
         self.restart_transition(cx, "External Fencing Operation");
     }
 }

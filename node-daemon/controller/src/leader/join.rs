@@ -49,9 +49,8 @@ impl Leader {
     /// Handles a node's request for a join offer. Sends an offer to that node, and one to the DC itself so that the
     /// DC's operation history is refreshed too.
     pub fn announced(&mut self, cx: &mut Context, from: NodeId) {
-        // A join waits for the actions in flight. Meanwhile, new offers keep the node from calling an election.
-        let is_busy =
-            self.run.as_ref().is_some_and(|run| !run.is_over()) || !self.overtaken.is_empty();
+        // A join waits for the current transition. Meanwhile, new offers keep the node from calling an election.
+        let is_busy = self.run.as_ref().is_some_and(|run| !run.is_over());
         let waiting = cx.peers.get(from).is_some_and(|peer| {
             peer.phase <= Phase::None || peer.phase == Phase::Integrated && is_busy
         });
@@ -128,9 +127,7 @@ impl Leader {
             return;
         }
         let awaits_result = cx.peers.any_in(Phase::Integrated) || cx.peers.any_in(Phase::Refused);
-        let is_quiet = cx.is_ring_settled()
-            && self.run.as_ref().is_none_or(Run::is_over)
-            && self.overtaken.is_empty();
+        let is_quiet = cx.is_ring_settled() && self.run.as_ref().is_none_or(Run::is_over);
         match &mut self.stage {
             Stage::Integration(integration) if !cx.peers.any_in(Phase::Welcomed) => {
                 if awaits_result {

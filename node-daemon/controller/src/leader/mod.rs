@@ -27,7 +27,7 @@ use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
 use cluster_types::Timers;
 use policy_engine::StartRules;
 
-use crate::context::Context;
+use crate::context::{Context, Expected};
 use crate::joiner::Joiner;
 use crate::state::State;
 
@@ -80,6 +80,8 @@ enum Timer {
     Scores,
     /// Slow actions delay the recovery of a lost node.
     Overtake,
+    /// An overtaken transition may have finished with a resource.
+    Released,
 }
 
 /// What a controller has while it leads.
@@ -89,9 +91,7 @@ pub(crate) struct Leader {
     join: Join,
     /// The last transition. What is under way of it ends in whatever phase follows.
     run: Option<Run>,
-    overtaken: overtaking::Overtaken,
-    /// A node was lost, and every transition since was aborted.
-    is_recovering: bool,
+    failover: overtaking::Failover,
     scores: promotion::ScoreCheck,
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
@@ -122,15 +122,16 @@ impl Leader {
         cx.cib(CibOperation::Primary(true), None);
         cx.cib(CibOperation::Subscribe(Interest::Leading), None);
         cx.ask_options();
-        let (run, overtaken, is_recovering) =
-            previous.map(|it| (it.run, it.overtaken, it.is_recovering)).unwrap_or_default();
+        let (run, mut failover) = previous.map(|it| (it.run, it.failover)).unwrap_or_default();
+        failover.is_active |= cx.peers.iter().any(|(_, peer)| {
+            peer.seen && !peer.is_active() && peer.expected == Some(Expected::Member)
+        });
         let mut leader = Leader {
             joiner: Joiner::default(),
             stage: Stage::Contested,
             join: Join::default(),
             run,
-            overtaken,
-            is_recovering,
+            failover,
             scores: promotion::ScoreCheck::default(),
 
             rules: None,
@@ -187,8 +188,8 @@ impl Leader {
 
     /// Advances the DC's join, scheduling and transition work as far as is possible without further input.
     pub fn proceed(&mut self, cx: &mut Context) -> Next {
-        self.finish_overtaken(cx);
         self.check_join(cx);
+        self.finish_overtaken(cx);
         let next = self.pass(cx);
         self.watch_for_delay(cx);
         if next == Next::Stay {
@@ -199,7 +200,7 @@ impl Leader {
 
     pub fn poll_timeout(&self) -> Option<Duration> {
         let action =
-            self.run.iter().chain(&self.overtaken.0).filter_map(|run| run.deadlines.next());
+            self.run.iter().chain(&self.failover.overtaken).filter_map(|run| run.deadlines.next());
         self.timers.next().into_iter().chain(action).min()
     }
 
@@ -211,7 +212,8 @@ impl Leader {
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
             Some(Timer::TransitionDelay) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
-            Some(Timer::Overtake) => self.overtake(),
+            Some(Timer::Overtake) => self.overtake(cx),
+            Some(Timer::Released) => self.schedule_released(),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(
@@ -229,7 +231,7 @@ impl Leader {
 
     /// The current transition and the overtaken ones.
     fn runs(&mut self) -> impl Iterator<Item = &mut Run> {
-        self.run.iter_mut().chain(&mut self.overtaken.0)
+        self.run.iter_mut().chain(&mut self.failover.overtaken)
     }
 
     fn enter(&mut self, cx: &mut Context, stage: Stage) {

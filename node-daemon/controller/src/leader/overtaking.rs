@@ -1,60 +1,82 @@
 //! Lets the recovery of a lost node overtake slow actions.
 //!
-//! The aborted transition is set aside and finishes on its own. Until then, new transitions leave out the resources
-//! that its actions may affect.
+//! A transition that delays the next one is set aside and finishes on its own. Until then, new transitions leave out
+//! the actions that depend on it. Its expected results abort nothing: two clones would otherwise interrupt each other
+//! after their pre-notifications for ever.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
-use policy_engine::transition::{GraphAction, Transition, TransitionKey};
+use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 
-use super::run::{Run, node};
+use super::passes::busy::Busy;
+use super::run::{Budget, Run, task};
+use super::stage::{Planning, Stage};
 use super::{Leader, Timer};
 use crate::context::Context;
+use crate::task::Task;
 
-/// Most actions finish within this time, and one complete transition is better than two partial ones.
-const GRACE: Duration = Duration::from_secs(1);
+/// Lets actions that were just sent be recorded as pending, and results that arrive together share a scheduler run.
+const GRACE: Duration = Duration::from_millis(100);
 
-/// Aborted transitions with actions in flight.
+/// Lasts from the loss of a node until the DC is idle.
 #[derive(Default)]
-pub(super) struct Overtaken(pub Vec<Run>);
+pub(super) struct Failover {
+    pub is_active: bool,
+    /// The transitions that were set aside.
+    pub overtaken: Vec<Run>,
+    /// Their work when the scheduler last ran.
+    busy: Option<Busy>,
+    /// The resources that were active on the lost nodes.
+    displaced: BTreeSet<String>,
+}
 
-impl Overtaken {
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+impl Failover {
+    /// The overtaken transition and the action number that a key refers to.
+    pub fn find(&mut self, key: &TransitionKey) -> Option<(&mut Run, u32)> {
+        let run = self.overtaken.iter_mut().find(|run| run.id == key.transition);
+        run.zip(key.action.try_into().ok())
     }
 
-    pub fn action(&self, key: &TransitionKey) -> Option<&GraphAction> {
-        self.0.iter().find(|run| run.id == key.transition)?.action(key.action.try_into().ok()?)
-    }
-
-    pub fn confirm(&mut self, key: &TransitionKey, failed: bool) {
-        let run = self.0.iter_mut().find(|run| run.id == key.transition);
-        if let Some((run, number)) = run.zip(key.action.try_into().ok()) {
-            run.confirm(number, failed);
+    pub fn abort(&mut self, reason: &str) {
+        for run in &mut self.overtaken {
+            run.executor.abort(INFINITY, CompletionAction::Restart, reason);
         }
     }
 
-    /// The resources of the actions in flight, and the connections through which they run.
-    pub fn busy(&self) -> BTreeSet<&str> {
-        let actions = self.0.iter().flat_map(|run| run.executor.under_way());
-        actions.flat_map(subjects).collect()
+    fn current_work(&self) -> Option<Busy> {
+        let runs = || self.overtaken.iter();
+        let in_flight = runs().flat_map(|run| run.executor.under_way());
+        let upcoming = runs().flat_map(|run| run.executor.upcoming());
+        (!self.overtaken.is_empty()).then(|| Busy::new(in_flight, upcoming))
     }
-}
 
-/// The resource of an action, and the remote node on which it runs.
-pub(super) fn subjects(action: &GraphAction) -> impl Iterator<Item = &str> {
-    let remote = node(&action.head).filter(|_| action.head.router_node.is_some());
-    super::run::base(action).into_iter().chain(remote)
+    /// The work that the next transition must not interfere with.
+    pub fn snapshot(&mut self) -> Option<Busy> {
+        self.busy = self.current_work();
+        self.busy.clone()
+    }
+
+    /// A stop that fencing implies is a pseudo-action.
+    pub fn note_displaced(&mut self, transition: &Transition) {
+        let heads = transition.synapses().iter().map(|step| &step.action.head);
+        let pseudo = heads.filter(|head| head.kind == ActionKind::Pseudo);
+        let ids =
+            pseudo.filter_map(|it| it.operation_key.strip_suffix("_stop_0")?.split(':').next());
+        self.displaced.extend(ids.map(str::to_owned));
+    }
+
+    pub fn budget(&self, current: &Run) -> Option<Budget<'_>> {
+        self.is_active.then(|| Budget::new(self.overtaken.iter().chain([current]), &self.displaced))
+    }
 }
 
 impl Leader {
     fn is_delayed(&self) -> bool {
-        let is_slow = |run: &Run| {
-            !run.is_over() && !run.is_fencing() && run.executor.completion().1.is_some()
-        };
-        self.is_recovering && self.stage.is_joined() && self.run.as_ref().is_some_and(is_slow)
+        let delays =
+            |run: &Run| !run.is_over() && !run.is_fencing() && (run.is_aborted() || self.wanted);
+        self.failover.is_active && self.run.as_ref().is_some_and(delays)
     }
 
     pub(super) fn watch_for_delay(&mut self, cx: &Context) {
@@ -65,16 +87,22 @@ impl Leader {
         }
     }
 
-    pub(super) fn overtake(&mut self) {
+    pub(super) fn overtake(&mut self, cx: &Context) {
         let is_delayed = self.is_delayed();
         let Some(mut run) = self.run.take_if(|_| is_delayed) else { return };
         let slow: Vec<_> =
             run.executor.under_way().map(|action| &*action.head.operation_key).collect();
         log::info!(
-            "controller: recovering from a node failure without waiting for {}",
+            "controller: recovering from a node failure without waiting for transition {} (in flight: {})",
+            run.id,
             slow.join(", ")
         );
-        run.executor.abort(INFINITY, CompletionAction::Restart, "Node failure");
+        // Only the current transition takes nodes down.
+        let downs = |action: &GraphAction| matches!(task(action), Task::Fence | Task::ShutDown);
+        if run.is_aborted() || run.executor.upcoming().any(downs) {
+            run.executor.abort(INFINITY, CompletionAction::Restart, "Node failure");
+            self.delay_transition(cx);
+        }
         // Failures are counted with the options of the last transition.
         let mut empty = Run::new(
             Transition::new(run.executor.transition().attributes.clone(), Vec::new()),
@@ -82,25 +110,53 @@ impl Leader {
         );
         (empty.over, empty.rules, empty.downed) = (true, run.rules.clone(), run.downed.clone());
         self.run = Some(empty);
-        self.overtaken.0.push(run);
+        self.failover.overtaken.push(run);
         self.want_calculation();
     }
 
-    /// Sends the notifications that follow their actions, and drops the transitions that have finished.
+    /// Returns false unless the action belongs to an overtaken transition and was in flight.
+    pub(super) fn confirm_overtaken(
+        &mut self,
+        cx: &mut Context,
+        key: &TransitionKey,
+        failed: bool,
+    ) -> bool {
+        let Some((run, number)) = self.failover.find(key) else { return false };
+        let was_in_flight = run.confirm(number, failed);
+        if was_in_flight && run.action(number).is_some_and(|it| run.precedes_promotion(it)) {
+            self.check_scores(cx);
+        }
+        // The scheduler's input must have this result, and the attributes that its agent has set.
+        if matches!(self.stage, Stage::Planning(Planning::Gathering { .. })) {
+            self.want_calculation();
+        }
+        was_in_flight
+    }
+
+    pub(super) fn schedule_released(&mut self) {
+        self.wanted |= self.failover.current_work() != self.failover.busy;
+    }
+
+    /// Continues the overtaken transitions, and drops the finished ones. A node refuses actions while it joins.
     pub(super) fn finish_overtaken(&mut self, cx: &mut Context) {
-        if self.overtaken.is_empty() || !cx.is_ring_settled() {
+        let Failover { overtaken, displaced, .. } = &mut self.failover;
+        let may_act =
+            cx.is_ring_settled() && self.stage.is_joined() && !self.timers.is_armed(&Timer::Scores);
+        if overtaken.is_empty() || !may_act {
             return;
         }
-        let before = self.overtaken.0.len();
-        self.overtaken.0.retain_mut(|run| {
-            let (progress, _) = run.fire(cx);
+        let mut budget = Budget::new(overtaken.iter().chain(&self.run), displaced);
+        overtaken.retain_mut(|run| {
+            let (progress, _) = run.fire(cx, Some(&mut budget));
             if progress != Progress::Pending {
                 run.log_end(progress);
+                self.wanted = true;
+            } else if std::mem::take(&mut run.has_advanced)
+                && !self.timers.is_armed(&Timer::Released)
+            {
+                self.timers.arm(Timer::Released, cx.now.elapsed + GRACE);
             }
             progress == Progress::Pending
         });
-        if self.overtaken.0.len() < before {
-            self.restart_transition(cx, "Earlier transition complete");
-        }
     }
 }

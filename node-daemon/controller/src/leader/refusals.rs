@@ -101,7 +101,7 @@ impl Leader {
     pub fn action_refused(&mut self, cx: &mut Context, key: &str, refusal: Refusal) {
         let ours = TransitionKey::parse(key).filter(|key| key.uuid == cx.uuid);
         if let Some(key) = &ours {
-            self.overtaken.confirm(key, true);
+            self.confirm_overtaken(cx, key, true);
         }
         let refused = ours.zip(self.run.as_ref()).and_then(|(key, run)| {
             let action = run.action(key.action.try_into().ok()?)?;

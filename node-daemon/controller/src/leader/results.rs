@@ -219,7 +219,7 @@ impl Leader {
         }
         let number = |name: &str| (entry.get)(name).and_then(|value| value.parse::<i32>().ok());
         let status = number("op-status").unwrap_or(0);
-        if status == -1 || (entry.get)("crm-debug-origin") == Some(RESENT) {
+        if status == -1 {
             return;
         }
         let rc = match number("rc-code").unwrap_or(0) {
@@ -227,7 +227,15 @@ impl Leader {
             191 => 8,
             rc => rc,
         };
-        let Some(key) = TransitionKey::parse(text) else {
+        let key = TransitionKey::parse(text);
+        if (entry.get)("crm-debug-origin") == Some(RESENT) {
+            // A join does not wait for overtaken actions, so this may be the only report of a result.
+            if let Some(key) = key.filter(|key| key.uuid == cx.uuid) {
+                self.confirm_overtaken(cx, &key, rc != key.target_rc);
+            }
+            return;
+        }
+        let Some(key) = key else {
             return self.restart_transition(cx, "Bad event");
         };
         crate::recorder::result_seen(cx, &entry.node, &entry.resource, &entry.get);
@@ -238,12 +246,16 @@ impl Leader {
         let current = run.is_some_and(|run| ours && is_of(run.id) && !run.is_over());
         let action = run.filter(|_| current && key.action >= 0);
         let action = action.and_then(|run| run.action(key.action as u32)).cloned();
-        let overtaken = self.overtaken.action(&key).filter(|_| ours);
+        let overtaken =
+            self.failover.find(&key).filter(|_| ours).and_then(|(run, number)| run.action(number));
         let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
         if overtaken.is_some() {
-            self.overtaken.confirm(&key, rc != key.target_rc && !ignore);
+            let is_first = self.confirm_overtaken(cx, &key, rc != key.target_rc && !ignore);
+            if rc == key.target_rc && (is_first || !recurring) {
+                return;
+            }
         }
         if status == CANCELLED && rc == key.target_rc {
             // No result: it matters to a transition that waits for one, and to nobody else.
@@ -254,6 +266,11 @@ impl Leader {
         }
         if status != INVALID && rc != key.target_rc {
             self.count_failure(cx, entry, &key, ignore);
+            // The connection to a remote node that has lost power stays open.
+            let host = cx.remotes.host(&entry.resource);
+            if recurring && host.is_some_and(|host| cx.peers.name(host) == entry.node) {
+                self.remote_lost(cx, &entry.resource);
+            }
         }
         if key.transition == -1 {
             self.restart_transition(cx, "Unexpected event");

@@ -28,8 +28,12 @@ pub(super) struct Run {
     /// The maximum number of actions in flight; 0 for no limit.
     pub batch: usize,
     pub over: bool,
-    /// The number of actions in flight per node, and how many of them are migrations.
-    pub jobs: BTreeMap<String, (u32, u32)>,
+    /// Whether a node was lost during this transition.
+    pub predates_loss: bool,
+    /// Whether an action has completed since this was last reset.
+    pub has_advanced: bool,
+
+    pub jobs: Jobs,
     /// Actions in flight that put no load on any node.
     pub idle: BTreeSet<u32>,
     /// The nodes that started actions, such as fencing or shutdown, will take down: the action's task and the node's
@@ -80,6 +84,8 @@ impl Run {
             recheck_by: transition.attribute("recheck-by").and_then(|at| at.parse().ok()),
             batch: transition.attribute("batch-limit").and_then(|l| l.parse().ok()).unwrap_or(0),
             over: false,
+            predates_loss: false,
+            has_advanced: false,
             jobs: BTreeMap::new(),
             idle: BTreeSet::new(),
             downed: Vec::new(),
@@ -155,6 +161,10 @@ impl Run {
         in_flight.any(|action| task(action) == Task::Start && connection(action) == Some(node))
     }
 
+    pub fn is_aborted(&self) -> bool {
+        self.executor.completion().1.is_some()
+    }
+
     pub fn is_fencing(&self) -> bool {
         !self.fences.is_empty() || !self.closing.is_empty()
     }
@@ -169,6 +179,7 @@ impl Run {
     }
 
     pub fn release_job(&mut self, number: u32) {
+        self.has_advanced = true;
         self.deadlines.cancel(&number);
         self.idle.remove(&number);
         self.deferred.remove(&number);
@@ -239,12 +250,78 @@ fn job_nodes(action: &GraphAction) -> Vec<String> {
     action.head.node.iter().map(|node| node.0.clone()).collect()
 }
 
+/// The number of actions in flight per node, and how many of them are migrations.
+type Jobs = BTreeMap<String, (u32, u32)>;
+
+fn add_job(jobs: &mut Jobs, action: &GraphAction) {
+    for node in job_nodes(action) {
+        let (jobs, migrations) = jobs.entry(node).or_default();
+        *jobs += 1;
+        *migrations += u32::from(is_migration(action));
+    }
+}
+
+/// The actions of all transitions that count against the limits during a failover: those that began after the loss.
+/// The resources of the lost node compete only with each other.
+pub(super) struct Budget<'b> {
+    displaced: &'b BTreeSet<String>,
+    /// Each with the number of actions in the whole cluster.
+    all: (Jobs, usize),
+    urgent: (Jobs, usize),
+    /// The oldest transition that has an action of a resource in flight, recurring ones aside.
+    owners: BTreeMap<String, i32>,
+}
+
+impl<'b> Budget<'b> {
+    pub fn new<'r>(runs: impl Iterator<Item = &'r Run>, displaced: &'b BTreeSet<String>) -> Self {
+        let mut budget = Budget {
+            displaced,
+            all: Default::default(),
+            urgent: Default::default(),
+            owners: BTreeMap::new(),
+        };
+        for run in runs {
+            for action in run.executor.under_way() {
+                budget.add(action, run.id, !run.predates_loss || is_migration(action));
+            }
+        }
+        budget
+    }
+
+    fn is_urgent(&self, action: &GraphAction) -> bool {
+        !is_migration(action) && base(action).is_some_and(|id| self.displaced.contains(id))
+    }
+
+    /// Whether a notification would come between those of another transition.
+    fn interleaves(&self, action: &GraphAction, transition: i32) -> bool {
+        let owner = base(action).and_then(|id| self.owners.get(id));
+        task(action) == Task::Notify && owner.is_some_and(|owner| *owner != transition)
+    }
+
+    fn add(&mut self, action: &GraphAction, transition: i32, counts: bool) {
+        if let Some(id) = base(action).filter(|_| action.interval().is_zero()) {
+            self.owners.entry(id.to_owned()).or_insert(transition);
+        }
+        if !counts {
+            return;
+        }
+        let urgent = self.is_urgent(action).then_some(&mut self.urgent);
+        for (jobs, total) in urgent.into_iter().chain([&mut self.all]) {
+            add_job(jobs, action);
+            *total += usize::from(!burdens_nobody(action));
+        }
+    }
+}
+
 /// Collects what is to be started; whether it may is decided with the limits.
-pub(super) struct Collector<'c> {
+pub(super) struct Collector<'c, 'b> {
+    pub transition: i32,
+    /// With the limit on actions in the whole cluster, or 0.
+    pub failover: Option<(&'c mut Budget<'b>, usize)>,
     /// The limits on concurrent actions by node name, and the default limit for nodes that are not listed.
     pub limits: &'c (BTreeMap<String, u32>, u32),
     pub migration_limit: Option<u32>,
-    pub jobs: &'c mut BTreeMap<String, (u32, u32)>,
+    pub jobs: &'c mut Jobs,
     pub idle: &'c mut BTreeSet<u32>,
     pub fired: Vec<GraphAction>,
     /// The number of ready actions that were held back by a concurrency limit.
@@ -253,16 +330,30 @@ pub(super) struct Collector<'c> {
     pub shutdown: &'c mut bool,
 }
 
-impl Driver for Collector<'_> {
+impl Driver for Collector<'_, '_> {
     fn allowed(&mut self, action: &GraphAction) -> bool {
+        let (jobs, must_wait) = match &self.failover {
+            Some((budget, batch)) => {
+                let (jobs, total) =
+                    if budget.is_urgent(action) { &budget.urgent } else { &budget.all };
+                (jobs, *batch > 0 && total >= batch || budget.interleaves(action, self.transition))
+            }
+            None => (&*self.jobs, false),
+        };
         let allowed = job_nodes(action).iter().all(|node| {
-            let (jobs, migrations) = self.jobs.get(node).copied().unwrap_or_default();
+            let (jobs, migrations) = jobs.get(node).copied().unwrap_or_default();
             let migrating =
                 is_migration(action) && self.migration_limit.is_some_and(|l| migrations >= l);
-            jobs < self.limits.0.get(node).copied().unwrap_or(self.limits.1) && !migrating
+            jobs < self.limits.0.get(node).copied().unwrap_or(self.limits.1)
+                && !migrating
+                && !must_wait
         });
         self.held += u32::from(!allowed);
         allowed
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.held > 0
     }
 
     fn fire(&mut self, action: &GraphAction) -> Outcome {
@@ -285,10 +376,9 @@ impl Driver for Collector<'_> {
             self.idle.insert(head.id);
         }
         if waits {
-            for node in job_nodes(action) {
-                let (jobs, migrations) = self.jobs.entry(node).or_default();
-                *jobs += 1;
-                *migrations += u32::from(is_migration(action));
+            add_job(self.jobs, action);
+            if let Some((budget, _)) = &mut self.failover {
+                budget.add(action, self.transition, true);
             }
         }
         self.fired.push(action.clone());
@@ -328,6 +418,8 @@ mod tests {
             run.executor.set_batch_limit(run.batch_limit(burdening));
             let mut collector = Collector {
                 limits: &limits,
+                failover: None,
+                transition: run.id,
                 migration_limit: None,
                 jobs: &mut run.jobs,
                 idle: &mut run.idle,

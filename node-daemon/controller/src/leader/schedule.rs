@@ -155,8 +155,7 @@ impl Leader {
         self.deleted_history = stale_history::delete(cx, &mut cib);
         projection::apply(cx, &mut cib);
         redefined::probe_deleted(cx, &cib);
-        let input =
-            InputFacts::read(&cib, (!self.overtaken.is_empty()).then(|| self.overtaken.busy()));
+        let input = InputFacts::read(&cib, self.failover.snapshot());
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
@@ -199,6 +198,7 @@ impl Leader {
             }
             Ok(transition) => {
                 self.enter(cx, Stage::Executing);
+                self.failover.note_displaced(&transition);
                 let (transition, is_followed) = passes::apply(cx, transition, &input);
                 crate::recorder::decided(cx, &transition, answer.input.as_deref());
                 self.load(cx, transition, answer.input, rules);

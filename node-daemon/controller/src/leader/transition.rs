@@ -9,8 +9,9 @@ use policy_engine::StartRules;
 use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
+use super::overtaking::Failover;
 use super::results::record_lost;
-use super::run::{Collector, Run};
+use super::run::{Budget, Collector, Run};
 use super::schedule::QUORUM_GAINED;
 use super::stage::Stage;
 use super::{Leader, Next, Timer};
@@ -59,7 +60,8 @@ impl Leader {
         if self.timers.is_armed(&Timer::Pass) || self.timers.is_armed(&Timer::Scores) {
             return Next::Stay;
         }
-        let (progress, held) = run.fire(cx);
+        let mut budget = self.failover.budget(run);
+        let (progress, held) = run.fire(cx, budget.as_mut());
         if progress != Progress::Pending {
             return self.complete(cx, progress);
         }
@@ -82,28 +84,34 @@ impl Leader {
             completion = CompletionAction::Restart;
         }
         run.log_end(progress);
-        self.is_recovering &= completion != CompletionAction::Done;
+
         if run.executor.tally().pending == 0 && run.fences.is_empty() {
             run.forget_steps();
         }
         match completion {
             CompletionAction::Done | CompletionAction::Wait => {
-                if matches!(self.stage, Stage::Executing) && self.overtaken.is_empty() {
+                if matches!(self.stage, Stage::Executing)
+                    && self.failover.overtaken.is_empty()
+                    && !self.wanted
+                {
+                    self.failover = Failover::default();
                     self.enter(cx, Stage::Idle);
                 }
             }
             CompletionAction::Restart => {
                 self.wanted = true;
-                if matches!(self.stage, Stage::Executing) && !cx.options.transition_delay.is_zero()
-                {
-                    let at = cx.now.elapsed + cx.options.transition_delay;
-                    self.timers.arm(Timer::TransitionDelay, at);
-                }
+                self.delay_transition(cx);
             }
             CompletionAction::Shutdown => return Next::Leave,
         }
         self.check_join(cx);
         Next::Stay
+    }
+
+    pub(super) fn delay_transition(&mut self, cx: &Context) {
+        if matches!(self.stage, Stage::Executing) && !cx.options.transition_delay.is_zero() {
+            self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + cx.options.transition_delay);
+        }
     }
 
     /// An action is over. False if it was not under way.
@@ -126,6 +134,9 @@ impl Leader {
     ) {
         let delay = cx.options.transition_delay;
         self.timers.cancel(&Timer::QuorumGained);
+        if priority > 0 {
+            self.failover.abort(reason);
+        }
         let planning = self.call_off_calculation();
         let running = self.run.as_mut().filter(|run| !run.over);
         if let Some(run) = running {
@@ -161,6 +172,7 @@ impl Leader {
     fn break_off(&mut self, completion: CompletionAction, reason: &str) {
         self.call_off_calculation();
         self.patience = None;
+        self.failover.abort(reason);
         if let Some(run) = self.run.as_mut().filter(|run| !run.over) {
             run.executor.abort(INFINITY, completion, reason);
         }
@@ -193,7 +205,7 @@ impl Leader {
         let name = cx.peers.name(node).to_owned();
         match self.run.as_ref().and_then(|run| run.takes_down(&xml_id)) {
             Some(Task::Fence) => {
-                self.overtaken.0.iter_mut().for_each(|run| run.fail_node(&name, &xml_id))
+                self.failover.overtaken.iter_mut().for_each(|run| run.fail_node(&name, &xml_id))
             }
             Some(_) => {
                 log::info!("controller: {name} has left the cluster after a clean shutdown");
@@ -208,7 +220,7 @@ impl Leader {
             }
             None => {
                 self.fail_actions(&name, &xml_id);
-                self.is_recovering = true;
+                self.failover.is_active = true;
                 // What is planned next has to know it.
                 status::write_node_state(cx, node);
                 self.await_return(cx, node);
@@ -243,10 +255,10 @@ impl Leader {
     /// stop.
     pub fn remote_lost(&mut self, cx: &mut Context, node: &str) {
         if self.run.as_ref().is_some_and(|run| run.takes_down(node).is_some()) {
-            return self.overtaken.0.iter_mut().for_each(|run| run.fail_node(node, node));
+            return self.failover.overtaken.iter_mut().for_each(|run| run.fail_node(node, node));
         }
         self.fail_actions(node, node);
-        self.is_recovering = true;
+        self.failover.is_active = true;
         self.restart_transition(cx, "Node failure");
     }
 
@@ -268,16 +280,26 @@ impl Leader {
 
 impl Run {
     /// Initiates all actions that may run. Also returns how many wait for a limit.
-    pub fn fire(&mut self, cx: &mut Context) -> (Progress, u32) {
+    pub fn fire(
+        &mut self,
+        cx: &mut Context,
+        mut budget: Option<&mut Budget<'_>>,
+    ) -> (Progress, u32) {
         self.initiate_deferred(cx);
         let limits = cx.load.job_limits(&cx.peers, &cx.options);
         let batch = cx.load.batch_limit(&cx.peers, self.batch);
         loop {
             let migration_limit = self.executor.transition().attribute("migration-limit");
             let migration_limit = migration_limit.and_then(|l| l.parse().ok()).filter(|l| *l > 0);
-            self.executor.set_batch_limit(self.batch_limit(batch));
+            self.executor.set_batch_limit(if budget.is_some() {
+                0
+            } else {
+                self.batch_limit(batch)
+            });
             let mut collector = Collector {
+                transition: self.id,
                 limits: &limits,
+                failover: budget.as_deref_mut().map(|budget| (budget, batch)),
                 migration_limit,
                 jobs: &mut self.jobs,
                 idle: &mut self.idle,
@@ -298,6 +320,7 @@ impl Run {
     }
 
     fn fail_node(&mut self, name: &str, xml_id: &str) {
+        self.predates_loss = true;
         for number in self.executor.fail_node(name, xml_id) {
             self.release_job(number);
         }

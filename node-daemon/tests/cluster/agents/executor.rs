@@ -98,6 +98,11 @@ impl VirtualExecutor {
                 definition: format!("{}({})", agent.kind(), parameters.get("state").unwrap_or("")),
                 target: parameters.get("CRM_meta_migrate_target").and_then(node_named),
             });
+            let meta = |name| parameters.get(&format!("CRM_meta_notify_{name}"));
+            if let Some((phase, action)) = meta("type").zip(meta("operation")) {
+                let received = reality.notified.entry((self.node, begun.resource.clone()));
+                received.or_default().push(format!("{phase}-{action}"));
+            }
             reality.begin(now, begun);
             delay = reality.delay_of(now, begun, delay);
         }

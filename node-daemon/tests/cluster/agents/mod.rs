@@ -73,6 +73,8 @@ pub struct Reality {
     /// Every request to a fence agent: time, executing node, target.
     pub orders: Vec<(Duration, NodeId, String)>,
     pub deeds: Vec<Deed>,
+    /// The notifications that each instance has received, such as `pre-start`.
+    pub notified: BTreeMap<(NodeId, String), Vec<String>>,
     /// Actions of resources that have failed or were killed on some node.
     pub failed: BTreeSet<(String, String)>,
     /// Resources whose next start or monitor fails.

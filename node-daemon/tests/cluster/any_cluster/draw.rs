@@ -106,6 +106,18 @@ pub fn operation(
     faults
 }
 
+/// A node is lost during slow actions, and returns. More slow actions may begin in its recovery.
+pub fn overtaking(shape: &Shape, at: u64, lost: NodeId, random: &mut Rng) -> Vec<(u64, Fault)> {
+    let mut faults = trigger(shape, movable(shape, random), random);
+    for _ in 0..3 {
+        let (resource, action) = any_action(shape, random);
+        faults.push(slow(shape, &resource, &action, random));
+    }
+    let loss = at + random.u64(1..1000);
+    let outage = [(loss, Fault::Kill(lost)), (loss + random.u64(1..15_000), Fault::Start(lost))];
+    faults.into_iter().map(|fault| (at, fault)).chain(outage).collect()
+}
+
 /// A move or a change of the promoted instance, usually with one slow action.
 fn trigger(shape: &Shape, resource: &str, random: &mut Rng) -> Vec<Fault> {
     if shape.has(Feature::Promotable) && random.u8(0..4) == 0 {

@@ -47,6 +47,9 @@ impl Story {
             faults.push((at, draw::fault(mix, &shape, &victims, &mut random)));
             at += random.u64(1..longest);
         }
+        if random.u8(0..3) == 0 {
+            faults.extend(draw::overtaking(&shape, faults[0].0, victims[0], &mut random));
+        }
         faults.sort_by_key(|(at, _)| *at);
         Story { seed, shape, faults }
     }

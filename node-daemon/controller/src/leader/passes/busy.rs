@@ -1,56 +1,131 @@
 //! Leaves out the actions that could conflict with those of an overtaken transition. The scheduler does not order its
 //! actions after pending ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{Document, Element};
-use policy_engine::transition::{ActionKind, GraphAction, Transition};
+use policy_engine::transition::executor::INFINITY;
+use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
 
 use super::precautions::with_followers;
-use crate::leader::overtaking::subjects;
-use crate::leader::run::task;
+use crate::leader::run::{base, node, task};
 use crate::task::Task;
 
-/// The busy resources, and all that a group, a guest, an ordering or a colocation links to them, directly or not.
-#[derive(Debug)]
-pub(super) struct Related {
-    ids: BTreeSet<String>,
-    bundles: Vec<String>,
+/// The unfinished work of the overtaken transitions.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(in crate::leader) struct Busy {
+    resources: BTreeSet<String>,
+    /// Resources that only have to stay as they are: connections to remote nodes, and clones that await a notification
+    /// of a stop.
+    in_use: BTreeSet<String>,
+    /// Recurring operations that await their first result. Like their later runs, they hold nothing back.
+    monitors: BTreeSet<Monitor>,
 }
 
-impl Related {
-    pub fn to(cib: &Document, busy: &BTreeSet<&str>) -> Related {
+/// The resource, the node and the interval in milliseconds.
+type Monitor = (String, String, u128);
+
+impl Busy {
+    pub fn new<'a>(
+        in_flight: impl Iterator<Item = &'a GraphAction>,
+        upcoming: impl Iterator<Item = &'a GraphAction>,
+    ) -> Busy {
+        let mut busy = Busy::default();
+        for (action, runs) in in_flight.map(|it| (it, true)).chain(upcoming.map(|it| (it, false))) {
+            busy.in_use.extend(remote_node(action).map(str::to_owned));
+            match monitor(action) {
+                Some(monitor) if runs => _ = busy.monitors.insert(monitor),
+                _ if !runs && notifies_of(action) == "stop" => {
+                    busy.in_use.extend(base(action).map(str::to_owned))
+                }
+                _ => busy.resources.extend(subject(action).map(str::to_owned)),
+            }
+        }
+        busy
+    }
+}
+
+fn monitor(action: &GraphAction) -> Option<Monitor> {
+    let (resource, node, interval) = (base(action)?, node(&action.head)?, action.interval());
+    (task(action) == Task::Monitor && !interval.is_zero())
+        .then(|| (resource.to_owned(), node.to_owned(), interval.as_millis()))
+}
+
+/// The resource of an action, or the guest node that it records as fenced.
+fn subject(action: &GraphAction) -> Option<&str> {
+    match action.head.kind {
+        ActionKind::Pseudo => node(&action.head).filter(|_| task(action) == Task::Fence),
+        _ => base(action),
+    }
+}
+
+fn remote_node(action: &GraphAction) -> Option<&str> {
+    node(&action.head).filter(|_| action.head.router_node.is_some() && action.resource.is_some())
+}
+
+fn notifies_of(action: &GraphAction) -> &str {
+    action.attributes.get("CRM_meta_notify_operation").unwrap_or_default()
+}
+
+fn stops(action: &GraphAction) -> bool {
+    matches!(task(action), Task::Stop | Task::Demote | Task::MigrateTo | Task::MigrateFrom)
+}
+
+fn changes_role(action: &GraphAction) -> bool {
+    stops(action) || matches!(task(action), Task::Start | Task::Promote)
+}
+
+type Edges = BTreeMap<String, Vec<String>>;
+
+/// The dependencies between resources. The parts of a group, clone, bundle or guest all depend on each other.
+#[derive(Debug, Default)]
+pub(super) struct Dependencies {
+    dependents: Edges,
+    prerequisites: Edges,
+    bundles: Vec<String>,
+    clones: BTreeSet<String>,
+}
+
+impl Dependencies {
+    pub fn read(cib: &Document) -> Dependencies {
         let section = |name| {
             let section = cib.root().child("configuration").and_then(|it| it.child(name));
             section.into_iter().flat_map(Element::children)
         };
-        let constraints =
-            section("constraints").filter(|it| matches!(it.name(), "rsc_order" | "rsc_colocation"));
-        let mut links: Vec<Vec<&str>> =
-            constraints.map(|it| it.descendants().flat_map(references).collect()).collect();
+        let mut graph = Dependencies::default();
         // Tags and templates link their resources only through constraints.
-        let used: BTreeSet<&str> = links.iter().flatten().copied().collect();
-        let tags = section("tags").filter(|tag| tag.xml_id().is_some_and(|id| used.contains(id)));
-        links.extend(tags.chain(section("resources")).map(|top| {
-            let templates = top.descendants().filter_map(|it| it.attribute("template"));
-            top.descendants()
-                .flat_map(references)
-                .chain(templates.filter(|id| used.contains(id)))
-                .collect()
-        }));
-        let bundles =
-            section("resources").filter(|it| it.name() == "bundle").filter_map(Element::xml_id);
-        let mut related =
-            Related { ids: BTreeSet::new(), bundles: bundles.map(str::to_owned).collect() };
-        let mut ids: BTreeSet<&str> = busy.iter().flat_map(|id| related.with_bundles(id)).collect();
-        loop {
-            let linked: Vec<_> =
-                links.extract_if(.., |link| link.iter().any(|id| ids.contains(id))).collect();
-            if linked.is_empty() {
-                related.ids = ids.into_iter().map(str::to_owned).collect();
-                return related;
+        let mut used = BTreeSet::new();
+        for constraint in
+            section("constraints").filter(|it| matches!(it.name(), "rsc_order" | "rsc_colocation"))
+        {
+            let ids = || constraint.descendants().flat_map(references);
+            used.extend(ids());
+            match direction(constraint) {
+                Some((prerequisite, dependent)) => graph.add(prerequisite, dependent),
+                None => graph.add_mutual(ids()),
             }
-            ids.extend(linked.into_iter().flatten());
+        }
+        let tags = section("tags").filter(|tag| tag.xml_id().is_some_and(|id| used.contains(id)));
+        for top in tags.chain(section("resources")) {
+            let templates = top.descendants().filter_map(|it| it.attribute("template"));
+            let ids = top.descendants().flat_map(references);
+            graph.add_mutual(ids.chain(templates.filter(|id| used.contains(id))));
+            graph.clones.extend(top.xml_id().filter(|_| top.name() == "clone").map(Into::into));
+            graph.bundles.extend(top.xml_id().filter(|_| top.name() == "bundle").map(Into::into));
+        }
+        graph
+    }
+
+    fn add(&mut self, prerequisite: &str, dependent: &str) {
+        self.dependents.entry(prerequisite.to_owned()).or_default().push(dependent.to_owned());
+        self.prerequisites.entry(dependent.to_owned()).or_default().push(prerequisite.to_owned());
+    }
+
+    fn add_mutual<'i>(&mut self, mut ids: impl Iterator<Item = &'i str>) {
+        let Some(first) = ids.next() else { return };
+        for id in ids {
+            self.add(first, id);
+            self.add(id, first);
         }
     }
 
@@ -63,21 +138,97 @@ impl Related {
             .chain([id])
     }
 
-    fn affects(&self, action: &GraphAction) -> bool {
-        subjects(action).flat_map(|id| self.with_bundles(id)).any(|id| self.ids.contains(id))
+    fn reachable<'i>(
+        &'i self,
+        edges: &'i Edges,
+        from: impl Iterator<Item = &'i str>,
+    ) -> BTreeSet<&'i str> {
+        let mut open: Vec<&str> = from.flat_map(|id| self.with_bundles(id)).collect();
+        let mut found = BTreeSet::new();
+        while let Some(id) = open.pop() {
+            if found.insert(id) {
+                open.extend(edges.get(id).into_iter().flatten().map(String::as_str));
+            }
+        }
+        found
     }
 
-    pub fn omit_from(&self, transition: Transition) -> Transition {
-        let fences = transition.synapses().iter().any(|step| task(&step.action) == Task::Fence);
-        let omitted = with_followers(&transition, |step| match task(&step.action) {
-            Task::ShutDown => true,
-            // No later transition would notify a clone of the instances that fencing stops.
-            Task::Notify if fences => false,
-            _ => step.action.head.kind != ActionKind::Pseudo && self.affects(&step.action),
-        });
-        let steps = transition.synapses().iter().filter(|it| !omitted.contains(&it.action.head.id));
-        Transition::new(transition.attributes.clone(), steps.cloned().collect())
+    /// A clone that only loses instances to fencing need not wait for the stops of its dependents. If one of those is
+    /// held back, the clone would miss its post-notification.
+    fn detach_unchanged_clones(&self, transition: &mut Transition) {
+        let actions = transition.synapses().iter().map(|step| &step.action);
+        let changing = self
+            .reachable(&self.dependents, actions.filter(|it| changes_role(it)).filter_map(base));
+        let unchanged = self.clones.iter().filter(|id| !changing.contains(id.as_str()));
+        let keys: BTreeSet<_> = unchanged.map(|id| format!("{id}_stop_0")).collect();
+        for step in transition.synapses_mut() {
+            if keys.contains(&*step.action.head.operation_key) {
+                step.inputs.retain(|input| !matches!(&*input.operation, "stop" | "stopped"));
+            }
+        }
     }
+
+    /// Holds back the busy resources and their dependents. A prerequisite is held back, with its other dependents, only
+    /// if it changes its role: that would affect the busy resource, or skip its restart.
+    pub fn omit(&self, busy: &Busy, mut transition: Transition) -> Transition {
+        self.detach_unchanged_clones(&mut transition);
+        let actions = || transition.synapses().iter().map(|step| &step.action);
+        let fences = actions().any(|action| task(action) == Task::Fence);
+        let real_stops: BTreeSet<_> =
+            actions().filter(|it| stops(it)).map(|it| (base(it), &*it.head.operation)).collect();
+        // No later transition would notify a clone of the instances that fencing demotes and stops.
+        let reports_fencing = |action: &GraphAction| {
+            let operation = notifies_of(action);
+            fences
+                && matches!(operation, "demote" | "stop")
+                && !real_stops.contains(&(base(action), operation))
+        };
+        let is_in = |ids: &BTreeSet<&str>, id: Option<&str>| {
+            id.is_some_and(|id| self.with_bundles(id).any(|id| ids.contains(id)))
+        };
+        let mut roots: BTreeSet<&str> = busy.resources.iter().map(String::as_str).collect();
+        let (held, omitted) = loop {
+            let held = self.reachable(&self.dependents, roots.iter().copied());
+            let omitted =
+                with_followers(&transition, |Synapse { action, .. }| match task(action) {
+                    Task::ShutDown => true,
+                    Task::Notify if reports_fencing(action) => false,
+                    _ => {
+                        is_in(&held, subject(action))
+                            || is_in(&held, remote_node(action))
+                            || monitor(action).is_some_and(|it| busy.monitors.contains(&it))
+                    }
+                });
+            let is_omitted = |action: &GraphAction| omitted.contains(&action.head.id);
+            let stopping = actions().filter(|it| stops(it) && is_omitted(it)).filter_map(subject);
+            let in_use = busy.resources.iter().chain(&busy.in_use).map(String::as_str);
+            let needed = self.reachable(&self.prerequisites, in_use.chain(stopping));
+            // A resource is not stopped or notified for the sake of a start that has to wait.
+            let waiting = actions()
+                .filter(|it| changes_role(it) && (is_omitted(it) || is_in(&needed, subject(it))));
+            let known = roots.len();
+            roots.extend(waiting.filter_map(subject));
+            if roots.len() == known {
+                break (held, omitted);
+            }
+        };
+        let steps = transition.synapses().iter().filter(|it| !omitted.contains(&it.action.head.id));
+        let mut steps: Vec<Synapse> = steps.cloned().collect();
+        // The remaining notifications wait for the slow action, and must survive the aborts until then.
+        for step in steps.iter_mut().filter(|step| is_in(&held, base(&step.action))) {
+            step.priority = INFINITY;
+        }
+        Transition::new(transition.attributes.clone(), steps)
+    }
+}
+
+/// The prerequisite and the dependent of a constraint. `None` for resource sets, and where either may have to wait for
+/// the other to make way.
+fn direction(constraint: Element<'_>) -> Option<(&str, &str)> {
+    let get = |name| constraint.attribute(name);
+    let is_mutual = get("kind") == Some("Serialize")
+        || get("score").is_some_and(|score| score.trim_start().starts_with('-'));
+    get("first").zip(get("then")).or(get("with-rsc").zip(get("rsc"))).filter(|_| !is_mutual)
 }
 
 /// The resources and resource sets that an element is or names.
@@ -85,6 +236,7 @@ fn references(element: Element<'_>) -> impl Iterator<Item = &str> {
     let names: &[&str] = match (element.name(), element.attribute("name")) {
         ("rsc_order" | "rsc_colocation", _) => &["first", "then", "rsc", "with-rsc"],
         ("nvpair", Some("remote-node" | "container")) => &["value"],
+        ("nvpair" | "op", _) => &[],
         ("resource_set", _) => &["id", "id-ref"],
         _ => &["id"],
     };
@@ -110,11 +262,14 @@ mod tests {
         )
         .unwrap();
         for (busy, expected) in [
-            ("web", "data db g ip web"),
+            ("web", "g ip web"),
+            ("db", "data db g ip web"),
             ("other", "other"),
             ("b-podman-0", "b b-podman-0 guest inner vm"),
         ] {
-            assert_eq!(Vec::from_iter(Related::to(&cib, &[busy].into()).ids).join(" "), expected);
+            let graph = Dependencies::read(&cib);
+            let held = graph.reachable(&graph.dependents, [busy].into_iter());
+            assert_eq!(Vec::from_iter(held).join(" "), expected);
         }
     }
 }

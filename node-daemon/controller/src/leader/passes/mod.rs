@@ -1,11 +1,9 @@
 //! Every change that the DC makes to the scheduler's transition. The scheduler itself must give Pacemaker's result.
 
-mod busy;
+pub(super) mod busy;
 mod circles;
 pub(super) mod precautions;
 pub(super) mod redefined;
-
-use std::collections::BTreeSet;
 
 use cib_model::Document;
 use policy_engine::transition::Transition;
@@ -23,17 +21,17 @@ pub(super) struct InputFacts {
     has_quorum: bool,
     active: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
-    busy: Option<busy::Related>,
+    busy: Option<(busy::Busy, busy::Dependencies)>,
 }
 
 impl InputFacts {
-    pub fn read(cib: &Document, busy: Option<BTreeSet<&str>>) -> InputFacts {
+    pub fn read(cib: &Document, busy: Option<busy::Busy>) -> InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
             has_quorum: cib.root().attribute("have-quorum") == Some("1"),
             active: redefined::active(cib),
-            busy: busy.map(|busy| busy::Related::to(cib, &busy)),
+            busy: busy.map(|busy| (busy, busy::Dependencies::read(cib))),
         }
     }
 }
@@ -60,8 +58,10 @@ pub(super) fn apply(
         cx.remotes.host(node).is_some()
     });
     circles::untie(&mut transition);
-    if let Some(busy) = &input.busy {
-        transition = busy.omit_from(transition);
+    if let Some((busy, dependencies)) = &input.busy {
+        transition = dependencies.omit(busy, transition);
+        // The same empty transition would follow until the overtaken one is over.
+        is_followed &= transition.synapses().iter().any(|step| step.action.resource.is_some());
     }
     precautions::fence_first(&mut transition);
     (transition, is_followed)
