@@ -64,6 +64,7 @@ pub(crate) enum Action {
         operation: String,
         status: u8,
     },
+    Linger(String),
     Repair,
     Fencing(FenceMode),
     Sleep(Duration),

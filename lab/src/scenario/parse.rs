@@ -129,6 +129,10 @@ fn action(text: &str, shape: &Shape) -> Result<Action, String> {
             shape.located(operation)?;
             Action::Fail { operation: operation.into(), status: number(status)? }
         }
+        ["linger", operation] if operation.contains('.') && !operation.contains('/') => {
+            shape.located(operation)?;
+            Action::Linger(operation.into())
+        }
         ["repair"] => Action::Repair,
         ["fencing", "works"] => Action::Fencing(FenceMode::Works),
         ["fencing", "fails"] => Action::Fencing(FenceMode::Fails),

@@ -172,6 +172,10 @@ impl Player {
                 agents.inject(operation, Fault::ExitOnce(*status));
                 self.faults.push(operation.clone());
             }
+            Action::Linger(operation) => {
+                agents.inject(operation, Fault::Linger);
+                self.faults.push(operation.clone());
+            }
             Action::Repair => self.faults.drain(..).for_each(|operation| agents.clear(&operation)),
             Action::Fencing(mode) => cluster.fence_device().set_mode(*mode),
             Action::Sleep(time) => sleep(*time),
