@@ -28,8 +28,8 @@ pub(super) struct Run {
     /// The maximum number of actions in flight; 0 for no limit.
     pub batch: usize,
     pub over: bool,
-    /// Whether a node was lost during this transition.
-    pub predates_loss: bool,
+    /// The actions that were in flight when the last node left.
+    pub before_loss: BTreeSet<u32>,
     /// Whether an action has completed since this was last reset.
     pub has_advanced: bool,
 
@@ -84,7 +84,7 @@ impl Run {
             recheck_by: transition.attribute("recheck-by").and_then(|at| at.parse().ok()),
             batch: transition.attribute("batch-limit").and_then(|l| l.parse().ok()).unwrap_or(0),
             over: false,
-            predates_loss: false,
+            before_loss: BTreeSet::new(),
             has_advanced: false,
             jobs: BTreeMap::new(),
             idle: BTreeSet::new(),
@@ -282,7 +282,8 @@ impl<'b> Budget<'b> {
         };
         for run in runs {
             for action in run.executor.under_way() {
-                budget.add(action, run.id, !run.predates_loss || is_migration(action));
+                let counts = !run.before_loss.contains(&action.head.id) || is_migration(action);
+                budget.add(action, run.id, counts);
             }
         }
         budget

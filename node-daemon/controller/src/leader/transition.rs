@@ -61,11 +61,13 @@ impl Leader {
             return Next::Stay;
         }
         let mut budget = self.failover.budget(run);
+        run.has_advanced = false;
         let (progress, held) = run.fire(cx, budget.as_mut());
         if progress != Progress::Pending {
             return self.complete(cx, progress);
         }
-        if held > MANY_HELD {
+        // An action that could not be sent is over at once, but keeps its place in the budget until the next pass.
+        if held > MANY_HELD || held > 0 && run.has_advanced {
             self.timers.arm(Timer::Pass, cx.now.elapsed + PAUSE_FOR_EACH * held);
         }
         Next::Stay
@@ -320,7 +322,7 @@ impl Run {
     }
 
     fn fail_node(&mut self, name: &str, xml_id: &str) {
-        self.predates_loss = true;
+        self.before_loss = self.executor.under_way().map(|action| action.head.id).collect();
         for number in self.executor.fail_node(name, xml_id) {
             self.release_job(number);
         }
