@@ -21,7 +21,7 @@ pub(super) struct InputFacts {
     has_quorum: bool,
     active: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
-    busy: Option<(busy::Busy, busy::Dependencies)>,
+    busy: Option<Box<(busy::Busy, busy::Dependencies)>>,
 }
 
 impl InputFacts {
@@ -31,7 +31,7 @@ impl InputFacts {
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
             has_quorum: cib.root().attribute("have-quorum") == Some("1"),
             active: redefined::active(cib),
-            busy: busy.map(|busy| (busy, busy::Dependencies::read(cib))),
+            busy: busy.map(|busy| Box::new((busy, busy::Dependencies::read(cib)))),
         }
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn apply(
         cx.remotes.host(node).is_some()
     });
     circles::untie(&mut transition);
-    if let Some((busy, dependencies)) = &input.busy {
+    if let Some((busy, dependencies)) = input.busy.as_deref() {
         transition = dependencies.omit(busy, transition);
         // The same empty transition would follow until the overtaken one is over.
         is_followed &= transition.synapses().iter().any(|step| step.action.resource.is_some());
