@@ -48,8 +48,12 @@ impl RingWatch {
             self.is_overdue = true;
             self.disturb();
         }
+        if token != last.token {
+            (self.ring.1, self.token_seen, self.longest_gap) = (now, now, Duration::ZERO);
+        }
         let gap = now.saturating_sub(self.token_seen);
-        match sample.ring {
+        // A deadline from before the timeout was lowered would hide the next arrivals.
+        match sample.ring.map(|(sequence, deadline)| (sequence, deadline.min(now + token))) {
             Some(ring) if ring.0 != self.ring.0 || ring.1 > self.ring.1 => {
                 if ring.0 == self.ring.0 {
                     self.token_arrived(now, gap, token, events);
@@ -123,6 +127,18 @@ mod tests {
         let steady = [(1200, 1200, 1600), (1600, 1600, 2000), (2000, 2000, 2400)];
         let near_miss = Event::Steady { longest_gap_ms: 800, token_ms: 1000 };
         assert_eq!(events(&[late, steady].concat()), [Event::TokenOverdue, near_miss]);
+    }
+
+    #[test]
+    fn lowering_the_timeout_is_no_near_miss() {
+        let (mut watch, mut events, ms) = (RingWatch::default(), Vec::new(), Duration::from_millis);
+        let before = [(0, 5000, 5000), (0, 5000, 5000), (800, 1000, 5000)];
+        let after = (1000..9000).step_by(200).map(|now| (now, 1000, now + 1000));
+        for (now, token, deadline) in before.into_iter().chain(after) {
+            let ring = Some((4, ms(deadline)));
+            watch.sample(Sample { now: ms(now), token: ms(token), ring, due: None }, &mut events);
+        }
+        assert_eq!(events, []);
     }
 
     #[test]
