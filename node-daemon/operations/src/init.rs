@@ -19,6 +19,9 @@ use crate::{keygen, token};
 /// corosync's port for the first link.
 pub const DEFAULT_PORT: u16 = 5405;
 
+/// In milliseconds. Covers a stall of 1 s, the hold of an idle token and one retransmission.
+const TOKEN_TIMEOUT: u32 = 2000;
+
 /// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
 /// yields to preferences.
 const DEFAULTS: [[&str; 5]; 2] = [
@@ -37,6 +40,8 @@ pub struct Options {
     /// The cluster's name.
     pub name: String,
     pub port: Option<u16>,
+    /// In milliseconds.
+    pub token_timeout: Option<u32>,
     /// How many tokens to issue.
     pub tokens: u16,
     /// Tokens to accept.
@@ -71,7 +76,11 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
     let is_requested = |settings: &NodeSettings| {
         let cluster = settings.cluster();
         let port = cluster.interfaces.values().next().map(|link| link.port);
-        cluster.cluster_name.as_ref() == Some(&options.name) && options.port.or(port) == port
+        cluster.cluster_name.as_ref() == Some(&options.name)
+            && options.port.or(port) == port
+            && options
+                .token_timeout
+                .is_none_or(|ms| settings.map().number("totem.token") == Some(ms.into()))
     };
     if let Some(journal) = Journal::resume(&host.state)? {
         if host.settings().is_ok_and(|settings| settings.cluster().nodes.len() > 1) {
@@ -169,13 +178,19 @@ fn configuration(
 ) -> Result<String, setup::Error> {
     let key_file = (host.directory != Path::new(DEFAULT_DIRECTORY)).then(|| host.key_file());
     let mut document =
-        Document::for_one_node(&options.name, &host.node, addresses, key_file.as_deref());
+        Document::for_one_node(&options.name, &host.node, addresses, key_file.as_deref())?
+            .with_key(
+                "totem.token",
+                Some(&options.token_timeout.unwrap_or(TOKEN_TIMEOUT).to_string()),
+            )?
+            // A longer ring loses its token more often. The default of 650 ms per node is far more than that needs.
+            .with_key("totem.token_coefficient", Some("50"))?;
     let ports = options.port.into_iter().flat_map(|first| first..=u16::MAX);
     for (link, port) in ports.take(addresses.len()).enumerate() {
         let key = format!("totem.interface.{link}.mcastport");
-        document = document.and_then(|document| document.with_key(&key, Some(&port.to_string())));
+        document = document.with_key(&key, Some(&port.to_string()))?;
     }
-    Ok(document?.text())
+    Ok(document.text())
 }
 
 fn install(

@@ -33,6 +33,9 @@ pub struct Arguments {
     /// UDP port of the first link, and TCP port for joins; each further link has the next one (default: 5405)
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65528))]
     port: Option<u16>,
+    /// Time after which a silent node is declared lost; a bare number is milliseconds. Each node beyond two adds 50 ms (default: 2s)
+    #[arg(long, value_name = "DURATION", value_parser = crate::arguments::milliseconds_in(200..=600_000))]
+    token_timeout: Option<u32>,
     #[command(flatten)]
     host: HostArguments,
 }
@@ -94,6 +97,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         let options = Options {
             name: arguments.name.clone(),
             port: arguments.port,
+            token_timeout: arguments.token_timeout,
             tokens: arguments.tokens.unwrap_or(if preshared.is_empty() { 2 } else { 0 }),
             preshared,
             host: arguments.host.options(),

@@ -111,6 +111,13 @@ impl Hosts {
         }
     }
 
+    fn assert_token_timeout(&self, n: u32, milliseconds: &str) {
+        let report: Value =
+            serde_json::from_str(&self.run(n, "ring status --json").unwrap()).unwrap();
+        let entry = json!(["runtime.config.totem.token", "u32", milliseconds]);
+        assert!(report["map"].as_array().unwrap().contains(&entry), "{}", report["map"]);
+    }
+
     fn assert_never_lost_quorum(&self) {
         let log = self.read(1, "state/node.log");
         let (_, since) = log.split_once("is within the primary component").expect(&log);
@@ -145,6 +152,7 @@ fn a_host_with_the_files_of_a_cluster_and_invalid_input_are_refused() {
     }
     assert_fails(hosts.set_up(4, "init --name a{b"), "a name has up to 64");
     assert_fails(hosts.set_up(4, "init --name lab --address 0.0.0.0"), "is not an address of");
+    assert_fails(hosts.set_up(4, "init --name lab --token-timeout 5"), "--token-timeout");
     assert_fails(hosts.join(4, 1, "abc"), "incomplete or mistyped");
     assert_fails(hosts.run(4, "token"), "no node answers");
     assert!(!hosts.path(4, "").exists());
@@ -160,7 +168,12 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     assert_fails(hosts.set_up(1, "init --name lab"), "already a running cluster node");
     let again = |options| hosts.set_up(1, &format!("init {options} {}", links(1)));
     assert!(again("--name lab").unwrap().contains("nothing was changed"));
-    for other in ["--name shop", "--name lab --port 1", "--name lab --node other"] {
+    for other in [
+        "--name shop",
+        "--name lab --port 1",
+        "--name lab --node other",
+        "--name lab --token-timeout 5s",
+    ] {
         assert_fails(again(other), "already a running cluster node");
     }
     let extra = ["remote-key", "state/secrets/db/password"];
@@ -197,6 +210,7 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     for name in extra.into_iter().chain(["etc/authkey"]) {
         assert_eq!(hosts.read(3, name), hosts.read(1, name), "{name}");
     }
+    hosts.assert_token_timeout(3, "2050");
     let key = hosts.path(3, "etc/authkey");
     assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o400);
     assert!(hosts.read(3, "etc/corosync.conf").contains(key.to_str().unwrap()));
@@ -289,7 +303,8 @@ fn hosts_with_a_preshared_token_may_start_before_init_and_repeat() {
     let provision = |n| {
         let options = format!("--token-file {} --if-needed --json", file.display());
         let output = match n {
-            1 => hosts.set_up(1, &format!("init --name lab --port {PORT} {options}")),
+            1 => hosts
+                .set_up(1, &format!("init --name lab --port {PORT} --token-timeout 4s {options}")),
             _ => hosts.join(n, 1, &options),
         };
         serde_json::from_str::<Value>(&output.unwrap()).unwrap()["changed"].clone()
@@ -301,6 +316,7 @@ fn hosts_with_a_preshared_token_may_start_before_init_and_repeat() {
     });
     hosts.expect_votes(3, (3, 3, false));
     assert_eq!([1, 2, 3].map(provision), [false; 3]);
+    assert!(hosts.read(2, "etc/corosync.conf").contains("token: 4000\n"));
     assert_fails(hosts.set_up(1, "init --name shop --if-needed"), "of another cluster");
     assert_fails(hosts.join(4, 1, &token), "already been used");
     assert_fails(hosts.join(4, 1, &generate("")), "not valid on");
