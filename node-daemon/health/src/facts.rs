@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use cib_model::{DateTime, Document};
+use cluster_incident::report::NearMiss;
 use cluster_infrastructure::Environment;
 use policy_engine::lint::{AgentLookup, Suppression};
 
@@ -53,6 +54,8 @@ pub struct Facts {
     pub drift: Probe<Drift>,
     /// The time of the last drill in seconds since 1970, if it found a fault.
     pub drill_alarm: Option<i64>,
+    /// This node's recent near misses of the token timeout.
+    pub late_tokens: Option<NearMiss>,
     /// What forecasts need besides the CIB.
     pub environment: Environment,
     /// The metadata of the configured agents, by their full names.
@@ -77,6 +80,7 @@ impl Facts {
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
             drill_alarm: None,
+            late_tokens: None,
             environment: Environment::default(),
             agents: Probe::Skipped,
             ring_addresses: Vec::new(),

@@ -3,6 +3,7 @@
 mod states;
 
 use cib_model::{DateTime, Document};
+use cluster_incident::report::{NearMiss, Timeout};
 
 use crate::Code::*;
 use crate::Severity::{Critical, Note, Unknown, Warning};
@@ -428,6 +429,9 @@ fn resources_and_settings() {
         ("expired ban", |c| c.constraints = r#"<rsc_location id="cli-ban-web-on-bert" rsc="web"><rule id="r" score="-INFINITY">
             <date_expression id="d" operation="lt" end="2020-01-01"/></rule></rsc_location>"#.into(), &[], &["has expired"]),
         ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError), (Warning, InvalidValue)], &["luck"]),
+        ("late token", |c| c.facts.late_tokens = late(2, 1500), &[], &["Note LateToken", "1500 of 2000 ms"]),
+        ("often late", |c| c.facts.late_tokens = late(3, 1001), &[(Warning, LateToken)], &["ring set-token 4s"]),
+        ("very late", |c| c.facts.late_tokens = late(1, 1501), &[(Warning, LateToken)], &["ring set-token 5s"]),
         ("drilled", |c| c.facts.drill_alarm = Some(1_789_990_000), &[(Warning, DrillAlarm)], &[]),
         ("upgraded", |c| c.facts.replaced_binary = Probe::Known(Some("/usr/sbin/node-daemon".into())), &[(Warning, RestartDue)], &[]),
         ("edited", |c| c.facts.drift = Probe::Known(Drift { reload: vec!["totem.token".into()], restart: vec!["totem.transport".into()] }),
@@ -462,4 +466,8 @@ fn a_stop_stage_is_one_finding_with_the_command_that_ends_it() {
         assert!(only.reason.contains("db, web"), "{only:?}");
         assert_eq!(only.fix.as_ref().map(|it| &*it.command), fix);
     }
+}
+
+fn late(count: usize, worst_ms: u64) -> Option<NearMiss> {
+    Some(NearMiss { of: Timeout::Token, node: "anna".into(), count, worst_ms, timeout_ms: 2000 })
 }

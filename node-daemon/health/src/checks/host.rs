@@ -1,6 +1,8 @@
 //! This node: whether its daemons run, whether they answered, and whether a restart is due.
 
-use super::{JOURNAL, listed};
+use cluster_incident::report::NearMiss;
+
+use super::{JOURNAL, counted, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
 use crate::{Code, Drift, Facts, Finding, Host, Probe};
 
@@ -21,6 +23,7 @@ pub(super) fn check(facts: &Facts) -> Vec<Finding> {
         out.push(restart(Finding::new(Warning, Code::RestartDue, "binary", title, reason)));
     }
     out.extend(facts.drift.known().into_iter().flat_map(drift));
+    out.extend(facts.late_tokens.as_ref().map(|late| late_token(late, facts.program)));
     out
 }
 
@@ -116,4 +119,21 @@ fn drift(drift: &Drift) -> impl Iterator<Item = Finding> {
         finding.fix("Copy the file to all nodes, then reload", &["understudy", "ring", "reload"])
     });
     finding(Code::RestartDue, "restart", &drift.restart).map(restart).into_iter().chain(reload)
+}
+
+fn late_token(late: &NearMiss, program: &str) -> Finding {
+    let NearMiss { count, worst_ms, timeout_ms, .. } = *late;
+    // The margin exists for an occasional short stall.
+    let severity = if count >= 3 || worst_ms > timeout_ms / 4 * 3 { Warning } else { Note };
+    let reason = format!(
+        "It was late {} in the last 24 hours, and took up to {worst_ms} of {timeout_ms} ms. A node that stalls \
+         for the whole timeout is declared lost.",
+        counted(count, "time")
+    );
+    let raised = format!("{}s", worst_ms.saturating_mul(3).div_ceil(1000));
+    Finding::new(severity, Code::LateToken, "ring", "The token came close to its timeout", reason)
+        .fix(
+            "Unless the cause is gone, raise the timeout",
+            &[program, "ring", "set-token", &raised],
+        )
 }

@@ -17,6 +17,7 @@ mod triggers;
 use std::collections::BTreeSet;
 
 use self::cases::{Case, Cases};
+pub use self::near_misses::late_tokens;
 use self::subject::Subject;
 use self::timeline::Timeline;
 use crate::event::Event;

@@ -22,6 +22,8 @@ use cluster_configuration::{drift, program};
 use cluster_health::{
     Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
 };
+use cluster_incident::report::NearMiss;
+use cluster_incident::{analysis, files, format};
 use policy_engine::lint::Agents;
 
 use crate::fencing_events::{self, State};
@@ -113,6 +115,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.environment.votes = crate::votes::of_report(&report);
     facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(options.config, &report);
+    facts.late_tokens = late_tokens(options.state, &report);
     // With ACLs, only the owner may read the result.
     let drill = cluster_drill::load(&crate::drill::last_result(options.state)).ok().flatten();
     facts.drill_alarm = drill.filter(|drill| drill.verdict.is_alarm()).map(|drill| drill.time);
@@ -258,6 +261,13 @@ fn membership(report: &RingReport) -> Option<Membership> {
         tie_breaker: status.flags.auto_tie_breaker,
         device: device.or(unregistered),
     })
+}
+
+fn late_tokens(state: &Path, report: &RingReport) -> Option<NearMiss> {
+    let (.., timeout) = report.map.iter().find(|(key, ..)| key == "runtime.config.totem.token")?;
+    let ([incidents, _], _) = files::read(&state.join(files::DIRECTORY));
+    let record = Vec::from_iter(format::decode(&incidents));
+    analysis::late_tokens(&record, u64::try_from(now().epoch()).ok()? * 1000, timeout.parse().ok()?)
 }
 
 fn drift(config: &Path, report: &RingReport) -> Probe<Drift> {

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use cluster_incident::event::{Entry, Event};
+use cluster_incident::format;
 use cluster_lab::{Fault, FenceMode, Lab, Signal, Stack, cib, poll};
 use regex::Regex;
 use serde_json::Value;
@@ -160,6 +162,7 @@ pub fn perform(lab: &Lab, script: &str) {
             ["fencing", "waits"] => lab.fence_device().set_mode(FenceMode::Waits),
             ["link", number, state] => node.set_link(number.parse().unwrap(), state == "up"),
             ["clear", "log"] => run("journalctl --rotate; rm -f /run/log/journal/*/*@*"),
+            ["record", "late", "token"] => record_late_token(&node),
             ["firewall"] => node.filter("meta l4proto udp drop"),
             ["off"] => node.cut_power(),
             ["crash", name] => {
@@ -176,4 +179,12 @@ pub fn perform(lab: &Lab, script: &str) {
             _ => run(action),
         }
     }
+}
+
+/// A real pause could outlast the token timeout on a busy host.
+fn record_late_token(node: &cluster_lab::Machine) {
+    let file = "/var/lib/understudy/events/incidents";
+    let first = format::decode(&node.run(&format!("cat {file}"))).next().unwrap();
+    let late = Entry { event: Event::Steady { longest_gap_ms: 1600, token_ms: 2000 }, ..first };
+    node.write(format!("{file}.old"), format::header() + &format::encode(&late));
 }

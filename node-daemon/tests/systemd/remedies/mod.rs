@@ -119,6 +119,7 @@ fn of_hosts() -> Vec<Case> {
             .seen_by("@n3 understudy status").on("n3").shows("shop"),
         case("quorum-device quorum device", "journalctl", "@n3 systemctl stop understudy-arbiter").shows(r"quorum device.*10\.78\.0\.3"),
         case("not-running arbiter", "systemctl", "").seen_by("@n3 understudy status").on("n3").then("healthy"),
+        case("late-token ring", "set-token", "record late token").then("healthy"),
         // The disabled connection has a finding of its own.
         case("node-offline n3", "systemctl", "@n3 systemctl start understudy-remote; \
             add <primitive id=\"n3\" class=\"ocf\" provider=\"pacemaker\" type=\"remote\"/>; settle; \

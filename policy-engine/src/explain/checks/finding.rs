@@ -318,6 +318,9 @@ codes! {
     /// The cluster's version of Pacemaker ignores a setting; an error if it rejects it.
     UnsupportedSetting = "unsupported-setting", Warning, Note,
         "Use the spelling of that version, or remove the setting.";
+    /// The token took more than half of its timeout in the last 24 hours; a note if seldom and by little.
+    LateToken = "late-token", Warning, Warning,
+        "Remove the cause of the delays, or raise the token timeout.";
 }
 
 impl Code {
@@ -325,6 +328,7 @@ impl Code {
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
+            || self == Code::LateToken
     }
 }
 
