@@ -65,7 +65,10 @@ impl Soak<'_> {
                     self.site.lab.fence_device().set_mode(FenceMode::Waits);
                 }
                 victim.set_partition(1);
-                self.site.client.set_partition(random.usize(..2));
+                if random.bool() {
+                    note("with the client");
+                    self.site.client.set_partition(1);
+                }
                 resume_wal();
                 pause("healed", 12, random);
                 self.site.lab.fence_device().set_mode(FenceMode::Works);
