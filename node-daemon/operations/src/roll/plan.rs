@@ -23,8 +23,16 @@ pub struct Planned {
     pub on_return: Vec<Change>,
 }
 
-/// How often resources are interrupted, then how many steps follow that of the node on which the administrator is.
-type Cost = (usize, usize);
+/// What an order of nodes costs, most important first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Cost {
+    /// Steps that demote an instance while a node without a promoted one is still to come. Agents choose the successor,
+    /// so it might be that node, whatever the simulation says.
+    early_demotions: usize,
+    interruptions: usize,
+    /// Steps after that of the node on which the administrator is.
+    after_local: usize,
+}
 
 pub struct Planner<'v> {
     view: &'v View,
@@ -40,7 +48,7 @@ impl<'v> Planner<'v> {
         Ok(Planner { view, options, status: Status::of(&view.cib, view.now), settled: settled? })
     }
 
-    /// The steps for `nodes`, in the order that interrupts resources least.
+    /// The steps for `nodes`, in the order that interrupts resources least. Nodes with promoted instances come last.
     pub fn plan(&self, nodes: &[String]) -> Result<Vec<Planned>, Refusal> {
         self.check_peers()?;
         for node in nodes {
@@ -80,25 +88,33 @@ impl<'v> Planner<'v> {
 
     fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), Refusal> {
         let local = &self.view.membership.local;
+        let is_promoted = |node: &String| {
+            let mut places = from.after.running.values().flatten();
+            places.any(|place| place.node == *node && place.role == "Promoted")
+        };
         let mut candidates: Vec<&String> = nodes.iter().collect();
         // An empty node goes first, so that the resources of the next one can move to a node that is done.
-        candidates.sort_by_key(|node| (self.active_on(&from.after, node).len(), *node == local));
+        candidates.sort_by_key(|node| {
+            (is_promoted(node), self.active_on(&from.after, node).len(), *node == local)
+        });
         if nodes.len() > SEARCHED.0 || from.after.running.len() > SEARCHED.1 {
             candidates.truncate(1);
         }
         let orders = candidates.into_iter().map(|node| {
             let (planned, back) = self.step(from, node)?;
             let rest: Vec<String> = nodes.iter().filter(|other| *other != node).cloned().collect();
-            let ((interruptions, after_local), later) = self.search(&back, &rest)?;
+            let (mut cost, later) = self.search(&back, &rest)?;
             let changes = planned.on_drain.iter().chain(&planned.on_return);
             let own = changes.filter(|it| it.kind.interrupts() && !self.is_device(&it.resource));
-            let cost =
-                (interruptions + own.count(), if node == local { rest.len() } else { after_local });
+            cost.early_demotions += usize::from(is_promoted(node) && !rest.iter().all(is_promoted));
+            cost.interruptions += own.count();
+            if node == local {
+                cost.after_local = rest.len();
+            }
             Ok((cost, [vec![planned], later].concat()))
         });
-        let best =
-            orders.min_by_key(|order| order.as_ref().map_or((usize::MAX, 0), |order| order.0));
-        best.unwrap_or(Ok(((0, 0), Vec::new())))
+        let best = orders.min_by_key(|order| order.as_ref().map(|order| order.0).map_err(drop));
+        best.unwrap_or(Ok(Default::default()))
     }
 
     /// Simulates one step, and returns the cluster after it.

@@ -106,6 +106,22 @@ fn clones_and_bundles_may_lose_instances_but_not_their_last_promoted_one() {
 }
 
 #[test]
+fn the_promoted_node_comes_last() {
+    let clone = format!(
+        r#"<clone id="all"><meta_attributes id="p"><nvpair id="pp" name="promotable" value="true"/></meta_attributes>{WEB}</clone>"#
+    );
+    for [primary, second, third] in [["a", "b", "c"], ["b", "a", "c"], ["c", "a", "b"]] {
+        let mut view = cluster(&clone, "");
+        for (node, score) in [(primary, "1001"), (second, "1000"), (third, "990")] {
+            let (name, value) = ("master-web".into(), Some(score.into()));
+            happen(&mut view, Event::Attribute { node: node.into(), name, value });
+        }
+        let order = order(&view, &Options::default(), &NODES).unwrap();
+        assert!(order.ends_with(primary), "{order}, with {primary} promoted");
+    }
+}
+
+#[test]
 fn a_remote_node_keeps_its_resources_while_its_connection_moves() {
     let far = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>"#;
     let view = cluster(&format!("{far}{WEB}"), &prefers("web", "far", "INFINITY"));
