@@ -83,11 +83,37 @@ impl Shared {
     }
 }
 
-/// Starts following the local node, and returns the function that answers health checks.
-pub fn follow(
-    state: PathBuf,
-    on_fault: OnFault,
-) -> cluster_client::Result<impl Fn(&str, Option<bool>) -> bool + Send + Sync + 'static> {
+/// The local node, as health checks see it.
+#[derive(Clone)]
+pub struct LocalNode {
+    shared: Arc<Shared>,
+    start: Instant,
+}
+
+impl LocalNode {
+    pub fn serves(&self, resource: &str, promoted: Option<bool>) -> bool {
+        let node = self.shared.current_node();
+        let answer = self.shared.with_answers(|answers, status| {
+            answers.answer(
+                self.start.elapsed(),
+                status.typed(),
+                node.as_deref(),
+                resource,
+                promoted,
+            )
+        });
+        answer.unwrap_or(false)
+    }
+
+    pub fn attribute(&self, name: &str) -> Option<String> {
+        let node = self.shared.current_node()?;
+        let status = self.shared.lock().status.clone()?;
+        status.node(&node)?.attributes.get(name).cloned()
+    }
+}
+
+/// Starts following the local node.
+pub fn follow(state: PathBuf, on_fault: OnFault) -> cluster_client::Result<LocalNode> {
     let shared = Arc::new(Shared::default());
     let watch = Cluster::local().with_name(CLIENT).watch()?;
     let [watcher, reviewer, sampler] = [(); 3].map(|()| Arc::clone(&shared));
@@ -108,14 +134,7 @@ pub fn follow(
         }
     });
     thread::spawn(move || sampler.sample_on_demand(&state, on_fault));
-    let start = Instant::now();
-    Ok(move |resource: &str, promoted| {
-        let node = shared.current_node();
-        let answer = shared.with_answers(|answers, status| {
-            answers.answer(start.elapsed(), status.typed(), node.as_deref(), resource, promoted)
-        });
-        answer.unwrap_or(false)
-    })
+    Ok(LocalNode { shared, start: Instant::now() })
 }
 
 /// Why all health checks fail.

@@ -83,6 +83,7 @@ pub struct Board {
     pub(crate) secrets: FindSecrets,
     incident: Option<Incident>,
     serves: Option<crate::load_balancer::Serves>,
+    node_attributes: Option<crate::load_balancer::ReadAttribute>,
     drill: Option<std::path::PathBuf>,
 }
 
@@ -128,6 +129,7 @@ impl Board {
             secrets: Box::new(Secrets::of),
             incident: None,
             serves: None,
+            node_attributes: None,
             drill: None,
         }
     }
@@ -216,6 +218,20 @@ impl Board {
 
     pub(crate) fn serves(&self, resource: &str, promoted: Option<bool>) -> bool {
         self.serves.as_ref().is_some_and(|serves| serves(resource, promoted))
+    }
+
+    /// Sets the function that reads an attribute of this node for `/health/RESOURCE`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_node_attributes(
+        self,
+        read: impl Fn(&str) -> Option<String> + Send + Sync + 'static,
+    ) -> Board {
+        Board { node_attributes: Some(Box::new(read)), ..self }
+    }
+
+    pub(crate) fn node_attribute(&self, name: &str) -> Option<String> {
+        self.node_attributes.as_ref()?(name)
     }
 
     /// Sets the file in which `drill` stores its last result.

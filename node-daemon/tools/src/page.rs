@@ -111,16 +111,12 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
         }
         None if arguments.health_only => {
             access = access.for_health_only();
-            Arc::new(
-                Board::new("")
-                    .with_health_check(page::follow(arguments.state.to_path_buf(), log_fault)?),
-            )
+            Arc::new(with_health_checks(Board::new(""), &arguments.state)?)
         }
         None => {
             let state = arguments.state.to_path_buf();
             let board = Board::new("Cluster").with_ring(move || crate::ring::metrics(&state));
-            let board =
-                board.with_health_check(page::follow(arguments.state.to_path_buf(), log_fault)?);
+            let board = with_health_checks(board, &arguments.state)?;
             let board = board.with_drill(cluster_operations::drill::last_result(&arguments.state));
             // Only here are agents asked: a file from elsewhere must not choose programs to run.
             let board = Arc::new(with_node(board, arguments).with_agents(advised_timeouts()));
@@ -146,6 +142,13 @@ fn with_node(board: Board, arguments: &Arguments) -> Board {
     let board = board.with_assessment(move |cib| assess(&live_facts_with(&state, &config, cib)));
     let state = arguments.state.to_path_buf();
     board.with_records(move || crate::why::read_cluster(&state).map_err(|error| error.to_string()))
+}
+
+fn with_health_checks(board: Board, state: &Path) -> cluster_client::Result<Board> {
+    let node = page::follow(state.to_path_buf(), log_fault)?;
+    let copy = node.clone();
+    let board = board.with_health_check(move |resource, promoted| node.serves(resource, promoted));
+    Ok(board.with_node_attributes(move |name| copy.attribute(name)))
 }
 
 fn log_fault(fault: Option<&page::Fault>) {

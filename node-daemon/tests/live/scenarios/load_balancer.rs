@@ -29,7 +29,7 @@ pub fn serve_health(node: &Machine) {
 }
 
 fn get(node: &Machine, address: &str) -> String {
-    node.sh(&format!("curl --silent --max-time 20 --noproxy '*' http://{address}")).stdout
+    node.sh(&format!("curl --silent --max-time 20 --noproxy '*' 'http://{address}'")).stdout
 }
 
 pub fn is(node: &Machine, resource: &str, answer: &str) -> bool {
@@ -60,6 +60,13 @@ fn haproxy_follows_the_primary_and_a_node_without_contact_is_down() {
                 && is(node, "d", if node.name() == "node2" { "up" } else { "down" })
         })
     });
+
+    for (change, answer) in [("-U 100", "up"), ("-U 101", "down"), ("-U 0", "up"), ("-D", "down")] {
+        client.run(&format!("attrd_updater -n lag {change}"));
+        cluster.wait("the answer follows the attribute", || {
+            is(&client, "s?role=unpromoted&attribute=lag&max=100", answer)
+        });
+    }
 
     // With `freeze` the resources keep running without quorum.
     cluster.run("crm_attribute --name no-quorum-policy --update freeze");
