@@ -102,6 +102,11 @@ impl<'a> Soak<'a> {
                 written.longest_gap(start).as_secs_f64(),
                 repaired.elapsed().as_secs_f64()
             );
+            // The machines' disks are in memory.
+            crate::run_on_all(
+                &self.site.nodes,
+                "rm -rf /var/lib/postgresql/*/main.rejoin/previous*",
+            );
         }
         println!(
             "seed {seed}: {count} faults passed {counts:?}; {} rows acknowledged, none lost; \

@@ -155,7 +155,8 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     let segments = psql("checkpoint; select min(name) from pg_ls_waldir() where size > 9999");
     bert.until(&format!("{segments} | grep ^00000004"));
     bert.run(&psql("select pg_switch_wal(); checkpoint"));
-    cleo.run("db start");
+    cleo.run(&format!("mkdir -p {DATA}.rejoin/previous/earlier; db start"));
     until_streaming(&[cleo]);
     cleo.run("grep 'needs WAL that the primary has removed' /var/log/postgresql/db.log");
+    cleo.run(&format!("cd {DATA}.rejoin; ls previous/PG_VERSION previous.~1~/earlier"));
 }
