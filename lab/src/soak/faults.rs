@@ -71,10 +71,12 @@ impl Soak<'_> {
                 }
                 resume_wal();
                 pause("healed", 12, random);
+                // A node that rejoins may start resources, so the pending operation no longer counts for it.
+                let may_rejoin = self.site.lab.fence_device().has_pending();
                 self.site.lab.fence_device().set_mode(FenceMode::Works);
                 victim.set_partition(0);
                 self.site.client.set_partition(0);
-                vec![victim.name()]
+                vec![victim.name(); 1 + usize::from(may_rejoin)]
             }
             Fault::KilledServer => {
                 let mut servers = victim.processes();
