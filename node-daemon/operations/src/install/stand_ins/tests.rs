@@ -244,7 +244,8 @@ fn an_invalid_parameter_fails_the_start_but_not_the_stop() {
 #[test]
 fn the_watchdog_agent_has_metadata_and_never_claims_to_have_fenced() {
     let host = Host::new();
-    let run = |action| host.command(&host.path(OTHERS[0].0)).args(["-o", action]).output().unwrap();
+    let agent = host.path("/usr/libexec/understudy/fence_watchdog");
+    let run = |action| host.command(&agent).args(["-o", action]).output().unwrap();
     let text = String::from_utf8(run("metadata").stdout).unwrap();
     assert_eq!(AgentMetadata::from_xml(&text).unwrap().name, "fence_watchdog");
     assert!(!run("off").status.success());
