@@ -98,8 +98,11 @@ impl Goal {
         let (subject, wanted, holds): (&str, String, bool) = match self {
             Goal::All(goals) => return goals.iter().find_map(|goal| goal.unmet(status)),
             Goal::Running(id, count) => {
-                let wanted =
-                    if *count > 1 { format!("running {count} times") } else { "running".into() };
+                let wanted = if *count > 1 {
+                    format!("running with {count} instances")
+                } else {
+                    "running".into()
+                };
                 (id, wanted, instances(status, id).filter(|it| it.is_running()).count() >= *count)
             }
             Goal::RunningOn(id, node) => {
