@@ -6,7 +6,7 @@ use cluster_lab::{Machine, run_on_all};
 use super::{DATA, psql, until_replicas, write_locally};
 
 const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/agents/postgresql");
-const PARAMETERS: [&str; 10] = [
+const PARAMETERS: [&str; 11] = [
     "bindir=/usr/lib/postgresql/15/bin",
     "pgdata=/var/lib/postgresql/15/main",
     "config=/etc/postgresql/15/main/postgresql.conf",
@@ -14,6 +14,7 @@ const PARAMETERS: [&str; 10] = [
     "conninfo=connect_timeout=10",
     "rejoin=true",
     "CRM_meta_notify=true",
+    "CRM_meta_notify_type=pre",
     "CRM_meta_promoted_max=1",
     "CRM_meta_clone_max=3",
     "CRM_meta_interval=2000",
@@ -159,4 +160,26 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     until_streaming(&[cleo]);
     cleo.run("grep 'needs WAL that the primary has removed' /var/log/postgresql/db.log");
     cleo.run(&format!("cd {DATA}.rejoin; ls previous/PG_VERSION previous.~1~/earlier"));
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_limit_can_be_raised_and_lowered() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+    let has_limit = |value| format!("{} | grep -x {value}", psql("show max_connections"));
+    anna.run(&psql("alter system set max_connections = 150"));
+    anna.run("db demote");
+    bert.until("db notify CRM_meta_notify_operation=promote; test -e /share/db-vote@bert");
+    anna.run("db promote");
+    bert.until(&format!("db monitor; {}", has_limit(150)));
+
+    // No monitor has restarted cleo before the primary is lost.
+    cleo.until(&format!("{} | grep t", psql("select pg_is_wal_replay_paused()")));
+    anna.run(&psql("create table later ()"));
+    crash(anna);
+    elect(cleo, bert);
+    cleo.run(&psql("table later"));
+    cleo.run(&has_limit(100));
+    until_streaming(&[bert]);
 }
