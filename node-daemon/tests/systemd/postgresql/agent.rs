@@ -6,7 +6,7 @@ use cluster_lab::{Machine, run_on_all};
 use super::{DATA, psql, until_replicas, write_locally};
 
 const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/agents/postgresql");
-const PARAMETERS: [&str; 11] = [
+const PARAMETERS: [&str; 12] = [
     "bindir=/usr/lib/postgresql/15/bin",
     "pgdata=/var/lib/postgresql/15/main",
     "config=/etc/postgresql/15/main/postgresql.conf",
@@ -14,6 +14,7 @@ const PARAMETERS: [&str; 11] = [
     "conninfo=connect_timeout=10",
     "rejoin=true",
     "CRM_meta_notify=true",
+    "CRM_meta_notify_all_uname='anna bert cleo'",
     "CRM_meta_notify_type=pre",
     "CRM_meta_promoted_max=1",
     "CRM_meta_clone_max=3",
@@ -149,6 +150,19 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     assert_refuses(cleo, "pgdata=/var/lib/postgresql", "neither empty nor a database");
     assert_refuses(cleo, "pgdata=/volume", "mount point");
     assert_refuses(cleo, "conninfo=password=sesame", "put the password in .pgpass");
+
+    assert_refuses(cleo, "hosts=n1=localhost", "hosts names none of the nodes");
+    for (names, reason) in [("n1", "every commit would wait"), ("n-1", "PostgreSQL rejects")] {
+        cleo.write("/etc/other.conf", format!("synchronous_standby_names = '{names}'"));
+        assert_refuses(cleo, "config=/etc/other.conf", reason);
+    }
+
+    // A complete copy that cannot connect starts, and then fails its monitor.
+    cleo.run("db start conninfo=user=nobody");
+    cleo.until(
+        "(db monitor conninfo=user=nobody || true) 2>&1 | grep 'reason:cannot query the primary'",
+    );
+    cleo.run("db stop");
 
     // The primary removes WAL that cleo needs.
     bert.run(&psql("alter system set wal_keep_size = 0"));
