@@ -64,9 +64,15 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     site.until_all_online();
     assert_eq!(site.address_holder().name(), second.name());
 
+    let configure = |line| {
+        let script = format!("echo {line} >>/etc/postgresql/15/main/conf.d/cluster.conf");
+        cluster_lab::run_on_all(&site.nodes, &script);
+    };
+    configure("max_connections = 80");
     site.follow("postgresql", "Switch over");
     until_replicas(site.address_holder(), 2);
     client.wait_for_writes("after the roll");
+    assert_eq!(database.query("show max_connections").unwrap(), "80\n");
     // The set-up, the power loss, the move and the roll have each promoted once.
     anna.exits(0, "crm_attribute -n db-promotion -Gq", ":5:");
     assert_eq!(client.stop().lost(&database.rows()), [0; 0]);
@@ -74,4 +80,14 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     assert_eq!(Status::of(anna).unwrap().failures, [].into());
     anna.run("IPMI_PASSWORD=secret understudy plan --detailed-exitcode /root/postgresql.toml");
     anna.exits(1, "(journalctl; cibadmin -Q; cat /var/log/postgresql/*) | grep CHANGE-ME", "");
+
+    // Two mistakes that make every commit wait.
+    let primary = site.address_holder();
+    primary.run(&psql("alter role replicator password 'other'"));
+    primary.run(&psql("select pg_terminate_backend(pid) from pg_stat_replication"));
+    anna.until("(understudy status || true) | grep 'cannot query the primary'");
+    anna.until("(understudy roll --dry-run -- true || true) 2>&1 | grep 'db.* failed'");
+    configure("synchronous_standby_names = n1");
+    anna.until("(understudy status || true) | grep synchronous_standby_names");
+    assert_eq!(Status::of(anna).unwrap().promoted("db"), [primary.name()]);
 }
