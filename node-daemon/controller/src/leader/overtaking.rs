@@ -30,6 +30,8 @@ pub(super) struct Failover {
     busy: Option<Busy>,
     /// The resources that were active on the lost nodes.
     displaced: BTreeSet<String>,
+    /// The remote connections whose failure was counted before their fencing began.
+    pub failed_connections: BTreeSet<String>,
 }
 
 impl Failover {

@@ -265,11 +265,25 @@ impl Leader {
             return;
         }
         if status != INVALID && rc != key.target_rc {
+            let is_fenced = self.run.as_ref().and_then(|run| run.takes_down(&entry.resource))
+                == Some(Task::Fence);
+            if recurring
+                && !current
+                && is_fenced
+                && self.failover.failed_connections.contains(&entry.resource)
+            {
+                // Fencing closes the connection, so its monitor fails again. A new transition would try to reconnect
+                // before it recovers the node's resources; priority 0 lets this one complete first.
+                return self.abort(cx, 0, CompletionAction::Restart, "Remote node is down");
+            }
             self.count_failure(cx, entry, &key, ignore);
             // The connection to a remote node that has lost power stays open.
             let host = cx.remotes.host(&entry.resource);
             if recurring && host.is_some_and(|host| cx.peers.name(host) == entry.node) {
                 self.remote_lost(cx, &entry.resource);
+                if !is_fenced {
+                    self.failover.failed_connections.insert(entry.resource.clone());
+                }
             }
         }
         if key.transition == -1 {
