@@ -251,8 +251,11 @@ impl Leader {
         let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
+        // A cleanup cancels queued actions. What follows them in the transition must not run.
+        let never_ran = status == CANCELLED && !recurring;
         if overtaken.is_some() {
-            let is_first = self.confirm_overtaken(cx, &key, rc != key.target_rc && !ignore);
+            let is_first =
+                self.confirm_overtaken(cx, &key, never_ran || rc != key.target_rc && !ignore);
             if rc == key.target_rc && (is_first || !recurring) {
                 return;
             }
@@ -260,7 +263,7 @@ impl Leader {
         if status == CANCELLED && rc == key.target_rc {
             // No result: it matters to a transition that waits for one, and to nobody else.
             if let Some(action) = action {
-                self.action_ended(cx, &action, false);
+                self.action_ended(cx, &action, never_ran);
             }
             return;
         }

@@ -504,3 +504,15 @@ fn a_frozen_partition_moves_nothing_to_a_node_that_has_just_started() {
           [5923,{"Kill":4}]]}"#,
     );
 }
+
+#[test]
+fn a_stop_that_a_refresh_cancels_has_not_succeeded() {
+    play(
+        r#"{"seed":1559,"nodes":3,"features":["Watchdog"],"settings":{"timeout":"60s"},"faults":[
+          [10807,{"Slow":["c","start",{"before_ms":10914,"after_ms":9438}]}],
+          [10807,{"Admin":[3,{"Move":["c",1]}]}],
+          [11488,{"Shutdown":1}],
+          [11777,{"Crash":[1,"Cib"]}],
+          [12273,{"Admin":[1,"RefreshAll"]}]]}"#,
+    );
+}
