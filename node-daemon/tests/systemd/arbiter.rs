@@ -69,6 +69,7 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
     until_votes([n1, n2], 3);
 
     other.run("systemctl stop understudy-messaging");
+    n3.until("journalctl -u understudy-arbiter | grep 'disconnected: the client closed'");
     n3.until("test $(understudy arbiter status | grep -c ' yes$') = 1");
     until_votes([active], 2);
     other.run("systemctl start understudy");

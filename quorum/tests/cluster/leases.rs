@@ -377,3 +377,18 @@ fn a_late_answer_does_not_extend_the_vote() {
         assert_eq!(run_with_late_answers(seed), Ok(()), "seed {seed}");
     }
 }
+
+#[test]
+fn a_proxy_that_closes_only_the_arbiters_side_does_not_free_the_vote() -> Result<(), String> {
+    let mut world = World::new(0, 2, Algorithm::FiftyFifty, 1);
+    world.pass(Duration::from_secs(20))?;
+    world.cluster.reform(&[vec![1], vec![2]], |rest| rest);
+    world.pass(Duration::from_secs(10))?;
+    assert_eq!(world.quorate(), [1]);
+    let holder = &mut world.remotes[0];
+    holder.up.send(world.cluster.now, holder.connection, Parcel::Close);
+    holder.down.cut = true;
+    world.pass(2 * HEARTBEAT)?;
+    assert_eq!(world.quorate(), [2]);
+    Ok(())
+}

@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver};
 
 use mio::{Events, Poll, Token};
 use quorum::device::net::NetAlgorithm::{FiftyFifty, LastManStanding};
-use quorum::device::net::server::{Identity, Listener, Notice, SERVER_NAME};
+use quorum::device::net::server::{Identity, Listener, Notice, Reason, SERVER_NAME};
 use quorum::device::net::{HEADER, Message, NetAlgorithm, TlsMode};
 use quorum::options::TieBreaker;
 use quorum::{NodeId, RingId};
@@ -93,6 +93,30 @@ fn our_server_decides_as_corosync_qnetd_does() {
             }
         }
     }
+}
+
+#[test]
+#[ignore = "needs openssl and certutil"]
+fn a_node_that_stops_releases_the_vote_despite_unanswered_requests() {
+    let directory = tempfile::tempdir().unwrap();
+    let certificate = create_certificates(directory.path());
+    let server = Server::start(directory.path());
+    let mut cluster = Cluster::new(&[server.port; 2], FiftyFifty);
+    for n in [1, 2] {
+        cluster.configure(n, |settings| {
+            // The lease outlasts the wait below.
+            (settings.timeout, settings.connect_timeout) = (SOON * 2, SOON);
+            (settings.tls, settings.tls_file) = (TlsMode::On, certificate.clone());
+        });
+    }
+    cluster.ring(4, &[1, 2]);
+    cluster.until(SOON, "both have the vote", |c| c.casts() == [1, 2]);
+    (0..10).for_each(|_| cluster.ring(4, &[1, 2]));
+    cluster.stop(1);
+    cluster.ring(8, &[2]);
+    cluster.until(SOON, "the survivor has the vote", |c| c.settled() && c.casts() == [2]);
+    let is_clean = |notice| matches!(notice, Notice::Disconnected { reason: Reason::Closed, .. });
+    assert!(server.notices.try_iter().any(is_clean));
 }
 
 /// OpenSSL stands in for `corosync-qdevice`, whose SNI name is no DNS name. P-521 as the first group forces a second

@@ -123,6 +123,7 @@ impl NetDevice {
         while let Some(output) = self.client.poll_output() {
             match output {
                 Output::Connect => self.resolve(now),
+                // No `close_notify`: the quorum service counts the vote until the next poll.
                 Output::Disconnect => {
                     self.connection = Connection::None;
                     self.checks = None;
@@ -325,12 +326,17 @@ impl NetDevice {
     }
 }
 
-/// Closing a socket with unread data only resets it, and the arbiter would then wait for the lease to expire.
+/// Releases the vote: the arbiter may grant it to another partition at once, so withdraw it before the drop.
 impl Drop for NetDevice {
     fn drop(&mut self) {
-        if let Connection::Open { stream, .. } = &self.connection {
-            let _ = stream.shutdown(Shutdown::Write);
+        let Connection::Open { stream, outgoing, tls, .. } = &mut self.connection else { return };
+        if let Some(tls) = tls {
+            tls.send_close_notify();
+            // If this fails, the arbiter waits for the lease to expire.
+            let _ = seal(tls, outgoing).and_then(|()| flush(stream, outgoing));
         }
+        // Closing a socket with unread data only resets it, and the arbiter might then stop reading.
+        let _ = stream.shutdown(Shutdown::Write);
     }
 }
 

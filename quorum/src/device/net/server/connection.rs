@@ -93,7 +93,11 @@ impl Connection {
         if let Some(tls) = &mut self.tls {
             seal(tls, &mut self.outgoing)?;
         }
-        flush(&mut self.stream, &mut self.outgoing)?;
+        match flush(&mut self.stream, &mut self.outgoing) {
+            // The client has closed. Reading continues to the end, since its `close_notify` may still be unread.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => self.outgoing.clear(),
+            result => result?,
+        }
         if self.outgoing.len() > MAX_OUTGOING {
             return Err(io::Error::other("send queue full: the client is not reading"));
         }

@@ -158,7 +158,7 @@ impl Listener {
                     self.input(id, Input::Closed(closure));
                 }
             }
-            Err(error) => self.input(id, Input::Closed(closure(&error))),
+            Err(error) => self.input(id, Input::Closed(Closure::Failed(error.to_string()))),
         }
     }
 
@@ -186,16 +186,9 @@ impl Listener {
                 }
             };
             if let Some(Err(error)) = result {
-                self.server.handle(self.origin.elapsed(), id, Input::Closed(closure(&error)));
+                let closure = Closure::Failed(error.to_string());
+                self.server.handle(self.origin.elapsed(), id, Input::Closed(closure));
             }
         }
-    }
-}
-
-/// Interprets the first error on a socket. Linux reports a reset as `EPIPE` only if the peer had closed before.
-fn closure(error: &io::Error) -> Closure {
-    match error.kind() {
-        io::ErrorKind::BrokenPipe => Closure::EndOfFile,
-        _ => Closure::Failed(error.to_string()),
     }
 }

@@ -25,7 +25,7 @@ pub struct ConnectionId(pub usize);
 pub enum Closure {
     /// The client ended the TLS session.
     Notified,
-    /// The client's host closed the socket, as it also does for a killed process.
+    /// The TCP connection was closed. A proxy can do that while the client still counts the vote.
     EndOfFile,
     /// Any other failure, which the client may not have noticed.
     Failed(String),
@@ -312,11 +312,14 @@ impl Server {
     }
 
     fn closed(&mut self, now: Duration, id: ConnectionId, closure: Closure) {
-        // corosync counts the vote of a killed corosync-qdevice; Understudy counts it in the client's own process.
-        let native = self.sessions.get(&id).is_some_and(|session| session.native);
+        let is_online = self.sessions.get(&id).is_some_and(|s| matches!(s.phase, Phase::Online(_)));
         match closure {
             Closure::Notified => self.close(now, id, Reason::Closed, true),
-            Closure::EndOfFile => self.close(now, id, Reason::Closed, native),
+            Closure::EndOfFile if is_online => {
+                let cause = "the connection was closed without a TLS shutdown";
+                self.close(now, id, Reason::Failed(cause.to_owned()), false);
+            }
+            Closure::EndOfFile => self.close(now, id, Reason::Closed, false),
             Closure::Failed(error) => self.close(now, id, Reason::Failed(error), false),
         }
     }

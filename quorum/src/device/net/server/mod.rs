@@ -4,8 +4,8 @@
 //! present the certificate that is enrolled for its cluster's name.
 //!
 //! The votes go to a ring only when no node can still count them in another ring. A node stops counting them when it
-//! acknowledges their withdrawal, when it closes its connection, or when its lease expires. A connection that merely
-//! breaks proves nothing, and neither does a restart of the server: the lease has to expire then.
+//! acknowledges their withdrawal, when it ends its TLS session, or when its lease expires. The end of a TCP connection
+//! proves nothing, and neither does a restart of the server: the lease has to expire then.
 
 mod cluster;
 mod connection;

@@ -191,7 +191,8 @@ fn the_survivor_waits_as_long_as_the_other_node_may_count_the_vote() {
     for (native, closure, seconds) in [
         (true, None, 12),
         (true, reset(), 12),
-        (true, Some(Closure::EndOfFile), 0),
+        (true, Some(Closure::EndOfFile), 12),
+        (true, Some(Closure::Notified), 0),
         (false, None, 20),
         (false, reset(), 20),
         (false, Some(Closure::EndOfFile), 20),
@@ -256,7 +257,7 @@ fn a_conflicting_node_is_refused_and_disturbs_nobody() {
         [Complaint::DuplicateNode, Complaint::AlgorithmDiffers].map(Reason::Refused)
     );
     assert_eq!(h.vote(first), Some(true));
-    h.feed(first, Input::Closed(Closure::EndOfFile));
+    h.feed(first, Input::Closed(Closure::Notified));
     let changed = h.connect("lab", 2, &[2]);
     assert_eq!(h.vote(changed), Some(true));
 }
