@@ -534,6 +534,7 @@ impl Driver {
             }
             _ => None,
         };
+        line.environment.push((watch::TAG_VARIABLE.into(), tag.map(|tag| tag.to_string().into())));
         let now = self.began.elapsed();
         self.processes.spawn(now, invocation.run, standard, &line, user, tag)
     }

@@ -143,6 +143,28 @@ fn a_daemon_without_a_pid_file_is_found_also_by_the_next_executor() {
 }
 
 #[test]
+#[ignore = "needs root"]
+fn a_real_time_daemon_is_watched_and_its_worker_is_not() {
+    needs("root", rustix::process::geteuid().is_root());
+    let mut rig = Rig::new();
+    // The journal's path gives this executor tags of its own.
+    let config = DriverConfig {
+        paths: AgentPaths::below(manifest("tests/agents")),
+        journal: Some(rig.scratch.path().join("journal")),
+        ..DriverConfig::default()
+    };
+    rig.driver = Driver::new(config).unwrap();
+    rig.register("r", "ocf:test:Daemon");
+    rig.run_expect("r_start_0", &[("dir", &rig.dir()), ("wrapper", "chrt -r 1")], "OK/Done");
+    let _daemon = Started(rig.pid("pid"));
+    rig.watch(&[("dir", &rig.dir())]);
+    rig.signal("worker", Signal::KILL);
+    rig.expect_no_monitor();
+    rig.signal("pid", Signal::KILL);
+    rig.expect(MONITOR, "Not running/Done");
+}
+
+#[test]
 #[ignore = "needs root and Debian's resource agents"]
 fn an_address_is_watched_and_others_are_not() {
     if !is_on_machine(Kind::Light) {

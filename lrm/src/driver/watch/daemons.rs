@@ -4,10 +4,12 @@
 //! is used because nothing resets it on the way: `setsid` and double forks cut a daemon's ancestry, `su` resets its
 //! resource limits and environment, and nginx and PostgreSQL overwrite their environment with a process title. If two
 //! resources get the same value, the cost is a superfluous monitor.
+//!
+//! Recent kernels set the timer slack of a real-time process to 0, so the tag is in the agent's environment too.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io;
+use std::io::{self, Read};
 use std::ops::Range;
 
 use crate::digest::md5_hex;
@@ -19,6 +21,9 @@ use crate::operation::ResourceId;
 const TAGS: Range<u32> = 50_001..100_000;
 /// Daemons that are watched for one resource, newest first.
 const MAX_DAEMONS: usize = 8;
+pub(in crate::driver) const TAG_VARIABLE: &str = "UNDERSTUDY_WATCH_TAG";
+/// Bytes that are read of a process's environment.
+const ENVIRONMENT_LIMIT: u64 = 1024 * 1024;
 
 /// A timer slack in nanoseconds.
 pub(super) type Tag = u32;
@@ -50,7 +55,11 @@ pub(super) fn scan() -> io::Result<BTreeMap<Tag, Vec<i32>>> {
         match fs::read_to_string(format!("/proc/{pid}/timerslack_ns")) {
             Ok(text) => {
                 readable = true;
-                let tag = text.trim().parse().ok().filter(|tag| TAGS.contains(tag));
+                let tag = match text.trim().parse::<Tag>().ok() {
+                    Some(0) => tag_in_environment(pid),
+                    slack => slack,
+                };
+                let tag = tag.filter(|tag| TAGS.contains(tag));
                 tagged.extend(tag.and_then(|tag| Some((pid, (tag, Stat::of(pid)?)))));
             }
             Err(error) => denied |= error.kind() == io::ErrorKind::PermissionDenied,
@@ -73,4 +82,12 @@ pub(super) fn scan() -> io::Result<BTreeMap<Tag, Vec<i32>>> {
         }
     }
     Ok(by_tag)
+}
+
+fn tag_in_environment(pid: u32) -> Option<Tag> {
+    let mut bytes = Vec::new();
+    let file = fs::File::open(format!("/proc/{pid}/environ")).ok()?;
+    file.take(ENVIRONMENT_LIMIT).read_to_end(&mut bytes).ok()?;
+    let text = String::from_utf8_lossy(&bytes);
+    text.split('\0').find_map(|it| it.strip_prefix(TAG_VARIABLE)?.strip_prefix('=')?.parse().ok())
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use mio::{Registry, Token, Waker};
 
-pub(super) use self::daemons::Tags;
+pub(super) use self::daemons::{TAG_VARIABLE, Tags};
 use self::inspector::Inspector;
 use self::pidfds::Pidfds;
 use self::survey::{Answer, Question};
