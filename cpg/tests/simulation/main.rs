@@ -82,8 +82,8 @@ fn lasting_partial_connectivity_leaves_a_stable_ring() {
 fn a_quiet_cluster_keeps_its_ring_and_retransmits_nothing() {
     let mut world = World::new(Scenario::quiet(3, 3));
     world.run().unwrap_or_else(|violation| panic!("{violation}"));
-    assert_eq!(world.retransmissions(), 0, "spec 70 §20.4, A2");
-    assert!(world.rings_at_most(3), "a ring was left without a reason (spec 70 §18, M6)");
+    assert_eq!(world.retransmissions(), 0, "a network without loss needs no retransmission");
+    assert!(world.rings_at_most(3), "the membership changed without a fault");
 }
 
 #[test]
