@@ -12,6 +12,7 @@
 
 mod dependencies;
 mod limits;
+mod links;
 mod pages;
 mod terminal;
 
