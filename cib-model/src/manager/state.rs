@@ -136,6 +136,16 @@ impl<H: Host> Manager<H> {
         }
     }
 
+    /// A copy of the CIB with only its configuration section. It does not decompress the operation history.
+    #[doc(hidden)]
+    pub fn configuration(&self) -> Document {
+        let mut copy = Document::new("cib");
+        if let Some(configuration) = self.document.root().child("configuration") {
+            copy.copy_subtree(copy.root_id(), configuration);
+        }
+        copy
+    }
+
     /// This node's replica of the CIB. Above [`Settings::pack_above`] nodes, the first call after a change makes a copy.
     pub fn document(&self) -> &Document {
         if self.document.has_packed() {

@@ -29,7 +29,6 @@ use cluster_mailbox::{
     NodeId, Now, Outputs, Room, Stable, Subsystem,
 };
 
-use self::agents::AgentWrite;
 use self::backlog::Backlog;
 use crate::fencer::WatchdogCheck;
 
@@ -66,7 +65,7 @@ impl CibManager {
         CibManager { me, manager, store, backlog: Backlog::default() }
     }
 
-    /// This node's replica of the CIB.
+    /// This node's replica of the CIB. In a large cluster, the first call after a change decompresses all history.
     pub fn document(&self) -> &Document {
         self.manager.document()
     }
@@ -110,10 +109,12 @@ impl CibManager {
         let backlog = self.backlog.take().into_iter();
         for input in backlog.map(|(from, change)| Input::Delivered(from, change)).chain([input]) {
             let author = audit::author(&input);
-            let by_agent =
-                author.as_ref().and_then(|it| AgentWrite::begin(it, self.me, self.document()));
+            let by_agent = author.as_ref().is_some_and(|it| agents::is_local_agent(it, self.me));
+            let before = by_agent.then(|| self.manager.configuration());
             self.manager.handle(now, input);
-            if let Some(request) = by_agent.and_then(|write| write.record(self.document())) {
+            if let Some(request) =
+                before.and_then(|it| agents::record(&it, &self.manager.configuration()))
+            {
                 self.manager.handle(
                     now,
                     Input::Request(Address { node: self.me, room: Room::Cib }, request),
