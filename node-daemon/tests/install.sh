@@ -52,7 +52,8 @@ if [ ! -x "$classic/corosync-qdevice" ]; then
     rm -r "$scratch"
 fi
 # The lab's machines install these themselves, and cannot reach a mirror.
-for package in corosync-qdevice crmsh openssh-server pacemaker-resource-agents resource-agents-paf sbd; do
+for package in corosync corosync-qdevice crmsh openssh-server pacemaker pacemaker-common \
+    pacemaker-resource-agents resource-agents-paf sbd; do
     [ ! -e "$classic/$package.deb" ] || continue
     (cd "$classic" && apt-get download -qq "$package" 2>/dev/null && mv "$package"_*.deb "$package.deb")
 done

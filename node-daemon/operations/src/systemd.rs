@@ -12,6 +12,8 @@ pub const MESSAGING_UNIT: &str = "understudy-messaging.service";
 pub const REMOTE_UNIT: &str = "understudy-remote.service";
 /// The unit of the quorum-device server.
 pub const ARBITER_UNIT: &str = "understudy-arbiter.service";
+/// The transient unit of the listener for joins.
+pub const JOIN_UNIT: &str = "understudy-join.service";
 
 /// Whether systemd manages this system, which it does not in a chroot or most containers.
 pub fn is_booted() -> bool {

@@ -6,6 +6,7 @@ mod setup;
 
 mod adopt;
 mod arbiter;
+mod dpkg;
 mod drill;
 mod nodes;
 mod package;

@@ -1,5 +1,6 @@
 //! Boots machines, and installs and configures a stack on them.
 
+use std::path::Path;
 use std::process::Command;
 
 use cluster_lab::{CorosyncConf, Lab, Machine, Outcome, UNPACKED, cib};
@@ -21,11 +22,16 @@ pub fn unpack(machines: &[Machine], package: &str) {
     run_on_all(machines, &format!("{archive} | tar -xC / --keep-directory-symlink"));
 }
 
+/// Builds a package in `target/debian`, with the scripts of the `node-daemon` folder at `source`.
+pub fn build_package(source: &str, binary: &str, target: &Path) {
+    let mut build = Command::new(format!("{source}/debian/package"));
+    build.env("CARGO_TARGET_DIR", target).env("DPKG_DEB_COMPRESSOR_TYPE", "none");
+    Outcome::of(build.arg(binary)).unwrap();
+}
+
 /// Builds the package in `/share/debian`, and lets the machines' apt work unattended and without a mirror.
 pub fn provide_package(lab: &Lab) {
-    let mut build = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/debian/package"));
-    build.env("CARGO_TARGET_DIR", lab.folder()).env("DPKG_DEB_COMPRESSOR_TYPE", "none");
-    Outcome::of(build.arg(BINARY)).unwrap();
+    build_package(env!("CARGO_MANIFEST_DIR"), BINARY, lab.folder());
     run_on_all(
         &lab.machines(),
         "rm -rf /etc/apt/sources.list* /etc/apt/apt.conf.d/* /var/lib/man-db/auto-update /usr/sbin/policy-rc.d

@@ -36,6 +36,9 @@ pub struct Arguments {
     /// With --only names: leave the names to Pacemaker if this host may be using it, as a full install does
     #[arg(long, requires = "only", conflicts_with = "remove")]
     keep_stack: bool,
+    /// For the scripts of a package: do everything but write or delete the package's own files
+    #[arg(long, conflicts_with = "only")]
+    packaged: bool,
     /// Show the changes without making them
     #[arg(long)]
     dry_run: bool,
@@ -58,14 +61,14 @@ enum Part {
 
 /// Installs or removes; `program` is the command line of this program, and `links` are its other names.
 pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCode {
-    let Arguments { ref root, only, keep_stack, dry_run, remove } = *arguments;
+    let Arguments { ref root, only, keep_stack, packaged, dry_run, remove } = *arguments;
     let only = only.map(|part| match part {
         Part::Node => install::Part::Node,
         Part::Commands => install::Part::Commands,
         Part::Names => install::Part::Names,
         Part::Remote => install::Part::Remote,
     });
-    let options = Options { root, only, keep_stack, dry_run, remove };
+    let options = Options { root, only, keep_stack, packaged, dry_run, remove };
     let execute = || -> Result<Outcome, Box<dyn Error>> {
         Ok(install::install(&options, &commands(program, links)?, &mut print_event)?)
     };
@@ -142,10 +145,10 @@ fn print_outcome(arguments: &Arguments, outcome: &Outcome) {
             println!("    {}", path.display());
         }
     }
-    // A package installs the commands by themselves, and more after them.
     let more = matches!(arguments.only, Some(Part::Commands | Part::Remote));
     if more
         || arguments.keep_stack
+        || arguments.packaged
         || arguments.remove
         || arguments.dry_run
         || arguments.root != Path::new("/")

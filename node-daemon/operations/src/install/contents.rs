@@ -18,13 +18,15 @@ pub const CLUSTER_ALIASES: [(&str, &str); 2] =
 pub const REMOTE_ALIAS: (&str, &str) = ("pacemaker_remote.service", REMOTE_UNIT);
 /// Where earlier releases put the aliases, both for [`UNIT`].
 pub const FORMER_ALIASES: &str = "/usr/local/lib/systemd/system";
-const UNITS: &str = "/usr/lib/systemd/system";
+pub const UNITS: &str = "/usr/lib/systemd/system";
 /// Where `pcs` and `crmsh` ask Pacemaker's daemons for their options: on Debian, and elsewhere.
 const DAEMONS: [&str; 2] = ["/usr/lib/pacemaker", "/usr/libexec/pacemaker"];
 /// The path that sbd expects in `/proc/PID/exe` of the remote daemon.
 const REMOTE_DAEMON: &str = "pacemaker-remoted";
 /// Keeps corosync-qdevice from starting beside the node's own client.
 const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
+/// Protects a node from Debian's corosync and pacemaker packages.
+pub const DPKG_HOOK: &str = "/usr/libexec/understudy/dpkg-hook";
 /// Marker in every installed text file, which identifies the file as ours.
 pub const MARK: &str = "Understudy";
 
@@ -116,10 +118,17 @@ fn node(is_debian: bool) -> Vec<Item> {
     ];
     if is_debian {
         let hook = Content::Script(include_bytes!("../../../system/dpkg-hook"));
+        let wrapper = Content::Script(include_bytes!("../../../system/deb-systemd-wrapper"));
+        let rm = Content::Script(include_bytes!("../../../system/postrm-rm"));
+        let renew_links = include_bytes!("../../../system/renew-links.conf");
         let dpkg = text(include_bytes!("../../../system/dpkg.cfg"));
         let needrestart = text(include_bytes!("../../../system/needrestart.conf"));
         items.extend([
-            item(PROGRAM, "/usr/libexec/understudy/dpkg-hook", hook),
+            item(PROGRAM, "/usr/libexec/understudy/deb-systemd-wrapper", wrapper),
+            item(PROGRAM, "/usr/libexec/understudy/postrm/rm", rm),
+            item(PROGRAM, DPKG_HOOK, hook),
+            unit("understudy.service.d/renew-links.conf", renew_links),
+            unit("understudy-remote.service.d/renew-links.conf", renew_links),
             item(PROGRAM, "/etc/dpkg/dpkg.cfg.d/understudy", dpkg),
             item(PROGRAM, "/etc/needrestart/conf.d/understudy.conf", needrestart),
         ]);

@@ -1,7 +1,7 @@
 //! Installs or removes the binary and its supporting files.
 //!
-//! Files of other packages are never touched: installed Pacemaker and corosync CLI tools stay, and work with this node
-//! too. Configuration, keys and the state directory are never written.
+//! Files of other packages are not replaced: installed Pacemaker and corosync CLI tools stay, and work with this node
+//! too. Configuration, keys and the state directory are never written. On Debian, the dpkg hook adds diversions.
 
 mod contents;
 mod files;
@@ -9,14 +9,18 @@ mod names;
 mod stand_ins;
 
 use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
 use std::{fs, io};
 
 use cluster_input::FileError;
 
 pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
-use self::contents::{Content, Item};
+use self::contents::{Content, DPKG_HOOK, Item, UNITS};
 use self::files::Found;
-use crate::systemd::{self, ARBITER_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
+use crate::systemd::{self, ARBITER_UNIT, JOIN_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
+
+/// The copy that [`DPKG_HOOK`] makes of itself once it has something to undo.
+const ACTIVE_DPKG_HOOK: &str = "/var/lib/understudy-dpkg/hook";
 
 #[derive(Debug, Clone, Copy)]
 pub struct Options<'o> {
@@ -25,6 +29,8 @@ pub struct Options<'o> {
     pub only: Option<Part>,
     /// Leave the unit names to Pacemaker if this host may be using it. A full install always does.
     pub keep_stack: bool,
+    /// A package manager installs and removes the files of [`Part::Node`].
+    pub packaged: bool,
     pub dry_run: bool,
     pub remove: bool,
 }
@@ -51,6 +57,8 @@ pub enum Error {
         "{ARBITER_UNIT} is running; stop it first, which takes its vote from every cluster: systemctl disable --now {ARBITER_UNIT}"
     )]
     ArbiterRunning,
+    #[error("the dpkg hook failed ({0})")]
+    DpkgHook(ExitStatus),
     #[error(transparent)]
     File(#[from] FileError),
     #[error(transparent)]
@@ -74,19 +82,29 @@ pub fn install(
     let mut items = contents::all(commands, is_debian(options.root));
     items.extend(stand_ins::agents());
     items.extend(stand_ins::schemas(options.root).map_err(FileError::at(options.root))?);
+    let units = unit_names(&items);
     items.retain(|item| options.only.is_none_or(|part| part.includes(item.part)));
+    items.retain(|item| !options.packaged || item.part != Part::Node);
     if options.root != Path::new("/") {
         return apply(options, &items);
     }
     let changes_units = items.iter().any(|item| matches!(item.part, Part::Node | Part::Names));
+    let changes_node = !options.dry_run && options.only.is_none_or(|part| part == Part::Node);
     if options.remove {
         prepare_removal(changes_units && !options.dry_run)?;
+        if changes_node {
+            run_dpkg_hook(ACTIVE_DPKG_HOOK, "undo")?;
+            stop_and_disable(&units)?;
+        }
     } else if items.iter().any(|item| item.part == Part::Names) {
         let keep_stack = options.keep_stack || options.only.is_none();
         let taken = names::take(keep_stack, options.dry_run, on_event)?;
         items.retain(|item| item.part != Part::Names || taken.contains(&item.command.as_str()));
     }
     let outcome = apply(options, &items)?;
+    if changes_node && !options.remove {
+        run_dpkg_hook(DPKG_HOOK, "after")?;
+    }
     if changes_units && !options.dry_run && systemd::is_booted() {
         systemd::run(&["daemon-reload"])?;
         // A node that was started as a single unit goes on. This keeps corosync.service active for it, as `pcs` and
@@ -117,6 +135,39 @@ fn prepare_removal(removes_units: bool) -> Result<(), Error> {
         systemd::run(&["stop", MESSAGING_UNIT])?;
     }
     Ok(())
+}
+
+/// The units among `items` that are on this system.
+fn unit_names(items: &[Item]) -> Vec<String> {
+    let is_unit = |path: &&PathBuf| path.parent() == Some(Path::new(UNITS)) && path.exists();
+    let paths = items.iter().map(|item| &item.path).filter(is_unit);
+    paths.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned())).collect()
+}
+
+/// Also stops the listener for joins, which has no unit file.
+fn stop_and_disable(units: &[String]) -> io::Result<()> {
+    let units = Vec::from_iter(units.iter().map(String::as_str));
+    // In reverse, so that a timer stops before its service.
+    for unit in units.iter().rev().chain([&JOIN_UNIT]).filter(|unit| systemd::runs(unit)) {
+        systemd::run(&["stop", unit])?;
+    }
+    if units.is_empty() {
+        return Ok(());
+    }
+    match systemd::run(&[&["disable", "--no-reload"], &units[..]].concat()) {
+        // This system has no systemd.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
+    }
+}
+
+fn run_dpkg_hook(hook: &str, action: &str) -> Result<(), Error> {
+    let hook = Path::new(hook);
+    if !hook.exists() {
+        return Ok(());
+    }
+    let status = Command::new("sh").arg(hook).arg(action).status().map_err(FileError::at(hook))?;
+    if status.success() { Ok(()) } else { Err(Error::DpkgHook(status)) }
 }
 
 fn apply(options: &Options, items: &[Item]) -> Result<Outcome, Error> {
@@ -165,7 +216,8 @@ mod tests {
     }
 
     fn with(root: &Path, remove: bool, dry_run: bool) -> Outcome {
-        let options = Options { root, only: None, keep_stack: false, dry_run, remove };
+        let options =
+            Options { root, only: None, keep_stack: false, packaged: false, dry_run, remove };
         install(&options, &commands(), &mut drop).unwrap()
     }
 

@@ -20,12 +20,10 @@ use crate::calls::{Call, CallError, Here};
 use crate::join::messages::PROMPT;
 use crate::setup::files::at;
 use crate::setup::{FileError, runner, wait_for};
-use crate::systemd;
+use crate::systemd::{self, JOIN_UNIT};
 
 pub const DEFAULT_LIFETIME: Duration = Duration::from_secs(30 * 60);
 pub const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
-/// The transient unit of the listener.
-const UNIT: &str = "understudy-join.service";
 /// A listener that was just exiting may have made a new one exit too, so another is started after this time.
 const RESTART: Duration = Duration::from_secs(2);
 
@@ -92,7 +90,7 @@ impl Member {
             answer
         });
         let log = match has_systemd {
-            true => format!("`journalctl -u {UNIT}`"),
+            true => format!("`journalctl -u {JOIN_UNIT}`"),
             false => log_file(state).display().to_string(),
         };
         answer.ok_or(failure.unwrap_or(Error::NoListener { log }))?.map_err(Error::Refused)
@@ -111,7 +109,7 @@ fn start(state: &Path, has_systemd: bool) -> Result<(), Error> {
         return runner::detach(&arguments, &log_file(state)).map(drop).map_err(Error::File);
     }
     let mut command = Command::new("systemd-run");
-    command.args(["--quiet", "--collect", "--unit", UNIT]);
+    command.args(["--quiet", "--collect", "--unit", JOIN_UNIT]);
     command.args(["--description", "Understudy listener for joins"]);
     let output = command.arg(runner::own_path()?).args(arguments).output();
     match output.map_err(Error::Systemd)? {

@@ -1,9 +1,6 @@
 //! A node as its two systemd units run it, sbd beside it, and the Debian package.
 
-use std::path::Path;
-use std::process::Command;
-
-use cluster_lab::{Cluster, Daemon, Kind, Lab, Machine, Outcome, TIMEOUT, UNPACKED, wait_until};
+use cluster_lab::{Cluster, Daemon, Lab, Machine, TIMEOUT, UNPACKED, wait_until};
 
 use super::{machines, refusal, start_messaging, stop, wait_for_output};
 use crate::PROGRAM;
@@ -88,20 +85,6 @@ fn diskless_sbd_triggers_the_start_and_sees_a_clean_shutdown() {
     watcher.wait(TIMEOUT);
     let trace = watcher.log();
     assert!(trace.contains("exited with 30"), "30 stands for a clean shutdown: {trace}");
-}
-
-#[test]
-#[ignore = "needs Debian's corosync and pacemaker packages, and namespaces"]
-fn packages_neither_switch_nor_stop_a_node_nor_delete_its_configuration() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let lab = Lab::default();
-    let mut build = Command::new(source.join("debian/package"));
-    build.env("CARGO_TARGET_DIR", lab.folder()).env("DPKG_DEB_COMPRESSOR_TYPE", "none");
-    Outcome::of(build.arg(PROGRAM)).unwrap();
-    let built = std::fs::read_dir(lab.folder().join("debian")).unwrap();
-    let package = built.map(|entry| entry.unwrap().path()).find(|path| path.is_file()).unwrap();
-    let script = source.join("tests/node/programs/package.sh");
-    Outcome::of(lab.add("host", Kind::Light).command(script).arg(package)).unwrap();
 }
 
 #[test]
