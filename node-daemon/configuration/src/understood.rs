@@ -19,6 +19,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 pub const VARIABLE: &str = "UNDERSTUDY_CLIENTS";
 /// Schema of a new CIB unless another one is asked for.
 pub const USUAL_SCHEMA: &str = "pacemaker-3.9";
+/// The feature set of Pacemaker 3.0.0, which the tools of every 3.x release accept.
+const PACEMAKER_3: &str = "3.20.0";
 /// How long `cibadmin` may take.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Most bytes of an empty CIB.
@@ -41,7 +43,7 @@ impl Default for Understood {
 }
 
 impl Understood {
-    /// The versions that the installed CLI tools support, capped at the daemon's own. Detected once and cached.
+    /// The versions that the installed CLI tools support, capped at Pacemaker 3.0.0's. Detected once and cached.
     pub fn here() -> &'static Understood {
         static HERE: OnceLock<Understood> = OnceLock::new();
         HERE.get_or_init(|| match std::env::var(VARIABLE) {
@@ -49,8 +51,14 @@ impl Understood {
                 log::warn!("ignoring invalid {VARIABLE} '{text}': expected a feature set and a schema, such as '{FEATURE_SET} {USUAL_SCHEMA}'");
                 Understood::default()
             }),
-            _ => Understood::by("cibadmin").unwrap_or_default(),
+            _ => Understood::by("cibadmin").unwrap_or_default().for_later_tools(),
         })
+    }
+
+    /// Tools of any Pacemaker 3 may be installed while the node runs.
+    fn for_later_tools(self) -> Understood {
+        let feature_set = Version(&self.feature_set).min(Version(PACEMAKER_3)).0.to_owned();
+        Understood { feature_set, ..self }
     }
 
     fn parse(text: &str) -> Option<Understood> {
