@@ -61,10 +61,12 @@ impl Attributes {
         client: &str,
         name: &str,
         node: Option<&str>,
-    ) -> Result<Vec<(String, String)>> {
+    ) -> Result<Vec<(String, Option<String>)>> {
         let fields = [("task", Some("query")), ("attr_name", Some(name)), ("attr_host", node)];
         let answer = self.submit(client, &fields)?;
-        Ok(values(&answer).map(|(node, value)| (node.to_owned(), value.to_owned())).collect())
+        Ok(entries(&answer)
+            .map(|(node, value)| (node.to_owned(), value.map(str::to_owned)))
+            .collect())
     }
 
     pub(crate) fn update(&mut self, client: &str, update: &Update<'_>) -> Result<()> {
@@ -180,7 +182,11 @@ pub fn request<'f>(fields: impl IntoIterator<Item = (&'f str, Option<&'f str>)>)
 
 /// The node names and values in the answer to a query.
 pub fn values(answer: &Document) -> impl Iterator<Item = (&str, &str)> {
-    answer.root().children_named("node").filter_map(|node| {
-        Some((node.attribute("attr_host").unwrap_or_default(), node.attribute("attr_value")?))
-    })
+    entries(answer).filter_map(|(node, value)| Some((node, value?)))
+}
+
+fn entries(answer: &Document) -> impl Iterator<Item = (&str, Option<&str>)> {
+    let nodes = answer.root().children_named("node");
+    nodes
+        .map(|node| (node.attribute("attr_host").unwrap_or_default(), node.attribute("attr_value")))
 }

@@ -80,6 +80,7 @@ pub struct Cib {
     client: Client,
     call: u32,
     user: Option<String>,
+    as_2_1: bool,
 }
 
 fn command(attributes: &[(&str, &str)]) -> Document {
@@ -102,7 +103,7 @@ impl Cib {
         let reply = client.ask(&register.root().to_xml_compact(), TIMEOUT)?;
         let reply = Document::parse(&reply).map_err(|_| CibError::Senseless)?;
         match reply.root().attribute("cib_clientid") {
-            Some(_) => Ok(Cib { client, call: 1, user: None }),
+            Some(_) => Ok(Cib { client, call: 1, user: None, as_2_1: false }),
             None => Err(CibError::Senseless),
         }
     }
@@ -110,6 +111,12 @@ impl Cib {
     /// Makes requests on a user's behalf; only root and the cluster's user may.
     pub fn act_for(&mut self, user: Option<&str>) {
         self.user = user.map(str::to_owned);
+    }
+
+    /// Asks the node to convert the CIB as it does for clients of Pacemaker 2.1.
+    #[doc(hidden)]
+    pub fn use_dialect_2_1(&mut self) {
+        self.as_2_1 = true;
     }
 
     /// Sends a request and returns its output.
@@ -151,6 +158,9 @@ impl Cib {
         }
         if let Some(user) = &self.user {
             command.set_attribute(root, "cib_user", user);
+        }
+        if self.as_2_1 {
+            command.set_attribute(root, "cib_dialect", "2.1");
         }
         command.set_attribute(root, "cib_callid", &self.call.to_string());
         command.set_attribute(root, "cib_callopt", &options.to_string());

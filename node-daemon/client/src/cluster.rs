@@ -284,6 +284,17 @@ impl Cluster {
     /// means the local node.
     #[doc(hidden)]
     pub fn query_transient(&self, name: &str, node: Option<&str>) -> Result<Vec<(String, String)>> {
+        let entries = self.transient_entries(name, node)?.into_iter();
+        Ok(entries.filter_map(|(node, value)| Some((node, value?))).collect())
+    }
+
+    /// As `query_transient`, and with the nodes on which the attribute has no value.
+    #[doc(hidden)]
+    pub fn transient_entries(
+        &self,
+        name: &str,
+        node: Option<&str>,
+    ) -> Result<Vec<(String, Option<String>)>> {
         self.connect_attributes()?.query(&self.name, name, node)
     }
 

@@ -52,6 +52,8 @@ pub mod keys;
 
 pub mod orders;
 
+pub mod dialect;
+
 pub mod directories;
 
 pub mod drift;

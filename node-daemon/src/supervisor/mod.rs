@@ -170,6 +170,7 @@ fn run_logged(command: &RunCommand) -> ExitCode {
     let ended = if arguments.messaging_only {
         ring_alone::run(&node, command.wait_for_node)
     } else {
+        cluster_configuration::dialect::initialize(&node.state);
         run_node(node.clone(), arguments)
     };
     match ended {

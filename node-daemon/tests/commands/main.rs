@@ -174,6 +174,11 @@ fn a_report_has_everything_but_passwords() {
 }
 
 #[test]
+fn the_calls_of_third_party_scripts_are_answered_as_by_pacemaker_2_1() {
+    check_live("live_scripts.session");
+}
+
+#[test]
 fn fencing_by_hand_on_a_live_node() {
     check_live("live_fencing.session");
 }

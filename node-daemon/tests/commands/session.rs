@@ -9,10 +9,11 @@ use regex::Regex;
 
 use super::live::LiveNode;
 
-const TOOLS: [&str; 22] = [
+const TOOLS: [&str; 23] = [
     "attrd_updater",
     "cibadmin",
     "cibsecret",
+    "corosync-cmapctl",
     "crm_attribute",
     "crm_diff",
     "crm_error",
@@ -33,6 +34,10 @@ const TOOLS: [&str; 22] = [
     "pacemakerd",
     "stonith_admin",
 ];
+
+/// Runs before each command. A session may write variables to `environment`. `eventually` repeats a command until it
+/// succeeds, and prints the last output.
+const PRELUDE: &str = r#"[ ! -e environment ] || . ./environment; eventually() { for _ in $(seq 600); do eval "$1" >last 2>/dev/null && cat last && return; sleep .1; done; false; }; "#;
 
 /// How the classic tool compares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,7 +198,7 @@ impl Workplace {
             }
         };
         let output = process
-            .args(["-c", &command.line])
+            .args(["-c", &format!("{PRELUDE}{}", command.line)])
             .current_dir(&self.directory)
             .env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", self.tools.display()))
             .envs([("TZ", "UTC"), ("LC_ALL", "C.UTF-8")])

@@ -6,6 +6,7 @@ use cib_model::Document;
 use clap::{ArgMatches, Command};
 use cluster_client::Error;
 use cluster_client::attributes::{Task, Update};
+use cluster_configuration::dialect;
 
 use super::commands::{flag, given, last_given, long_value, text, tool, value};
 use super::output::Output;
@@ -86,7 +87,7 @@ fn execute(matches: &ArgMatches, command: &str, out: &mut Output) -> u8 {
     let value = has_value.then(|| text(matches, command)).flatten();
     let done = if command == "query" {
         let node = node.as_deref().or(Some("localhost")).filter(|_| !given(matches, "all"));
-        cluster.query_transient(name, node).map(|values| print(name, &values, out))
+        cluster.transient_entries(name, node).map(|values| print(name, values, out))
     } else {
         let update = Update {
             task: match command {
@@ -115,8 +116,10 @@ fn execute(matches: &ArgMatches, command: &str, out: &mut Output) -> u8 {
     })
 }
 
-fn print(name: &str, values: &[(String, String)], out: &mut Output) -> u8 {
-    for (host, value) in values {
+fn print(name: &str, mut values: Vec<(String, Option<String>)>, out: &mut Output) -> u8 {
+    values.retain(|(_, value)| value.is_some() || dialect::is_2_1());
+    for (host, value) in &values {
+        let value = value.as_deref().unwrap_or_default();
         out.line(format!("name=\"{name}\" host=\"{host}\" value=\"{value}\""));
         let mut element = Document::new("attribute");
         let root = element.root_id();

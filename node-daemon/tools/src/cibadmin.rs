@@ -7,6 +7,7 @@ use cib_model::operation::{CallOptions, Operation, SECTIONS, empty_cib};
 use cib_model::schema::Schema;
 use cib_model::{Document, digest};
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_configuration::dialect;
 
 use super::access_view::{View, show};
 use super::commands::{flag, given, last_given, long_flag, long_value, text, tool, value};
@@ -226,6 +227,11 @@ fn call(
         }
     };
     source.act_for(text(matches, "user"));
+    if let Source::Live(cib) = &mut source
+        && dialect::is_2_1()
+    {
+        cib.use_dialect_2_1();
+    }
     let result = source.call(operation, &Call { section, options, data });
     let code = report(command, result, out);
     if let Err(error) = source.close() {

@@ -7,6 +7,7 @@ use cib_model::Document;
 use clap::{ArgMatches, Command};
 use cluster_client::controller::{Request, payload};
 use cluster_client::{ClientError, Place};
+use cluster_configuration::dialect;
 use cluster_operations::ring::removal;
 
 use super::commands::{flag, given, last_given, text, tool, value};
@@ -14,6 +15,9 @@ use super::exit;
 use super::local_node;
 use super::output::Output;
 use super::source::Source;
+
+/// The exit status of Pacemaker 2.1 for `--quorum` without quorum.
+const NO_QUORUM: u8 = 106;
 
 const COMMANDS: [&str; 7] =
     ["name", "cluster-id", "quorum", "list", "partition", "name-for-id", "remove"];
@@ -120,7 +124,11 @@ fn info(command: &str, answer: &Document, out: &mut Output) -> u8 {
     match shown {
         Some(shown) => {
             out.line(shown);
-            exit::OK
+            if (command, shown) == ("quorum", "0") && dialect::is_2_1() {
+                NO_QUORUM
+            } else {
+                exit::OK
+            }
         }
         None => {
             out.error("Node is not known to cluster");

@@ -5,13 +5,18 @@ use std::path::Path;
 
 use cib_model::scalar::parse_boolean;
 use cib_model::{Document, Element, schema};
-use cluster_configuration::{NodeSettings, directories};
+use cluster_configuration::{NodeSettings, dialect, directories};
 
 use super::{Environment, Findings};
 
 pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &mut Findings) {
     let path = path(node);
-    let cib = match read(&path) {
+    let cib = read(&path);
+    let is_used = |agent: &str| {
+        cib.iter().flatten().flat_map(configuration).any(|it| it.attribute("type") == Some(agent))
+    };
+    dialect::check(node, is_used, findings);
+    let cib = match cib {
         Ok(Some(cib)) => cib,
         Ok(None) => return,
         Err(error) => {

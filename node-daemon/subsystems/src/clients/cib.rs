@@ -11,7 +11,7 @@ use cluster_mailbox::{
     SharedDocument, SharedPatch, UpdateOrigin,
 };
 
-use super::legacy::for_old_clients;
+use super::legacy::{for_old_clients, from_old_client};
 use super::session::{Session, SessionId};
 use super::subscriptions::Subscriber;
 use super::tag::Tag;
@@ -38,6 +38,8 @@ pub(super) struct Call {
     id: Option<String>,
     options_text: Option<String>,
     options: u32,
+    /// The generation of clients whose form of the CIB applies. Our `cibadmin` may ask for the old one in new frames.
+    layout: Layout,
     /// Why it is refused, for those who can read it.
     reason: Option<String>,
     /// An XPath, if the paths of what it selects are wanted in place of the elements.
@@ -47,7 +49,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    fn read(root: Element<'_>) -> Call {
+    fn read(root: Element<'_>, layout: Layout) -> Call {
         let text = |name| root.attribute(name).map(str::to_owned);
         let options_text = text("cib_callopt");
         let options = options_text.as_deref().and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -58,6 +60,7 @@ impl Call {
             id: text("cib_callid"),
             options,
             options_text,
+            layout,
             reason: None,
             addresses: text("cib_section").filter(|_| is_query && options & wanted == wanted),
             created: None,
@@ -66,7 +69,7 @@ impl Call {
 
     fn reply(&self, session: &Session, code: i32, output: Option<&Document>) -> String {
         let content = match output {
-            Some(output) => Tag::new("cib_calldata").around(&text_for(session.layout, output)),
+            Some(output) => Tag::new("cib_calldata").around(&text_for(self.layout, output)),
             None => String::new(),
         };
         Tag::new("cib-reply")
@@ -96,8 +99,11 @@ impl Clients {
         document: &Document,
         out: &mut Outputs,
     ) {
-        let root = document.root();
-        let call = Call::read(root);
+        let wants_old = document.root().attribute("cib_dialect") == Some("2.1");
+        let layout = if wants_old { Layout::Old } else { message.layout };
+        let converted = (layout == Layout::Old).then(|| from_old_client(document));
+        let root = converted.as_deref().unwrap_or(document).root();
+        let call = Call::read(root, layout);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if session.client.is_none() {
             session.client = root.attribute("cib_clientname").map(str::to_owned);
@@ -144,7 +150,7 @@ impl Clients {
         out: &mut Outputs,
     ) {
         let Some(session) = self.sessions.get(&id) else { return };
-        let asked = operation(root, &call, session.layout);
+        let asked = operation(root, &call);
         let modifies =
             !matches!(&asked, Ok(Asked::Nothing | Asked::Operation(CibOperation::Query { .. })));
         let asked = match asked {
@@ -243,7 +249,7 @@ impl Clients {
                     };
                 }
                 let created = call.created.as_deref().zip(refused);
-                let layout = question.layout;
+                let layout = call.layout;
                 let object = created.and_then(|(data, id)| replies::refused(data, &id, layout));
                 let output = object.as_ref().or(output.as_deref());
                 self.finish(session, question, &call, code, output);
@@ -277,14 +283,14 @@ pub(super) fn request(token: u64, operation: CibOperation) -> CibRequest {
 }
 
 /// Reads what a command asks for, or says with which code it is refused.
-fn operation(root: Element<'_>, call: &Call, layout: Layout) -> Result<Asked, i32> {
+fn operation(root: Element<'_>, call: &Call) -> Result<Asked, i32> {
     let (name, options) = (call.operation.as_str(), call.options);
     let data = root.child("cib_calldata").and_then(|data| data.children().next());
     let scope = match scope(root, options) {
         _ if call.addresses.is_some() => Scope::All,
         // To clients of the 2.1 series a section that does not exist is the whole CIB.
         Scope::Section(section)
-            if layout == Layout::Old
+            if call.layout == Layout::Old
                 && matches!(name, "cib_query" | "cib_delete")
                 && !SECTIONS.contains(&section.as_str())
                 && !matches!(section.as_str(), "status" | "configuration") =>

@@ -7,16 +7,51 @@ use std::borrow::Cow;
 
 use cib_model::{Document, Element, ElementId};
 
+/// Each attribute with its words for a timestamp and for 0.
+const WORDS: [[&str; 3]; 2] = [["in_ccm", "true", "false"], ["crmd", "online", "offline"]];
+
 /// The old form of a value that says since when; nothing if it is in the old form already.
 fn old_form(name: &str, value: &str) -> Option<&'static str> {
-    let since: i64 = value.parse().ok()?;
-    Some(match (name, since > 0) {
-        ("in_ccm", true) => "true",
-        ("in_ccm", false) => "false",
-        ("crmd", true) => "online",
-        ("crmd", false) => "offline",
-        _ => return None,
-    })
+    let [_, up, down] = WORDS.into_iter().find(|words| words[0] == name)?;
+    Some(if value.parse::<i64>().ok()? > 0 { up } else { down })
+}
+
+/// A request that was written for the old form, as it applies to the stored CIB.
+pub(super) fn from_old_client(request: &Document) -> Cow<'_, Document> {
+    let mut converted = Cow::Borrowed(request);
+    for element in request.elements() {
+        if let Some(xpath) = element.attribute("cib_section").and_then(matching_timestamps) {
+            converted.to_mut().set_attribute(element.id(), "cib_section", &xpath);
+        }
+        // The digest is of the old form, and could never match. The versions still detect a stale patch.
+        if element.name() == "diff" && element.child("version").is_some() {
+            converted.to_mut().remove_attribute(element.id(), "digest");
+        }
+    }
+    converted
+}
+
+/// Extends each comparison such as `@crmd='online'` in an XPath to timestamps; nothing if there is none.
+fn matching_timestamps(xpath: &str) -> Option<String> {
+    let (mut converted, mut rest) = (String::new(), xpath);
+    while let Some(start) = rest.find(['\'', '"']) {
+        let (literal, after) = rest[start + 1..].split_once(&rest[start..=start])?;
+        let original = &rest[..rest.len() - after.len()];
+        converted.push_str(comparison(&rest[..start], literal).as_deref().unwrap_or(original));
+        rest = after;
+    }
+    Some(converted + rest).filter(|converted| converted != xpath)
+}
+
+/// The replacement for an XPath's text up to and including the string literal `word`.
+fn comparison(before: &str, word: &str) -> Option<String> {
+    let left = before.trim_end().strip_suffix('=')?;
+    let (left, function) = left.strip_suffix('!').map_or((left, ""), |left| (left, "not"));
+    let (_, name) = left.trim_end().rsplit_once('@')?;
+    let [_, up, _] =
+        WORDS.into_iter().find(|words| words[0] == name && words[1..].contains(&word))?;
+    let timestamp = if word == up { ". > 0" } else { ". <= 0" };
+    Some(format!("{left}[{function}(. = '{word}' or {timestamp})]"))
 }
 
 /// A CIB, or part of one, or a patch, with these values in their old form.

@@ -1,5 +1,6 @@
 //! Programs of Debian that are written for corosync, on nodes of ours.
 
+mod dialect;
 mod quorum_device;
 mod units;
 

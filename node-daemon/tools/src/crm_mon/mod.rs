@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use cib_model::{Document, schema};
 use clap::{ArgMatches, Command};
+use cluster_configuration::dialect;
 use policy_engine::report::monitor::{Monitored, monitor_some};
 use policy_engine::report::selection::Filter;
 use policy_engine::report::status::Display;
@@ -28,6 +29,9 @@ use super::{crmadmin, exit, local_node};
 
 /// Title of the section with negative location constraints.
 const BANS: &str = "Negative Location Constraints";
+
+/// Nagios's exit status for a critical state.
+const CRITICAL: u8 = 2;
 
 /// How often to refresh when nothing changes.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -120,6 +124,11 @@ pub fn run(arguments: &[OsString]) -> u8 {
         }
     }
     let code = report(&view, &mut out).unwrap_or_else(|(text, code)| {
+        // Pacemaker 3 has no --simple-status, so 2.1 is the model in both dialects.
+        if view.one_line && view.is_live() && !dialect::is_unset_after_upgrade() {
+            out.error(format!("crm_mon: CLUSTER CRIT: {text}"));
+            return CRITICAL;
+        }
         out.error(format!("crm_mon: {text}"));
         code
     });

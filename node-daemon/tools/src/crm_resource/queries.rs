@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use cib_model::{Document, Element};
 use clap::ArgMatches;
 use cluster_client::leaves;
+use cluster_configuration::dialect;
 use policy_engine::report::digests::digests;
 use policy_engine::report::monitor::{PrimitiveLine, monitor_some};
 use policy_engine::report::selection::Filter;
@@ -154,7 +155,13 @@ fn list_operation(listed: &mut Document, history: Element<'_>, node: &str, entry
 
 /// The execution status of an operation.
 fn status_word(entry: Element<'_>) -> &'static str {
-    execution_text(entry.attribute("op-status").and_then(|code| code.parse().ok()).unwrap_or(0))
+    match entry.attribute("op-status").and_then(|code| code.parse().ok()).unwrap_or(0) {
+        -1 if dialect::is_2_1() => "pending",
+        0 if dialect::is_2_1() => "complete",
+        2 if dialect::is_2_1() => "Timed Out",
+        3 if dialect::is_2_1() => "NOT SUPPORTED",
+        status => execution_text(status),
+    }
 }
 
 fn operation(line: &str, node: &str, entry: Element<'_>) -> String {
