@@ -6,7 +6,7 @@ set -eu
 missing=
 for package in chromium iproute2 nftables util-linux postgresql resource-agents \
     corosync pacemaker pacemaker-resource-agents procps strace binutils \
-    iputils-ping systemd systemd-sysv dbus libaio1 libwrap0 openssh-client crmsh pcs; do
+    iputils-ping systemd systemd-sysv dbus libaio1 libwrap0 openssh-client crmsh pcs libxml2-utils; do
     dpkg -s "$package" >/dev/null 2>&1 || missing="$missing $package"
 done
 if [ -n "$missing" ]; then

@@ -25,6 +25,7 @@
 mod classic;
 mod fence_devices;
 mod live;
+mod metadata;
 mod monitor_daemon;
 mod names;
 mod policy;

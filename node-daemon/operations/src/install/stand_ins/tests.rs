@@ -18,6 +18,7 @@ while [ $# -gt 0 ]; do
     case $1 in
     -n) name=$2; shift ;;
     -U | -B | -v) task=set value=$2; shift ;;
+    -d) echo "$2" >"$HA_VARRUN/../delay"; shift ;;
     -D) task=delete ;;
     -Q) task=query ;;
     esac
@@ -30,6 +31,62 @@ delete) rm -f "$file" ;;
 query) [ -f "$file" ] && echo "name=\"$name\" host=\"n1\" value=\"$(cat "$file")\"" ;;
 esac
 "#;
+
+/// Records the options of a ping, answers it for hosts named `up?`, and reports 30% idle CPU time without waiting.
+const RECORDER: &str = r#"#!/bin/sh
+line=${0##*/} status=1
+case $line in
+*ping)
+    for word; do
+        case $word in
+        up?) echo "$word is alive"; status=0 ;;
+        up* | down) ;;
+        *) line="$line ${word#0}" ;;
+        esac
+    done
+    [ $status != 0 ] || echo "$line" >"$HA_VARRUN/command"
+    exit $status ;;
+sleep) case $1 in [0-9]*) ;; *) exit 1 ;; esac ;;
+top) printf '%%Cpu(s): 70.0 us,  0.0 sy,  0.0 ni, %s id,  0.0 wa\n' 30.0 30.0 ;;
+head)
+    [ "$3" = /proc/stat ] || exec /usr/bin/head "$@"
+    echo >>"$0.calls"
+    calls=$(wc -l <"$0.calls")
+    echo "cpu $((calls * 70)) 0 0 $((calls * 30)) 0 0 0 0" ;;
+esac
+"#;
+
+/// An agent, a parameter, and values between bars with which Pacemaker's agent has a usable result.
+const VALUES: &[(&str, &str, &str)] = &[
+    ("ping", "host_list", "| |up1,up2|up1, up2|up1 up1"),
+    ("ping", "multiplier", "|0|010|08| 2 |10000000000"),
+    ("ping", "attempts", "|08| 2 "),
+    ("ping", "timeout", "|0|08|-2|2S|5 s|500ms|2500msec|1min|1M|1h|400|PT5S|never"),
+    ("ping", "failure_score", "|01|+2|1.5|INFINITY"),
+    ("ping", "use_fping", "|True|ja|Yes|ON|On|2|No"),
+    ("ping", "debug", "|verbose|TRUE|loud"),
+    ("ping", "dampen", "|0|1 min"),
+    ("ping", "name", "|a b"),
+    ("ping", "options", "-I lo"),
+    ("ping", "pidfile", "|a b"),
+    ("HealthCPU", "yellow_limit", "|30|31|040| +40 |-2|40.5"),
+    ("HealthCPU", "red_limit", "|60|low"),
+    ("HealthCPU", "dampening", "soon"),
+    ("HealthCPU", "state", "|a b"),
+    ("attribute", "name", "|a b"),
+    ("attribute", "active_value", "|0|-1"),
+    ("attribute", "inactive_value", "|Off"),
+    ("attribute", "state", "|relative"),
+    ("Dummy", "op_sleep", "|1s|-1|soon"),
+    ("Dummy", "fail_start_on", "no host"),
+    ("Dummy", "fake", "*"),
+    ("Dummy", "passwd", "a 'b"),
+    ("Dummy", "envfile", "missing/file"),
+    ("Dummy", "state", "|a b"),
+    ("Stateful", "notify_delay", "|1s|soon"),
+    ("Stateful", "envfile", "missing/file"),
+    ("Stateful", "state", "|a b"),
+];
 
 /// An agent, its parameters, and lines of `ACTION EXIT-STATUS FILES` in the order in which the actions run.
 type Script = (&'static str, &'static [(&'static str, &'static str)], &'static [&'static str]);
@@ -133,7 +190,7 @@ impl Host {
 
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.env_clear().stdin(Stdio::null());
+        command.env_clear().stdin(Stdio::null()).current_dir(self.path("run"));
         command.env("PATH", format!("{}:/usr/bin:/bin", self.path("bin").display()));
         command.env("HA_SBIN_DIR", self.path("bin")).env("HA_VARRUN", self.path("run"));
         command.env("OCF_ROOT", "/usr/lib/ocf").env("OCF_RESOURCE_INSTANCE", "r:1");
@@ -142,10 +199,25 @@ impl Host {
         command
     }
 
+    /// A host whose tools are [`RECORDER`].
+    fn recording() -> Host {
+        let host = Host::new();
+        for tool in ["ping", "fping", "sleep", "top", "head", "logger"] {
+            host.install(&host.path("bin").join(tool), RECORDER.as_bytes());
+        }
+        host
+    }
+
+    fn reset(&self) {
+        fs::remove_dir_all(self.path("run")).unwrap();
+        fs::create_dir(self.path("run")).unwrap();
+    }
+
     /// Runs an action, and describes its result as a line of a [`Script`].
     fn act(&self, agent: &Path, parameters: &[(&str, &str)], action: &str) -> String {
         let parameters = parameters.iter().map(|(key, value)| (format!("OCF_RESKEY_{key}"), value));
         let output = self.command(agent).envs(parameters).arg(action).output().unwrap();
+        fs::write(self.path("stderr"), output.stderr).unwrap();
         let describe = |file: io::Result<fs::DirEntry>| {
             let file = file.unwrap();
             let text = fs::read_to_string(file.path()).unwrap();
@@ -211,8 +283,11 @@ fn parameters_and_actions_are_pacemakers() {
         let metadata = host.metadata(&agent);
         let mut actions: Vec<_> = metadata.actions.iter().map(|it| it.name.clone()).collect();
         actions.sort_unstable();
-        let names: Vec<_> = metadata.parameters.iter().map(|it| it.name.clone()).collect();
-        format!("{names:?} {actions:?} {:?} {:?}", metadata.reload(), metadata.restart_parameters())
+        // Pacemaker 2.1 lacks this one.
+        let names = metadata.parameters.iter().map(|it| &it.name).filter(|it| *it != "dampening");
+        let names: Vec<_> = names.collect();
+        let digested = (metadata.restart_parameters(), metadata.private_parameters());
+        format!("{names:?} {actions:?} {:?} {digested:?}", metadata.reload())
     };
     for (name, _) in OCF {
         let theirs = interface(Path::new(OCF_LINKS).join(name));
@@ -221,23 +296,114 @@ fn parameters_and_actions_are_pacemakers() {
 }
 
 #[test]
-fn an_invalid_parameter_fails_the_start_but_not_the_stop() {
-    let host = Host::new();
-    for (agent, name, value) in [
-        ("Dummy", "op_sleep", "soon"),
-        ("Stateful", "notify_delay", "1.2.3"),
-        ("HealthCPU", "red_limit", "low"),
-        ("ping", "host_list", ""),
-        ("ping", "host_list", "a,b"),
-        ("ping", "attempts", "0"),
-        ("ping", "multiplier", "08"),
-        ("ping", "timeout", "5 days"),
-        ("ping", "use_fping", "perhaps"),
+#[ignore = "needs Debian's pacemaker and pacemaker-resource-agents"]
+fn each_value_has_the_same_result_as_with_pacemakers_agent() {
+    need_pacemakers_agents();
+    let host = Host::recording();
+    for &(agent, name, values) in VALUES {
+        let others = match agent {
+            "Stateful" => "reload-agent promote notify demote",
+            "Dummy" => "reload-agent reload migrate_to migrate_from",
+            "attribute" => "reload migrate_to stop migrate_from",
+            _ => "reload-agent",
+        };
+        let actions = format!("validate-all start monitor {others} stop");
+        for value in values.split('|') {
+            let parameters = [("host_list", "up1 down"), (name, value)];
+            let [ours, theirs] = [host.path(OCF_AGENTS), OCF_LINKS.into()].map(|directory| {
+                host.reset();
+                let act = |action| host.act(&directory.join(agent), &parameters, action);
+                actions.split(' ').map(act).collect::<Vec<_>>()
+            });
+            // Our validation may accept more.
+            let from = usize::from(ours[0] == "validate-all 0");
+            assert_eq!(ours[from..], theirs[from..], "{agent} {name}={value:?}");
+        }
+    }
+}
+
+#[test]
+fn an_unusable_value_is_a_warning_and_fails_at_most_the_validation() {
+    let host = Host::recording();
+    for (agent, name, value, validation, effect) in [
+        ("Dummy", "op_sleep", "soon", 6, "Dummy-r.state"),
+        ("Stateful", "notify_delay", "soon", 0, "Unpromoted"),
+        ("HealthCPU", "red_limit", "low", 6, "cpu=yellow"),
+        ("HealthCPU", "dampening", "5 days", 0, "cpu=yellow"),
+        ("ping", "host_list", "", 6, "pingd=0"),
+        ("ping", "host_list", "up1,up2 -f up3", 0, "pingd=1"),
+        ("ping", "attempts", "0", 0, "-r 3"),
+        ("ping", "attempts", "2\n2", 0, "-r 3"),
+        ("ping", "multiplier", "1.5", 0, "pingd=1"),
+        ("ping", "multiplier", "99999999999999999999", 0, "pingd=1"),
+        ("ping", "failure_score", "high", 0, "pingd=1"),
+        ("ping", "timeout", "3.5", 0, "-t 1000"),
+        ("ping", "use_fping", "perhaps", 0, "command=ping"),
+        ("ping", "debug", "loud", 0, "pingd=1"),
     ] {
-        let agent = host.path(OCF_AGENTS).join(agent);
-        let act = |action| host.act(&agent, &[("host_list", "a"), (name, value)], action);
-        let results = ["validate-all", "start", "monitor", "stop"].map(act);
-        assert_eq!(results, ["validate-all 6", "start 6", "monitor 7", "stop 0"], "{name}={value}");
+        host.reset();
+        let path = host.path(OCF_AGENTS).join(agent);
+        let expect = |action, status| {
+            let result = host.act(&path, &[("host_list", "up1"), (name, value)], action);
+            assert!(result.starts_with(&format!("{action} {status}")), "{name}={value}: {result}");
+            result
+        };
+        expect("validate-all", validation);
+        expect("monitor", 7);
+        expect("start", 0);
+        let result = expect(if agent == "Stateful" { "notify" } else { "monitor" }, 0);
+        assert!(result.contains(effect), "{name}={value}: {result}");
+        let log = fs::read_to_string(host.path("stderr")).unwrap();
+        assert!(log.starts_with("WARNING: ") && log.contains(name), "{name}={value}: {log}");
+        expect("reload-agent", 0);
+        expect("stop", 0);
+    }
+}
+
+#[test]
+fn an_unusable_state_file_fails_the_start_but_not_the_stop() {
+    let host = Host::new();
+    for agent in ["Dummy", "Stateful", "HealthCPU", "attribute", "ping"] {
+        let parameters = [("host_list", "a"), ("state", "."), ("pidfile", ".")];
+        let act = |action| host.act(&host.path(OCF_AGENTS).join(agent), &parameters, action);
+        assert_eq!(
+            ["start", "monitor", "stop"].map(act),
+            ["start 1", "monitor 7", "stop 0"],
+            "{agent}"
+        );
+    }
+}
+
+#[test]
+fn an_ambiguous_use_fping_takes_the_tool_that_accepts_the_options() {
+    let host = Host::recording();
+    host.install(&host.path("bin/ping"), b"#!/bin/sh\nexit 2");
+    let parameters = [("host_list", "up1"), ("use_fping", "Yes")];
+    let result = host.act(&host.path(OCF_AGENTS).join("ping"), &parameters, "start");
+    assert!(result.starts_with("start 0 attribute-pingd=1 command=fping"), "{result}");
+}
+
+#[test]
+fn dampening_delays_the_cpu_health() {
+    let host = Host::recording();
+    let agent = host.path(OCF_AGENTS).join("HealthCPU");
+    host.act(&agent, &[], "start");
+    for (value, delay) in
+        [("", "30s"), ("0", "0"), ("2min", "2min"), ("PT5S", "PT5S"), ("x", "30s")]
+    {
+        host.act(&agent, &[("dampening", value)], "monitor");
+        assert_eq!(fs::read_to_string(host.path("delay")).unwrap().trim(), delay);
+    }
+}
+
+/// The operation history records both lists.
+#[test]
+fn the_restart_and_secret_parameters_are_those_of_earlier_releases() {
+    let host = Host::new();
+    for (agent, secrets) in [("Dummy", &["passwd"][..]), ("HealthCPU", &[])] {
+        let metadata = host.metadata(&host.path(OCF_AGENTS).join(agent));
+        assert_eq!(metadata.restart_parameters().unwrap(), ["state"]);
+        assert_eq!(metadata.private_parameters(), secrets);
     }
 }
 
@@ -259,9 +425,12 @@ fn the_file_alert_writes_one_line_per_event() {
         let value = [("CRM_alert_attribute_value", value), ("CRM_alert_timestamp", "noon")];
         assert!(host.alert("alert_file", log.to_str().unwrap(), &value).status.success());
     }
+    let numbered = [("debug_exec_order", "true"), ("CRM_alert_node_sequence", "7")];
+    assert!(host.alert("alert_file", log.to_str().unwrap(), &numbered).status.success());
     assert_eq!(
         fs::read_to_string(log).unwrap(),
-        "noon Attribute a of n1 is now '1'\nnoon Attribute a of n1 is now 'two lines %s \\n'\n"
+        "noon Attribute a of n1 is now '1'\nnoon Attribute a of n1 is now 'two lines %s \\n'\n\
+         #7 Attribute a of n1 is now ''\n"
     );
     assert!(!host.alert("alert_file", "", &[]).status.success());
 }
