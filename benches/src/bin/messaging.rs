@@ -83,7 +83,11 @@ fn compare(options: &Options) -> Result<(), Failure> {
         signal_hook::flag::register(signal, interrupted.clone())?;
     }
     let ours = if options.served { Stack::Served } else { Stack::Ours };
-    let mut stacks = options.stack.map_or(vec![ours, Stack::Corosync], |stack| vec![stack]);
+    let mut stacks = match options.stack {
+        None => vec![ours, Stack::Corosync],
+        Some(Stack::Ours) => vec![ours],
+        Some(stack) => vec![stack],
+    };
     if stacks.contains(&Stack::Corosync) && !libcpg::is_installed() {
         eprintln!(
             "corosync is not installed (apt-get install corosync libcpg4): measuring ours only"
