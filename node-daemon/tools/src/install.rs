@@ -155,7 +155,8 @@ fn print_outcome(arguments: &Arguments, outcome: &Outcome) {
     {
         return;
     }
-    println!("Next steps:");
+    println!("Next, create a cluster with `understudy init`, or join one with `understudy join`.");
+    println!("If this host is configured already:");
     println!("    understudy check                      # is the configuration right?");
     println!("    systemctl enable --now {UNIT}     # start this node now and at boot");
 }
