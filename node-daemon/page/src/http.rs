@@ -102,18 +102,20 @@ impl Request {
         if head > LARGEST_HEAD {
             return Err(RequestError::LongHead);
         }
-        let target =
-            parsed.path.filter(|path| path.starts_with('/')).ok_or(RequestError::Malformed)?;
+        let (authority, target) =
+            parsed.path.and_then(split_target).ok_or(RequestError::Malformed)?;
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let headers = parsed.headers.iter().map(|header| {
             let value = String::from_utf8_lossy(header.value).into_owned();
             (header.name.to_ascii_lowercase(), value)
         });
+        // The target's authority overrides `Host` (RFC 9112, 3.2.2), and the first header of a name counts.
+        let host = authority.map(|authority| ("host".to_owned(), authority.to_owned()));
         let request = Request {
             method: parsed.method.unwrap_or_default().to_owned(),
-            path: path.to_owned(),
+            path: if path.is_empty() { "/" } else { path }.to_owned(),
             query: parameters(query),
-            headers: headers.collect(),
+            headers: host.into_iter().chain(headers).collect(),
             body: Vec::new(),
         };
         let length = request.length()?;
@@ -157,6 +159,18 @@ impl Request {
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
+}
+
+/// The authority of a request target if it is an absolute URL, and its path and query.
+fn split_target(target: &str) -> Option<(Option<&str>, &str)> {
+    if target.starts_with('/') {
+        return Some((None, target));
+    }
+    let (scheme, rest) = target.split_once("://")?;
+    let (authority, rest) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let is_http = ["http", "https"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
+    (is_http && !authority.is_empty() && !authority.contains('@'))
+        .then_some((Some(authority), rest))
 }
 
 fn parameters(query: &str) -> Vec<(String, String)> {
@@ -222,10 +236,11 @@ impl Response {
         let mut head = format!(
             "HTTP/1.1 {} {}\r\nContent-Type: {}\r\nConnection: close\r\nCache-Control: no-store\r\n\
              X-Content-Type-Options: nosniff\r\nX-Frame-Options: DENY\r\nReferrer-Policy: no-referrer\r\n\
-             Cross-Origin-Resource-Policy: same-origin\r\n",
+             Cross-Origin-Resource-Policy: same-origin\r\nDate: {}\r\n",
             self.status,
             phrase(self.status),
             self.media_type,
+            jiff::Timestamp::now().strftime("%a, %d %b %Y %H:%M:%S GMT"),
         );
         if let Some(length) = length {
             head += &format!("Content-Length: {length}\r\n");
@@ -289,6 +304,19 @@ mod tests {
     }
 
     #[test]
+    fn an_absolute_target_overrides_the_host_header() {
+        for (target, host, path, id) in [
+            ("http://h:1/a?id=b", "h:1", "/a", Some("b")),
+            ("HTTPS://[::1]", "[::1]", "/", None),
+            ("http://h?id=/b", "h", "/", Some("/b")),
+            ("/a?id=http://h/", "other", "/a", Some("http://h/")),
+        ] {
+            let it = read(&format!("GET {target} HTTP/1.1\r\nHost: other\r\n\r\n")).unwrap();
+            assert_eq!((it.header("host"), &*it.path, it.parameter("id")), (Some(host), path, id));
+        }
+    }
+
+    #[test]
     fn a_value_stays_in_its_header() {
         let headers = vec![("X", "a\r\nY: b".to_owned())];
         let mut head = Vec::new();
@@ -314,7 +342,10 @@ mod tests {
             (&body(twice), 400),
             ("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", 501),
             ("DELETE / HTTP/1.1\r\n\r\n", 501),
-            ("GET http://elsewhere/ HTTP/1.1\r\n\r\n", 400),
+            ("GET ftp://h/ HTTP/1.1\r\n\r\n", 400),
+            ("GET http:/// HTTP/1.1\r\n\r\n", 400),
+            ("GET http://user@h/ HTTP/1.1\r\n\r\n", 400),
+            ("GET h/ HTTP/1.1\r\n\r\n", 400),
             ("\u{1}\u{2}\r\n\r\n", 400),
         ] {
             assert_eq!(status(text), Some(wanted), "{text:.80}");

@@ -110,6 +110,8 @@ mod tests {
             ("GET /health/db:1?attribute=lag&max=16MB", "400"),
             ("GET /health/db:1?attribute=lag&max=NaN", "400"),
             ("GET /health/db:1?attribute=lag&max=100&max=1", "400"),
+            ("GET http://localhost/health/db:1", "200"),
+            ("GET http://localhost/metrics", "403"),
             ("GET /", "403"),
             ("GET /api/state", "403"),
             ("GET /api/events", "403"),
@@ -121,6 +123,8 @@ mod tests {
             let mut answer = String::new();
             stream.read_to_string(&mut answer).unwrap();
             assert_eq!(answer.split(' ').nth(1), Some(status), "{line}");
+            let date = answer.lines().find_map(|line| line.strip_prefix("Date: ")).unwrap();
+            assert!(jiff::fmt::rfc2822::parse(date).is_ok() && date.ends_with(" GMT"), "{date}");
         }
     }
 }
