@@ -94,10 +94,13 @@ impl Sink {
             Target::Stderr => io::stderr().lock().write_all(line),
             Target::File(file) => (&mut &*file).write_all(line),
             Target::Socket { socket, path } => {
-                let sent = socket.send_to(line, path);
+                let sent = match self.is_journal() {
+                    true => journal::send(socket, path, line),
+                    false => socket.send_to(line, path).map(drop),
+                };
                 // A daemon that does not read delays the other destinations only once.
                 socket.set_nonblocking(sent.is_err())?;
-                sent.map(drop)
+                sent
             }
         }
     }
