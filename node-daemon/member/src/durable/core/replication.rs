@@ -224,3 +224,32 @@ impl<S: StateMachine> Core<S> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::durable::testing::TestCluster;
+
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Empty;
+
+    impl StateMachine for Empty {
+        type Command = ();
+        type Output = ();
+
+        fn apply(&mut self, (): ()) {}
+    }
+
+    #[test]
+    fn a_late_rejection_does_not_move_the_probe_below_the_matched_index() {
+        let mut core = TestCluster::new(3, 1, || Empty).into_leader().unwrap();
+        let from = core.roster().members.keys().find(|it| **it != core.me).unwrap().0;
+        let progress = core.raft.raft.mut_prs().get_mut(from).unwrap();
+        progress.become_probe();
+        let (index, term) = (progress.matched, core.raft.raft.term);
+        assert!(index > 0);
+        let (msg_type, reject) = (MessageType::MsgAppendResponse, true);
+        core.step(eraftpb::Message { msg_type, from, term, index, reject, ..Default::default() });
+        assert_eq!(core.raft.raft.prs().get(from).unwrap().next_idx, index + 1);
+    }
+}

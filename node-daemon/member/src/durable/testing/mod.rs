@@ -84,6 +84,11 @@ impl<S: StateMachine> TestCluster<S> {
         host.unwrap_or_else(|| panic!("seed {}: there is no node {node}", self.seed)).core.as_ref()
     }
 
+    #[cfg(test)]
+    pub(super) fn into_leader(mut self) -> Option<Core<S>> {
+        self.host(self.leader()?).core.take()
+    }
+
     /// The ids of all nodes of the simulated cluster, running or not.
     pub fn nodes(&self) -> Vec<u32> {
         self.hosts.keys().copied().collect()
