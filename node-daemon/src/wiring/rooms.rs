@@ -11,7 +11,7 @@ use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::server::{CLUSTER_USER, groups_of};
 use cluster_mailbox::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
-use cluster_operations::check;
+use cluster_operations::{check, drill};
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
 use cluster_subsystems::clients::Server;
@@ -93,6 +93,12 @@ pub fn run(
                 let (to, body) = (Target::Here(Room::Cib), CibKept.into());
                 own.put(Mail::Envelope(Box::new(Envelope { from, to, body })));
             })?;
+            let state = node.state.clone();
+            store.observe(move |cib| {
+                if let Err(error) = drill::store::apply_acls(&state, cib) {
+                    log::warn!("cib: failed to restrict access to the last drill result: {error}");
+                }
+            });
             let clients = Understood::here();
             let schema = clients.schema_of_new(&node.schema);
             let manager = CibManager::new(me, name, Box::new(store), schema);

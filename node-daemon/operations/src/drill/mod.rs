@@ -83,8 +83,9 @@ pub fn drill(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Repor
     let votes = crate::votes::of_report(&ring);
     let start = Start { cib: &cib, now, node: local, skipped: options.skip, votes: votes.as_ref() };
     let drill = Drill::new(&start, hosts).map_err(Error::Scenarios)?;
-    let report = drill.judge(&asker.answers(&drill), &live_cib()?);
-    for (node, reason) in asker.store(&members, &report, acl::is_enabled(&cib, now))? {
+    let (answers, latest) = (asker.answers(&drill), live_cib()?);
+    let report = drill.judge(&answers, &latest);
+    for (node, reason) in asker.store(&members, &report, acl::is_enabled(&latest, now))? {
         on_event(Event::ResultNotStored { node, reason });
     }
     Ok(report)

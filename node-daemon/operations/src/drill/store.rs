@@ -6,6 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fc
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cib_model::{Document, acl};
 use cluster_configuration::directories;
 use cluster_drill::MAX_REPORT;
 use cluster_files::AtomicFile;
@@ -25,6 +26,21 @@ const ABANDONED: Duration = Duration::from_secs(3600);
 /// The file with the last result on the node that has this state directory.
 pub fn last_result(state: &Path) -> PathBuf {
     directories::existing(state, DIRECTORY).join(FILE)
+}
+
+/// Makes the stored result private if `cib` enables ACLs, since it may date from before that.
+pub fn apply_acls(state: &Path, cib: &Document) -> io::Result<()> {
+    if !acl::is_enabled(cib, cluster_client::now()) {
+        return Ok(());
+    }
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    match OpenOptions::new().read(true).custom_flags(flags).open(last_result(state)) {
+        Ok(file) if file.metadata()?.mode() & 0o077 != 0 => {
+            file.set_permissions(Permissions::from_mode(0o600))
+        }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
 }
 
 /// A piece of a report's JSON. The last one replaces the stored report.

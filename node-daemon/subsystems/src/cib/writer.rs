@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -48,7 +48,10 @@ pub struct BackgroundStore {
 struct Shared {
     state: Mutex<State>,
     changed: Condvar,
+    observer: OnceLock<Observer>,
 }
+
+type Observer = Box<dyn Fn(&Document) + Send + Sync>;
 
 /// What has become of the CIB since it was written last.
 enum Step {
@@ -141,6 +144,12 @@ impl BackgroundStore {
         BackgroundStore::trying_again(files, RETRY, told)
     }
 
+    /// Sets the function that the writer thread calls with each CIB before it writes it. Only the first call counts.
+    #[doc(hidden)]
+    pub fn observe(&self, observer: impl Fn(&Document) + Send + Sync + 'static) {
+        self.shared.observer.get_or_init(|| Box::new(observer));
+    }
+
     fn trying_again(
         mut files: CibFiles,
         retry: Duration,
@@ -206,6 +215,9 @@ struct Writer<T> {
 impl<T: Fn()> Writer<T> {
     fn run(mut self) {
         while let Some(mut work) = self.next() {
+            if let Some(observer) = self.shared.observer.get() {
+                observer(&work.latest.0);
+            }
             self.write_local_changes();
             let Written { kept, failure } = self.write(&mut work);
             let overdue = failure.is_some() || self.overdue.is_some();

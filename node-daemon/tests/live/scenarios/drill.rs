@@ -79,6 +79,14 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     assert!(!locked.contains(PASSWORD), "{locked}");
 
     assert!(cluster.changes().is_empty() && cluster.orders().is_empty());
+
+    let has_mode = |mode: &str| {
+        let stat = "stat -c %a /var/lib/pacemaker/drill/last.json";
+        cluster.nodes().iter().all(|node| node.run(stat).trim() == mode)
+    };
+    assert!(has_mode("644"));
+    cluster.run("crm_attribute --name enable-acl --update true");
+    cluster.wait("ACLs make the stored result private", || has_mode("600"));
     cluster.finish();
 }
 
