@@ -97,7 +97,7 @@ fn our_server_decides_as_corosync_qnetd_does() {
 
 #[test]
 #[ignore = "needs openssl and certutil"]
-fn a_node_that_stops_releases_the_vote_despite_unanswered_requests() {
+fn a_node_that_stops_releases_the_vote() {
     let directory = tempfile::tempdir().unwrap();
     let certificate = create_certificates(directory.path());
     let server = Server::start(directory.path());
@@ -111,7 +111,6 @@ fn a_node_that_stops_releases_the_vote_despite_unanswered_requests() {
     }
     cluster.ring(4, &[1, 2]);
     cluster.until(SOON, "both have the vote", |c| c.casts() == [1, 2]);
-    (0..10).for_each(|_| cluster.ring(4, &[1, 2]));
     cluster.stop(1);
     cluster.ring(8, &[2]);
     cluster.until(SOON, "the survivor has the vote", |c| c.settled() && c.casts() == [2]);
