@@ -1,6 +1,6 @@
 //! A node as its two systemd units run it, sbd beside it, and the Debian package.
 
-use cluster_lab::{Cluster, Daemon, Lab, Machine, TIMEOUT, UNPACKED, wait_until};
+use cluster_lab::{Cluster, Daemon, Machine, TIMEOUT, UNPACKED, wait_until};
 
 use super::{machines, refusal, start_messaging, stop, wait_for_output};
 use crate::PROGRAM;
