@@ -21,6 +21,7 @@ use rustix::io::{DupFlags, dup3};
 use rustix::pipe::{PipeFlags, pipe_with};
 use rustix::process::{Pid, WaitOptions, waitpid};
 
+use crate::exit::ExitSource;
 use crate::process::Process;
 
 /// Enough for a handful of system calls.
@@ -147,8 +148,8 @@ impl Launcher {
         for place in &mut self.places {
             dup3(&self.null, place, DupFlags::CLOEXEC)?;
         }
-        let (pid, pidfd) = made?;
-        Ok(Process::new(pid, pidfd, [stdout.into(), stderr.into()], limit))
+        let (pid, exit) = made?;
+        Ok(Process::new(pid, exit, [stdout.into(), stderr.into()], limit))
     }
 
     fn make(
@@ -158,7 +159,7 @@ impl Launcher {
         environment: &[CString],
         user: Option<User>,
         timer_slack_ns: Option<u32>,
-    ) -> io::Result<(Pid, OwnedFd)> {
+    ) -> io::Result<(Pid, ExitSource)> {
         let (arguments, environment) = (pointers(arguments), pointers(environment));
         let mut plan = Plan {
             path: path.as_ptr(),
@@ -169,12 +170,12 @@ impl Launcher {
             timer_slack_ns,
             error: 0,
         };
-        let (pid, pidfd) = plan.carry_out(&mut self.stack)?;
+        let (pid, exit) = plan.carry_out(&mut self.stack)?;
         if plan.error != 0 {
             let _ = waitpid(Some(pid), WaitOptions::empty());
             return Err(io::Error::from_raw_os_error(plan.error));
         }
-        Ok((pid, pidfd))
+        Ok((pid, exit))
     }
 }
 
@@ -234,11 +235,12 @@ struct Plan {
 
 impl Plan {
     /// Makes the child and waits until it is the agent, or has failed.
-    fn carry_out(&mut self, stack: &mut [MaybeUninit<u128>]) -> io::Result<(Pid, OwnedFd)> {
+    fn carry_out(&mut self, stack: &mut [MaybeUninit<u128>]) -> io::Result<(Pid, ExitSource)> {
+        let fallback = ExitSource::fallback()?;
         let flags = libc::CLONE_VM
             | libc::CLONE_VFORK
             | libc::CLONE_FILES
-            | libc::CLONE_PIDFD
+            | if fallback.is_none() { libc::CLONE_PIDFD } else { 0 }
             | libc::SIGCHLD;
         let mut pidfd: c_int = -1;
         let top = stack.as_mut_ptr_range().end;
@@ -259,9 +261,10 @@ impl Plan {
             if pid < 0 { Err(error) } else { Ok(pid) }
         }?;
         // SAFETY: the kernel made this descriptor for this call, and nobody else knows it.
-        let pidfd = unsafe { OwnedFd::from_raw_fd(pidfd) };
+        let exit =
+            fallback.unwrap_or_else(|| ExitSource::Pidfd(unsafe { OwnedFd::from_raw_fd(pidfd) }));
         let pid = Pid::from_raw(pid).ok_or(io::ErrorKind::NotFound)?;
-        Ok((pid, pidfd))
+        Ok((pid, exit))
     }
 
     /// Becomes the agent; returns only when that fails, with the error number.

@@ -3,7 +3,7 @@
 //! A [`Launcher`] starts a [`Process`]. The process leads its own process group and is watched through a pidfd: no
 //! signal handler is needed, the application's other children are unaffected, and no process id is signalled after it
 //! was reaped. Its output is read without blocking and captured up to a limit. Processes that it leaves running in its
-//! group can be killed with it.
+//! group can be killed with it. Before Linux 5.4, the process is polled every 10 ms instead.
 //!
 //! [`secrets`] reads secret parameters that are stored outside the configuration. [`scheduling`] raises the scheduling
 //! priority of the application's thread.
@@ -31,6 +31,7 @@
 #![deny(unsafe_code)]
 
 mod capture;
+mod exit;
 mod launch;
 mod process;
 

@@ -2,15 +2,20 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd};
 
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::process::{
-    Pid, Signal, WaitId, WaitIdOptions, kill_process_group, pidfd_send_signal, waitid,
+    Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, pidfd_send_signal, waitid,
 };
 
 use crate::capture::{Capture, Turn};
+use crate::exit::ExitSource;
+
+/// Checks for an exit without reaping.
+const PEEK: WaitIdOptions =
+    WaitIdOptions::EXITED.union(WaitIdOptions::NOHANG).union(WaitIdOptions::NOWAIT);
 
 /// A child process that leads its own process group.
 ///
@@ -18,7 +23,7 @@ use crate::capture::{Capture, Turn};
 #[derive(Debug)]
 pub struct Process {
     pid: Pid,
-    pidfd: OwnedFd,
+    exit: ExitSource,
     stdout: Capture<File>,
     stderr: Capture<File>,
 }
@@ -53,9 +58,16 @@ pub enum Stream {
 
 impl Process {
     /// Takes over a child whose pipes do not block.
-    pub(crate) fn new(pid: Pid, pidfd: OwnedFd, pipes: [File; 2], limit: usize) -> Self {
+    pub(crate) fn new(pid: Pid, exit: ExitSource, pipes: [File; 2], limit: usize) -> Self {
         let [stdout, stderr] = pipes.map(|pipe| Capture::new(pipe, limit));
-        Self { pid, pidfd, stdout, stderr }
+        Self { pid, exit, stdout, stderr }
+    }
+
+    fn wait_id(&self) -> WaitId<'_> {
+        match &self.exit {
+            ExitSource::Pidfd(pidfd) => WaitId::PidFd(pidfd.as_fd()),
+            ExitSource::Timer(_) => WaitId::Pid(self.pid),
+        }
     }
 
     /// The process id, which is also that of its group.
@@ -64,12 +76,14 @@ impl Process {
         self.pid.as_raw_nonzero().get().unsigned_abs()
     }
 
-    /// Registers for a readiness event with `token` when the process exits.
+    /// Registers for a readiness event with `token` when the process exits. Events can also come earlier: call
+    /// [`reap`](Process::reap) after each.
     ///
     /// # Errors
     /// Fails if the descriptor cannot be registered.
     pub fn watch_end(&self, registry: &Registry, token: Token) -> io::Result<()> {
-        register(registry, &self.pidfd, token)
+        let (ExitSource::Pidfd(source) | ExitSource::Timer(source)) = &self.exit;
+        register(registry, source, token)
     }
 
     /// Registers for a readiness event with `token` when the stream has data to [read](Process::read).
@@ -103,7 +117,11 @@ impl Process {
     /// # Errors
     /// Fails if the process has already been reaped.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
-        Ok(pidfd_send_signal(&self.pidfd, signal)?)
+        if let ExitSource::Pidfd(pidfd) = &self.exit {
+            return Ok(pidfd_send_signal(pidfd, signal)?);
+        }
+        waitid(self.wait_id(), PEEK)?;
+        Ok(kill_process(self.pid, signal)?)
     }
 
     /// Sends a signal to the whole process group. Do not call it after [`reap`](Process::reap) has returned an exit
@@ -118,17 +136,19 @@ impl Process {
     /// Reaps the process and returns how it terminated, or `None` if it is still running. If it was reaped elsewhere,
     /// its status is lost and exit status 1 is returned.
     pub fn reap(&self, left: LeftBehind) -> Option<End> {
-        let id = || WaitId::PidFd(self.pidfd.as_fd());
+        if let ExitSource::Timer(timer) = &self.exit {
+            // The next event comes only after a read, which fails if the timer has not expired.
+            let _ = rustix::io::read(timer, &mut [0u8; 8]);
+        }
         if left == LeftBehind::Ends {
-            let look = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-            match waitid(id(), look) {
+            match waitid(self.wait_id(), PEEK) {
                 Ok(None) => return None,
                 // The process still holds the group's id, so the signal can reach nobody else.
                 Ok(Some(_)) => drop(self.signal_group(Signal::KILL)),
                 Err(_) => {}
             }
         }
-        match waitid(id(), WaitIdOptions::EXITED | WaitIdOptions::NOHANG) {
+        match waitid(self.wait_id(), WaitIdOptions::EXITED | WaitIdOptions::NOHANG) {
             Ok(None) => None,
             Ok(Some(status)) => Some(match (status.exit_status(), status.terminating_signal()) {
                 (Some(code), _) => End::Exited(code),
@@ -142,7 +162,7 @@ impl Process {
     #[doc(alias = "kill")]
     pub fn end(self) {
         let _ = self.signal_group(Signal::KILL);
-        if let Err(error) = waitid(WaitId::PidFd(self.pidfd.as_fd()), WaitIdOptions::EXITED) {
+        if let Err(error) = waitid(self.wait_id(), WaitIdOptions::EXITED) {
             log::warn!(
                 "failed to collect the exit status of agent process {}: {error}",
                 self.pid()

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Seek};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -28,6 +28,8 @@ use super::{FATAL, News, ORDER, PANIC, instance, send_news};
 const APPEAR: Duration = Duration::from_millis(500);
 /// How long a messaging daemon may take to listen.
 const LISTEN: Duration = Duration::from_secs(15);
+/// How often an adopted process is checked without a pidfd.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// See the [module](self).
 pub(super) struct Family {
@@ -179,15 +181,14 @@ impl Family {
         Ok(true)
     }
 
-    fn adopt(&mut self, room: Room, pid: Pid, watched: OwnedFd) -> io::Result<()> {
+    fn adopt(&mut self, room: Room, pid: Pid, watched: Adopted) -> io::Result<()> {
         log::info!(
             "supervisor: {room} (process {pid}) is already running; supervising it without a restart"
         );
         self.pids.insert(room, pid);
         let state = self.state.clone();
         self.watch(room, move || {
-            let mut ready = [PollFd::new(&watched, PollFlags::IN)];
-            while poll(&mut ready, None).is_err_and(|error| error == rustix::io::Errno::INTR) {}
+            watched.wait();
             let status = fs::read_to_string(status_file(&state, room)).unwrap_or_default();
             ending(room, status.trim().parse().ok(), "no clean exit was recorded")
         })
@@ -250,11 +251,41 @@ fn classic_name(room: Room) -> Option<&'static str> {
     }
 }
 
-/// The process of a subsystem that runs, and what tells of its end.
-fn find(state: &Path, room: Room) -> Option<(Pid, OwnedFd)> {
+/// A process that is not a child of this one. Neither kind of descriptor follows a reused process id.
+enum Adopted {
+    Pidfd(OwnedFd),
+    /// `/proc/PID/status`, before Linux 5.3.
+    Status(File),
+}
+
+impl Adopted {
+    fn open(pid: Pid) -> io::Result<Adopted> {
+        let pidfd = pidfd_open(pid, PidfdFlags::empty()).map(Adopted::Pidfd);
+        pidfd.or_else(|_| File::open(format!("/proc/{pid}/status")).map(Adopted::Status))
+    }
+
+    fn wait(self) {
+        match self {
+            Adopted::Pidfd(pidfd) => {
+                let mut ready = [PollFd::new(&pidfd, PollFlags::IN)];
+                while poll(&mut ready, None) == Err(rustix::io::Errno::INTR) {}
+            }
+            Adopted::Status(mut file) => {
+                while let Ok(status) = file.rewind().and_then(|()| io::read_to_string(&file))
+                    && !(status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n"))
+                {
+                    thread::sleep(POLL_INTERVAL);
+                }
+            }
+        }
+    }
+}
+
+/// The process of a running subsystem.
+fn find(state: &Path, room: Room) -> Option<(Pid, Adopted)> {
     let text = fs::read_to_string(socket::marker(state, room)).ok()?;
     let pid = Pid::from_raw(text.parse().ok()?)?;
-    let watched = pidfd_open(pid, PidfdFlags::empty()).ok()?;
+    let watched = Adopted::open(pid).ok()?;
     // Its number may be another's by now.
     if room == Room::Messaging && instance::messaging(state).ok()? == Some(pid) {
         return Some((pid, watched));

@@ -17,7 +17,7 @@ use cluster_mailbox::{Address, NodeId, Parcel, Room, Sealed, decode};
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::net::sockopt::socket_peercred;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_send_signal};
 
 use crate::incoming::Incoming;
 use crate::mailbox::{Mailbox, Mailboxes};
@@ -231,9 +231,12 @@ impl SubsystemSocket {
     /// not a separate process.
     pub fn end(&mut self, room: Room, mailboxes: &Mailboxes) -> bool {
         let Some((token, known)) = self.find(room) else { return false };
-        if let Some(process) = &known.process
-            && let Err(error) = pidfd_send_signal(process, Signal::KILL)
-        {
+        let killed = match &known.process {
+            Some(process) => pidfd_send_signal(process, Signal::KILL),
+            // Linux has pidfds since 5.3.
+            None => kill_process(known.pid, Signal::KILL),
+        };
+        if let Err(error) = killed {
             log::error!("subsystem socket: failed to kill {room}: {error}");
         }
         self.hang_up(token, &io::ErrorKind::ConnectionReset.into(), mailboxes);

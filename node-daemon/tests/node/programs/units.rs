@@ -1,6 +1,6 @@
-//! A node as its two systemd units run it, sbd beside it, and the Debian package.
+//! A node as its two systemd units run it, and sbd beside it.
 
-use cluster_lab::{Cluster, Daemon, Machine, TIMEOUT, UNPACKED, wait_until};
+use cluster_lab::{Cluster, Daemon, Machine, Signal, TIMEOUT, UNPACKED, wait_until};
 
 use super::{machines, refusal, start_messaging, stop, wait_for_output};
 use crate::PROGRAM;
@@ -65,6 +65,27 @@ fn a_messaging_daemon_takes_over_from_a_node_that_ran_as_one_unit() {
     is_online(&machine);
     stop(&node);
     logged(&messaging, "started messaging and quorum");
+}
+
+#[test]
+#[ignore = "needs strace and namespaces"]
+fn a_node_runs_agents_and_supervises_messaging_on_a_kernel_without_pidfds() {
+    const CALLS: &str = "pidfd_open,pidfd_send_signal,close_range";
+    let (_lab, machine) = machine();
+    let messaging = start_messaging(&machine);
+    logged(&messaging, "started messaging and quorum");
+    let strace = format!(
+        "strace -Df --seccomp-bpf -o /dev/null -e trace={CALLS} -e inject={CALLS}:error=ENOSYS"
+    );
+    let node = start_node(&machine, &strace);
+    is_online(&machine);
+    machine.run(
+        r#"crm_attribute -n stonith-enabled -v false
+           cibadmin -C -o resources -X '<primitive id="r" class="ocf" provider="heartbeat" type="Dummy"/>'"#,
+    );
+    wait_for_output(&machine, "crm_mon -1", "Started node1");
+    messaging.signal(Signal::KILL);
+    logged(&node, "no clean exit was recorded");
 }
 
 /// Any other exit of its watcher makes sbd reset the host.
