@@ -17,13 +17,6 @@ use cluster_operations::systemd::UNIT;
 /// The name of a link to the binary, and the options of that command if known.
 pub type Link = (&'static str, Option<Command>);
 
-/// Where completions of a shell are looked for, and what comes before and after the command's name.
-const COMPLETIONS: [(Shell, &str, &str, &str); 3] = [
-    (Shell::Bash, "/usr/share/bash-completion/completions", "", ""),
-    (Shell::Zsh, "/usr/share/zsh/vendor-completions", "_", ""),
-    (Shell::Fish, "/usr/share/fish/vendor_completions.d", "", ".fish"),
-];
-
 /// Options of `install`.
 #[derive(Debug, Clone, Args)]
 pub struct Arguments {
@@ -70,7 +63,7 @@ pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCod
     });
     let options = Options { root, only, keep_stack, packaged, dry_run, remove };
     let execute = || -> Result<Outcome, Box<dyn Error>> {
-        Ok(install::install(&options, &commands(program, links)?, &mut print_event)?)
+        Ok(install::install(&options, &commands(program, links, root)?, &mut print_event)?)
     };
     execute()
         .inspect(|outcome| print_outcome(arguments, outcome))
@@ -78,23 +71,30 @@ pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCod
         .map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS)
 }
 
-fn commands(program: Command, links: Vec<Link>) -> io::Result<Commands> {
+fn commands(program: Command, links: Vec<Link>, root: &Path) -> io::Result<Commands> {
     let names = links.iter().map(|(name, _)| *name).collect();
     let own = [(PROGRAM, program.clone()), (LINK, crate::manual::named(program, LINK))];
     let links = links.into_iter().filter_map(|(name, command)| Some((name, command?.name(name))));
-    let documents = links.chain(own).map(|(name, command)| Ok((name, documents(name, command)?)));
+    let documents =
+        links.chain(own).map(|(name, command)| Ok((name, documents(name, command, root)?)));
     let documents = documents.collect::<io::Result<_>>()?;
     Ok(Commands { links: names, daemons: Vec::from_iter(crate::daemons()), documents })
 }
 
 /// The completions and manual pages of a command.
-fn documents(name: &str, mut command: Command) -> io::Result<Vec<Document>> {
+fn documents(name: &str, mut command: Command, root: &Path) -> io::Result<Vec<Document>> {
+    let zsh = if install::is_debian(root) { "vendor-completions" } else { "site-functions" };
+    let completions = [
+        (Shell::Bash, format!("/usr/share/bash-completion/completions/{name}")),
+        (Shell::Zsh, format!("/usr/share/zsh/{zsh}/_{name}")),
+        (Shell::Fish, format!("/usr/share/fish/vendor_completions.d/{name}.fish")),
+    ];
     command.build();
     let mut documents = Vec::new();
-    for (shell, directory, before, after) in COMPLETIONS {
+    for (shell, path) in completions {
         let script = crate::completion::script(shell, &mut command, name);
         let text = format!("{script}\n# Installed by {MARK}.\n").into_bytes();
-        documents.push((format!("{directory}/{before}{name}{after}").into(), text));
+        documents.push((path.into(), text));
     }
     manual(name, &command, &mut documents)?;
     Ok(documents)
@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn every_document_has_a_path_of_its_own_and_the_mark() {
         let program = Command::new("node-daemon").subcommand(Command::new("run"));
-        let documents = commands(program, crate::links()).unwrap().documents;
+        let documents = commands(program, crate::links(), Path::new("/")).unwrap().documents;
         let mut texts = std::collections::BTreeMap::new();
         for (path, text) in documents.values().flatten() {
             let text = String::from_utf8_lossy(text);

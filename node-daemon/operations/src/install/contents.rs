@@ -112,6 +112,11 @@ fn node(is_debian: bool) -> Vec<Item> {
         unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
         item(
             PROGRAM,
+            "/usr/lib/firewalld/services/understudy.xml",
+            text(include_bytes!("../../../system/firewalld.xml")),
+        ),
+        item(
+            PROGRAM,
             "/usr/lib/systemd/system-generators/understudy-unit-aliases",
             Content::Script(include_bytes!("../../../system/unit-aliases")),
         ),

@@ -118,7 +118,7 @@ pub fn install(
 }
 
 /// Whether the system at `root` is Debian or derived from it. An empty directory is staged for a system like this one.
-fn is_debian(root: &Path) -> bool {
+pub fn is_debian(root: &Path) -> bool {
     let system = if root.join("etc/os-release").exists() { root } else { Path::new("/") };
     system.join("etc/debian_version").exists()
 }
