@@ -66,8 +66,19 @@ const PARSED_ONLY: &[&str] = &[
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.
-const NOT_RUN: [&str; 9] =
-    [".ci/", "apt", "cargo", "curl", "git", "node-daemon/debian/", "scp", "ssh", "systemctl"];
+const NOT_RUN: [&str; 11] = [
+    ".ci/",
+    "apt",
+    "cargo",
+    "curl",
+    "firewall-cmd",
+    "git",
+    "node-daemon/",
+    "rpm",
+    "scp",
+    "ssh",
+    "systemctl",
+];
 
 fn source(file: &str) -> String {
     fs::read_to_string(pages::root().join(file)).unwrap()
