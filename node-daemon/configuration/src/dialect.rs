@@ -86,6 +86,9 @@ pub fn check(node: &crate::NodeSettings, is_used: impl Fn(&str) -> bool, finding
     // The scripts do not get this process's environment.
     let file = Environment::of_files(&[FILE]);
     file.check_files(findings);
+    for (name, _) in file.iter().filter(|(name, _)| *name != VARIABLE) {
+        findings.warning(format!("{FILE}: {name} has no effect; the only setting is {VARIABLE}"));
+    }
     if let Some(value) = setting().filter(|value| value != "2.1" && value != "3.0") {
         findings
             .warning(format!("{VARIABLE} has no effect: {value:?} is not valid; use 2.1 or 3.0"));

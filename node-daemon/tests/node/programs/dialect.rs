@@ -45,8 +45,9 @@ fn a_new_node_suits_the_hosts_scripts_and_an_upgraded_one_changes_only_on_reques
     wait_for_output(node, NODE_STATE, r#"crmd="online""#);
     assert!(!check().contains(HANDLER));
 
-    node.write(FILE, "UNDERSTUDY_DIALECT=2");
+    node.write(FILE, "UNDERSTUDY_DIALECT=2\nUNDERSTUDY_DIALEKT=2.1");
     node.write(HANDLER, "[[ $in_ccm =~ [0-9] ]]");
     let notes = check();
+    assert!(notes.contains("UNDERSTUDY_DIALEKT has no effect"), "{notes}");
     assert!(notes.contains("use 2.1 or 3.0") && !notes.contains(HANDLER), "{notes}");
 }
