@@ -65,6 +65,8 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
     n3.cut_power();
     until_votes([n1, n2], 2);
     active.until("understudy status | grep -i 'quorum device'");
+    other.run("systemctl stop understudy");
+    other.exits(1, "understudy install --remove", "would lose quorum");
     n3.power_on();
     until_votes([n1, n2], 3);
 

@@ -91,6 +91,7 @@ fn no_package_operation_harms_a_node_and_a_purge_leaves_nothing() {
          systemctl enable understudy-arbiter; understudy token",
     );
     is_harmless(&node, "! dpkg --remove --force-depends understudy");
+    node.exits(1, "understudy install --remove", "belong to the package");
     node.exits(0, "dpkg --status understudy", "ok installed");
     node.run("for unit in health join drill.timer; do systemctl is-active understudy-$unit; done");
     node.run(&format!("systemctl stop understudy; {PURGE} understudy"));

@@ -12,15 +12,22 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::{fs, io};
 
+use cluster_client::control::Control;
+use cluster_configuration::settings::default_state;
 use cluster_input::FileError;
 
 pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
 use self::contents::{Content, DPKG_HOOK, Item, UNITS};
 use self::files::Found;
+use crate::roll::Refusal;
+use crate::roll::plan::check_quorum;
 use crate::systemd::{self, ARBITER_UNIT, JOIN_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
 /// The copy that [`DPKG_HOOK`] makes of itself once it has something to undo.
 const ACTIVE_DPKG_HOOK: &str = "/var/lib/understudy-dpkg/hook";
+/// Only the .deb and the RPM have these.
+const PACKAGE_FILES: [&str; 2] =
+    ["/var/lib/dpkg/info/understudy.prerm", "/usr/share/licenses/understudy"];
 
 #[derive(Debug, Clone, Copy)]
 pub struct Options<'o> {
@@ -57,6 +64,12 @@ pub enum Error {
         "{ARBITER_UNIT} is running; stop it first, which takes its vote from every cluster: systemctl disable --now {ARBITER_UNIT}"
     )]
     ArbiterRunning,
+    #[error(
+        "the other nodes would lose quorum without this node's vote; if you intend that, first run: systemctl stop {MESSAGING_UNIT}"
+    )]
+    VoteNeeded,
+    #[error("these files belong to the package understudy; remove it with apt, dnf or zypper")]
+    Packaged,
     #[error("the dpkg hook failed ({0})")]
     DpkgHook(ExitStatus),
     #[error(transparent)]
@@ -91,6 +104,15 @@ pub fn install(
     let changes_units = items.iter().any(|item| matches!(item.part, Part::Node | Part::Names));
     let changes_node = !options.dry_run && options.only.is_none_or(|part| part == Part::Node);
     if options.remove {
+        if changes_node
+            && !options.packaged
+            && PACKAGE_FILES.iter().any(|it| Path::new(it).exists())
+        {
+            return Err(Error::Packaged);
+        }
+        if changes_node && is_vote_needed() {
+            return Err(Error::VoteNeeded);
+        }
         prepare_removal(changes_units && !options.dry_run)?;
         if changes_node {
             run_dpkg_hook(ACTIVE_DPKG_HOOK, "undo")?;
@@ -121,6 +143,15 @@ pub fn install(
 pub fn is_debian(root: &Path) -> bool {
     let system = if root.join("etc/os-release").exists() { root } else { Path::new("/") };
     system.join("etc/debian_version").exists()
+}
+
+/// Whether the other members have quorum only with this host's vote.
+fn is_vote_needed() -> bool {
+    let Ok(report) = Control::at(default_state()).status() else { return false };
+    let own = report.nodes.iter().find(|it| it.node == report.node);
+    crate::status::membership(&report).zip(own).is_some_and(|(membership, own)| {
+        matches!(check_quorum(&membership, &own.name), Err(Refusal::WouldLoseQuorum { .. }))
+    })
 }
 
 /// Refuses while resources may run or the arbiter does. Messaging alone runs none, and is stopped if `removes_units`.

@@ -10,7 +10,7 @@ mod files;
 mod host;
 mod job;
 mod machine;
-mod plan;
+pub(crate) mod plan;
 mod progress;
 mod record;
 mod store;

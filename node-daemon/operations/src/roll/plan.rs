@@ -228,7 +228,7 @@ pub fn resources(cib: &Document) -> BTreeMap<&str, Element<'_>> {
 }
 
 /// The quorum device's votes count only while it casts them. A tie-breaker is not relied on.
-fn check_quorum(membership: &Membership, node: &str) -> Result<(), Refusal> {
+pub(crate) fn check_quorum(membership: &Membership, node: &str) -> Result<(), Refusal> {
     let Membership { votes, needed, quorate, .. } = *membership;
     let (own, others): (Vec<_>, Vec<_>) = membership.nodes.iter().partition(|it| it.name == node);
     let left = votes.saturating_sub(own.iter().filter_map(|it| it.votes).sum());

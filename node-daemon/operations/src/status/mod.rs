@@ -216,7 +216,7 @@ fn messaging(state: &Path) -> Probe<(RingReport, Option<u32>)> {
     }
 }
 
-fn membership(report: &RingReport) -> Option<Membership> {
+pub(crate) fn membership(report: &RingReport) -> Option<Membership> {
     let status = report.quorum.as_ref()?;
     let name = |id: u32| {
         let node = report.nodes.iter().find(|node| node.node == id);
