@@ -31,6 +31,7 @@ mod stack;
 mod status;
 
 pub mod differential;
+pub mod order;
 pub mod postgresql;
 pub mod prediction;
 pub mod recipe;

@@ -1,0 +1,38 @@
+//! A node is fenced only for a fault of its own, and only once.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::state::State;
+use super::{Event, Rule, Violation};
+
+#[derive(Default)]
+pub struct Fencing<'t> {
+    /// When the nodes that are still off were fenced.
+    fenced: BTreeMap<&'t str, Duration>,
+}
+
+impl<'t> Fencing<'t> {
+    pub fn check(&mut self, state: &State, event: &'t Event) -> Option<Violation> {
+        let text = match event {
+            Event::PoweredOn(node) => {
+                self.fenced.remove(node.as_str());
+                return None;
+            }
+            Event::Fenced(node) => match self.fenced.insert(node, state.now) {
+                None if !state.is_faulty(node) => format!("{node} was fenced without a fault"),
+                // The result may have been lost with the DC.
+                Some(first) if !state.dc_lost_since(first) => format!("{node} was fenced again"),
+                _ => return None,
+            },
+            Event::Began(call) if call.action == "stop" && state.changes_role(call) => {
+                let guest = state.guest(&call.resource).filter(|guest| !state.is_faulty(guest))?;
+                let (inside, _) =
+                    state.active("start").into_iter().find(|place| place.1 == guest)?;
+                format!("{guest} was stopped without a fault while {inside} was active in it")
+            }
+            _ => return None,
+        };
+        Some(state.violation(Rule::Fencing, text))
+    }
+}
