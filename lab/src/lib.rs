@@ -37,6 +37,7 @@ pub mod prediction;
 pub mod recipe;
 pub mod scenario;
 pub mod soak;
+pub mod sweep;
 
 pub use agents::{Agents, Fault, Instance};
 pub use background::Background;
