@@ -96,6 +96,10 @@ impl History {
             steps.extend(self.inject(fault, names));
             steps.push(REACT);
         }
+        if self.held.is_some() {
+            // Longer than the start gate refuses a start that needs no fencing.
+            steps.push(Step::Sleep(Duration::from_secs(8)));
+        }
         steps.push(Step::Release);
         steps
     }

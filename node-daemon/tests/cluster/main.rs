@@ -22,6 +22,7 @@ mod power_cuts;
 mod predictions;
 mod scene;
 mod stories;
+mod sweep;
 mod why;
 mod world;
 

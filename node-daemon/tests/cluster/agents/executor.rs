@@ -33,6 +33,8 @@ struct Work {
     run: RunId,
     /// None for metadata and alerts.
     call: Option<Call>,
+    /// The id of the call in the trace.
+    traced: Option<u64>,
     stdout: &'static str,
     killed: bool,
     /// The exit code, once the action has taken effect.
@@ -75,6 +77,7 @@ impl VirtualExecutor {
     /// The executor has crashed. Its successor kills the agents that are still running.
     pub fn orphan(&mut self, now: Duration) {
         let mut reality = self.reality.lock().unwrap();
+        self.work.iter().for_each(|work| reality.recorder.ended(now, work.traced, None));
         let unfinished = self.work.drain(..).filter(|work| work.done.is_none());
         for call in unfinished.filter_map(|work| work.call) {
             reality.interrupt(now, &call);
@@ -88,7 +91,7 @@ impl VirtualExecutor {
         if reality.sluggish && reality.random.u8(0..8) == 0 {
             delay.before_ms *= 80;
         }
-        let mut call = None;
+        let (mut call, mut traced) = (None, None);
         if let Task::Resource { key, agent, parameters } = task {
             let begun = call.insert(Call {
                 node: self.node,
@@ -103,6 +106,7 @@ impl VirtualExecutor {
                 let received = reality.notified.entry((self.node, begun.resource.clone()));
                 received.or_default().push(format!("{phase}-{action}"));
             }
+            traced = reality.recorder.began(now, begun, parameters);
             reality.begin(now, begun);
             delay = reality.delay_of(now, begun, delay);
         }
@@ -111,6 +115,7 @@ impl VirtualExecutor {
             lingers: Duration::from_millis(delay.after_ms),
             run,
             call,
+            traced,
             stdout: if matches!(task, Task::Metadata { .. }) { RESOURCE_METADATA } else { "" },
             killed: false,
             done: None,
@@ -142,6 +147,10 @@ impl VirtualExecutor {
     }
 
     fn advance(&mut self, now: Now, work: Work) {
+        let is_held = self.reality.lock().unwrap().recorder.holds(work.traced, work.done.is_some());
+        if is_held && !work.killed {
+            return self.work.push(Work { at: now.elapsed + POLL, ..work });
+        }
         if let (Some(call), None) = (&work.call, work.done) {
             let mut reality = self.reality.lock().unwrap();
             if !work.killed {
@@ -152,7 +161,10 @@ impl VirtualExecutor {
             reality.interrupt(now.elapsed, call);
         }
         if let Some(call) = &work.call {
-            self.reality.lock().unwrap().exited(call, work.done.filter(|_| !work.killed));
+            let (mut reality, code) =
+                (self.reality.lock().unwrap(), work.done.filter(|_| !work.killed));
+            reality.exited(call, code);
+            reality.recorder.ended(now.elapsed, work.traced, code);
         }
         let (standard, code, stdout) = (Standard::Ocf, work.done.unwrap_or(0), work.stdout.into());
         let end = if work.killed { ProcessEnd::Signaled(9) } else { ProcessEnd::Exited(code) };

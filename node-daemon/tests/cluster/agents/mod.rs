@@ -2,6 +2,7 @@
 
 mod executor;
 mod fence;
+mod recorder;
 mod resource;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use executor::VirtualExecutor;
 pub use fence::{FenceMode, PowerCut, VirtualFence};
+pub use recorder::{Recorder, action_of};
 pub use resource::{Call, is_promotable};
 
 use crate::oracle::{Dependencies, Exemptions, Policy};
@@ -108,6 +110,9 @@ pub struct Reality {
     pub said: Vec<(NodeId, String, Option<String>)>,
     /// Transition keys of the operations that were executed.
     pub keys: BTreeSet<(NodeId, String, String)>,
+    /// Cloned resources whose names do not show it.
+    pub clones: BTreeSet<String>,
+    pub recorder: Recorder,
     pub random: fastrand::Rng,
 }
 

@@ -46,7 +46,7 @@ impl Reality {
     /// Checks that no other node holds the role that `call` gives the resource on `node`.
     pub fn check_exclusion(&mut self, at: Duration, call: &Call, node: NodeId, role: Role) {
         let resource = call.resource.as_str();
-        if role == Role::Active && is_clone(resource) {
+        if role == Role::Active && (is_clone(resource) || self.clones.contains(resource)) {
             return;
         }
         let conflicts = |holder: &NodeId| *holder != node && !self.may_overlap(call, node, *holder);

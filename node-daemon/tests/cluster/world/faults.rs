@@ -8,7 +8,7 @@ use node_daemon::fencer::FencerRoom;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::remote::VirtualLinks;
-use super::{Command, Event, VirtualStore, World, attributes, name, with};
+use super::{Command, Event, Traced, VirtualStore, World, attributes, name, with};
 use crate::agents::{Delay, FenceMode, VirtualExecutor, VirtualFence};
 
 /// How long a subsystem may be silent before it is ended.
@@ -112,6 +112,9 @@ impl Fault {
 impl World {
     /// A subsystem crashes, and those that cannot go on without what they told it end with it.
     pub fn take_down(&mut self, node: NodeId, room: Room) {
+        if with(room).contains(&Room::Controller) {
+            self.trace_if_dc(node);
+        }
         let (time, seed, own) = (self.time(), self.random.u64(..), name(node));
         let disk = self.disks[&node].clone();
         let mut anew = Some(self.controller(node, seed));
@@ -207,6 +210,8 @@ impl World {
 
     /// Takes the power from a node.
     pub fn kill(&mut self, node: NodeId) {
+        self.trace_if_dc(node);
+        self.trace(node, Traced::PoweredOff);
         self.paused.remove(&node);
         self.stored_claims.remove(&node);
         self.events.lose_power(node, self.now);

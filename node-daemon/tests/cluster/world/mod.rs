@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cib_model::Document;
+use cluster_lab::order::Event as Traced;
 use cluster_tenure::Refusal;
 use cpg::Reservation;
 use cpg::identity::Incarnation;
@@ -165,6 +166,8 @@ pub struct World {
     pub machines: Vec<NodeId>,
     remotes: BTreeMap<NodeId, RemoteHost>,
     lines: Arc<Mutex<Lines>>,
+    /// Requests to remote nodes wait in their sockets.
+    pub remotes_suspended: bool,
     disks: BTreeMap<NodeId, Arc<Mutex<Disk>>>,
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
@@ -258,6 +261,7 @@ impl World {
             machines: Vec::new(),
             remotes: BTreeMap::new(),
             lines: Arc::default(),
+            remotes_suspended: false,
             stored_claims: BTreeMap::new(),
             ring_times: BTreeMap::new(),
             definitions: BTreeMap::new(),
@@ -321,6 +325,17 @@ impl World {
         self.log.push_back(format!("{:?} {text}", self.now));
     }
 
+    pub fn trace(&self, node: NodeId, event: impl FnOnce(String) -> Traced) {
+        self.reality.lock().unwrap().recorder.record(self.now, node, event);
+    }
+
+    /// Precedes the loss of a node's controller.
+    fn trace_if_dc(&self, node: NodeId) {
+        if self.nodes.get(&node).is_some_and(|sim| sim.controller.leads()) {
+            self.trace(node, |_| Traced::DcLost);
+        }
+    }
+
     /// Puts a configuration on every disk, as if the cluster had had it before.
     pub fn configure(&mut self, configuration: &str) {
         let document = Document::parse(configuration).unwrap();
@@ -364,6 +379,7 @@ impl World {
         self.leaving.remove(&node);
         self.escalated.remove(&node);
         self.boots += 1;
+        self.trace(node, Traced::PoweredOn);
         self.reality.lock().unwrap().boot(node);
         let disk = self.disks[&node].clone();
         let (numbers, votes) = {

@@ -9,7 +9,7 @@ use lrm::operation::{ClientId, Resource};
 use node_daemon::executor::{LinkEvent, LinkOrder, Links, LocalExecutor};
 use node_daemon::subsystem::{NodeId, Now};
 
-use super::{Event, World, name};
+use super::{Event, Traced, World, name};
 use crate::agents::VirtualExecutor;
 
 /// One end of a line that is or was open: the cluster node, and the number of the attempt.
@@ -114,6 +114,7 @@ impl World {
         }
         self.note(format!("start {}", name(node)));
         self.reality.lock().unwrap().boot(node);
+        self.trace(node, Traced::PoweredOn);
         let executor = VirtualExecutor::new(node, self.reality.clone());
         let (since, clients) = (self.now, BTreeSet::new());
         self.remotes.insert(node, RemoteHost { executor, since, clients, let_go: false });
@@ -123,6 +124,7 @@ impl World {
     pub fn kill_remote(&mut self, node: NodeId) {
         if self.remotes.remove(&node).is_some() {
             self.note(format!("kill {}", name(node)));
+            self.trace(node, Traced::PoweredOff);
         }
         self.reality.lock().unwrap().power_lost(node);
     }
@@ -155,12 +157,12 @@ impl World {
     pub(super) fn next_remote_moment(&self) -> Option<Duration> {
         let order = self.lines.lock().unwrap().orders.keys().next().map(|(at, _)| *at);
         let hosts = self.remotes.values().filter_map(|host| host.executor.poll_timeout());
-        hosts.chain(order).min()
+        hosts.chain(order.filter(|_| !self.remotes_suspended)).min()
     }
 
     /// Carries what is on its way to machines, and what they have to tell.
     pub(super) fn remote_work(&mut self) {
-        loop {
+        while !self.remotes_suspended {
             let mut lines = self.lines.lock().unwrap();
             let due = lines.orders.first_entry().filter(|first| first.key().0 <= self.now);
             let Some((end, server, order)) = due.map(|first| first.remove()) else { break };
@@ -248,6 +250,7 @@ impl World {
         let known = self.machines.iter().copied().find(|node| name(*node) == target);
         let Some(node) = known else { return false };
         self.note(format!("{target} is fenced"));
+        self.trace(node, Traced::Fenced);
         self.kill_remote(node);
         self.reality.lock().unwrap().is_clean(node);
         if again {

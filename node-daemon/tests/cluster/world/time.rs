@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room, Subsystem};
 
-use super::{Event, Fault, ROOMS, SimNode, World, name};
+use super::{Event, Fault, ROOMS, SimNode, Traced, World, name};
 
 impl World {
     /// Lets one subsystem of one node take one envelope, chosen at random. False if there is none.
@@ -139,6 +139,7 @@ impl World {
                 continue;
             };
             self.note(format!("{target} is fenced"));
+            self.trace(node, Traced::Fenced);
             self.kill(node);
             self.reality.lock().unwrap().is_clean(node);
             if again {
