@@ -176,6 +176,10 @@ impl History {
             }
             Fault::Rejoin(node) => vec![PowerOff(node), AwaitFencing(node), REACT, PowerOn(node)],
             Fault::Kill(node, subsystem) => vec![Kill(node, subsystem)],
+            // A bundle monitors its container only once a minute.
+            Fault::Crash(id) if self.layout.guests.iter().any(|guest| guest.resource == id) => {
+                vec![Crash(id), Sleep(Duration::from_secs(50))]
+            }
             Fault::Crash(resource) => vec![Crash(resource)],
             Fault::Attribute => vec![UpdateAttribute],
             Fault::Standby(node) => vec![names.set_attribute(node, "standby=on")],
