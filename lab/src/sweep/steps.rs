@@ -111,6 +111,8 @@ impl History {
             steps.extend(self.inject(fault, names));
             steps.push(Step::Settle);
         }
+        // A remote daemon that is younger counts as restarted when its connection moves.
+        steps.extend(self.layout.remote.map(|_| Step::Sleep(Duration::from_secs(3))));
         steps
     }
 
