@@ -18,6 +18,7 @@ pub struct Configuration {
     pub capacities: BTreeMap<String, Amounts>,
     /// The guest node of each VM or container.
     pub guests: BTreeMap<String, String>,
+    pub remotes: Vec<String>,
     together: Vec<[String; 2]>,
     /// The primitives of each resource or tag.
     members: BTreeMap<String, Vec<String>>,
@@ -85,8 +86,10 @@ impl Configuration {
     }
 
     fn primitive(&mut self, node: Node, defaults: Option<Node>) {
-        // These call no resource agent.
-        if node.attribute("class") == Some("stonith") || node.attribute("type") == Some("remote") {
+        // Connections and fence devices call no resource agent.
+        if node.attribute("type") == Some("remote") {
+            return self.remotes.push(id(node).into());
+        } else if node.attribute("class") == Some("stonith") {
             return;
         }
         let inherited = |name| node.ancestors().chain(defaults).find_map(|one| meta(one, name));

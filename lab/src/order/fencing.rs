@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::state::State;
-use super::{Event, Rule, Violation};
+use super::{Event, LATENCY, Rule, Violation};
 
 #[derive(Default)]
 pub struct Fencing<'t> {
@@ -21,6 +21,8 @@ impl<'t> Fencing<'t> {
             }
             Event::Fenced(node) => match self.fenced.insert(node, state.now) {
                 None if !state.is_faulty(node) => format!("{node} was fenced without a fault"),
+                // As in Pacemaker, once every node has failed to reconnect.
+                Some(first) if state.is_remote(node) && state.now > first + LATENCY => return None,
                 // The result may have been lost with the DC.
                 Some(first) if !state.dc_lost_since(first) => format!("{node} was fenced again"),
                 _ => return None,

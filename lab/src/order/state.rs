@@ -53,6 +53,10 @@ impl<'t> State<'t> {
         self.configurations.last()?.1.guests.get(container).map(String::as_str)
     }
 
+    pub fn is_remote(&self, node: &String) -> bool {
+        self.configurations.last().is_some_and(|(_, one)| one.remotes.contains(node))
+    }
+
     /// The host of a guest; any other node itself.
     pub fn host<'a>(&'a self, node: &'a str) -> &'a str {
         self.hosts.get(node).unwrap_or(&node)
