@@ -27,20 +27,25 @@ call="${EPOCHREALTIME/[.,]/}000 $node $$" variables=
 for name in "${!OCF_RESKEY_@}"; do variables+=$'\t'"${name#OCF_RESKEY_}=${!name//[$'\t\n']/ }"; done
 echo "$call call $agent $resource $action$variables" >>"$lab/calls"
 finish() {
-    echo "$call exit $1" >>"$lab/calls"
+    echo "$call exit $1 ${EPOCHREALTIME/[.,]/}000" >>"$lab/calls"
     exit "$1"
 }
 event() { echo "${EPOCHREALTIME/[.,]/}000 ${2:-$node} $service $1 $pid" >>"$lab/events"; }
 
-# Whether a fault of this kind applies; sets `file` and `value`.
+# A fault can also name one kind of notification, such as `pre-stop`.
+operations=("$resource.$action")
+[ "$action" != notify ] || operations+=("$resource.${OCF_RESKEY_CRM_meta_notify_type:-}-${OCF_RESKEY_CRM_meta_notify_operation:-}")
+# Whether a fault of this kind applies; sets `operation`, `file` and `value`.
 fault() {
-    file=$lab/faults/$1.$resource.$action
-    [ ! -e "$file@$node" ] || file+=@$node
-    { read -r value <"$file"; } 2>/dev/null
+    for operation in "${operations[@]}"; do
+        file=$lab/faults/$1.$operation
+        [ ! -e "$file@$node" ] || file+=@$node
+        { read -r value <"$file"; } 2>/dev/null && return
+    done
 }
 pause_while() {
     while fault "$1"; do
-        : >"$lab/delayed/$resource.$action"
+        : >"$lab/delayed/$operation"
         sleep 0.1
     done
 }
@@ -69,7 +74,7 @@ check_overlap() {
 
 pause_while hold
 if fault slow; then
-    : >"$lab/delayed/$resource.$action"
+    : >"$lab/delayed/$operation"
     sleep "$value"
 fi
 if fault exit || { fault once && rm "$file"; }; then

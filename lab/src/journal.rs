@@ -48,7 +48,7 @@ pub(crate) fn events(file: &Path) -> Vec<Event> {
 }
 
 /// A call of an agent, other than `meta-data`: `TIME NODE PID call AGENT RESOURCE ACTION` with a tab before each
-/// `NAME=VALUE`, and later `TIME NODE PID exit STATUS` with the same time.
+/// `NAME=VALUE`, and later `TIME NODE PID exit STATUS END` with the same `TIME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     pub at: u128,
@@ -61,6 +61,7 @@ pub struct Call {
     pub variables: BTreeMap<String, String>,
     /// `None` while it runs, or if it was killed.
     pub status: Option<u8>,
+    pub ended: Option<u128>,
 }
 
 impl Call {
@@ -86,11 +87,13 @@ pub(crate) fn calls(file: &Path) -> Vec<Call> {
                     action: action.into(),
                     variables: variables.map(|(name, value)| (name.into(), value.into())).collect(),
                     status: None,
+                    ended: None,
                 };
                 calls.insert((at, node, pid), call);
             }
-            [at, node, pid, "exit", status] => {
-                calls.get_mut(&(at, node, pid)).unwrap().status = status.parse().ok();
+            [at, node, pid, "exit", status, ended] => {
+                let call = calls.get_mut(&(at, node, pid)).unwrap();
+                (call.status, call.ended) = (status.parse().ok(), ended.parse().ok());
             }
             _ => panic!("invalid record of a call: {line}"),
         }

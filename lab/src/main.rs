@@ -1,5 +1,7 @@
 //! Plays scenarios and random histories. See `docs/design/lab.md`.
 
+mod sweep_command;
+
 use std::io::Write;
 use std::num::NonZeroUsize;
 use std::os::unix::process::CommandExt;
@@ -14,7 +16,7 @@ use cluster_lab::scenario::{Player, Scenario};
 use cluster_lab::soak::{self, Fault};
 
 /// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an unlisted difference, a
-/// failed soak, or an error or a rejected edit in a scenario file; with 2 if it could not start.
+/// failed soak or sweep, or an error or a rejected edit in a scenario file; with 2 if it could not start.
 #[derive(Parser)]
 struct Options {
     #[command(subcommand)]
@@ -52,6 +54,8 @@ enum Command {
         #[command(flatten)]
         search: Search,
     },
+    /// Play faults in mid-operation on both stacks, and check the order of the agents' calls
+    Sweep(sweep_command::Sweep),
     /// Inject random faults into the PostgreSQL recipe while a client writes
     Soak {
         seed: u32,
@@ -122,6 +126,7 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
         Command::Seeds { first, count, length, search } => {
             search.seeds(first, count, &length, &binary?)
         }
+        Command::Sweep(sweep) => sweep.run(binary)?,
         Command::Soak { seed, count, only } => {
             soak::run(&binary?, seed, count, only.as_deref().unwrap_or(Fault::value_variants()))
         }
@@ -152,6 +157,10 @@ fn play(scenario: &Scenario, stack: &Stack, variables: bool) -> bool {
         facts.for_each(|fact| println!("    {fact}"));
         passed &= seen.errors().next().is_none() && !seen.has_rejected_edit;
     }
+    // Only a report: a scenario may break constraints on purpose, for example with `--force-start`.
+    cluster_lab::order::check(&player.trace())
+        .iter()
+        .for_each(|one| println!("# violation at {one}"));
     passed
 }
 

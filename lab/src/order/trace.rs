@@ -1,6 +1,7 @@
 //! The oracle's input: what happened in a cluster, as seen from outside it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 /// Events in the order in which they happened, each with the time since the cluster's start.
@@ -31,6 +32,24 @@ pub enum Event {
     Fenced(String),
     /// The DC loses power, its controller or its peers, and with that its transition.
     DcLost,
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::Configured(_) => out.write_str("Configured"),
+            Event::Began(call @ Call { id, node, resource, action, .. }) => {
+                write!(out, "Began {id}: {action} {resource}@{node}")?;
+                let subjects = format!("notify_{}_uname", call.variable("notify_operation"));
+                let details = ["migrate_target", "notify_type", "notify_operation", &subjects];
+                details
+                    .iter()
+                    .filter_map(|name| call.meta.get(*name))
+                    .try_for_each(|value| write!(out, " {value}"))
+            }
+            _ => write!(out, "{self:?}"),
+        }
+    }
 }
 
 /// A call of a resource agent.

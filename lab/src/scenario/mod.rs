@@ -5,12 +5,15 @@ mod parse;
 mod edit;
 mod xml;
 
+mod history;
 mod observe;
 mod play;
+mod record;
 
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+pub use history::{Report, draw_history, play_history};
 pub use observe::Observation;
 pub use parse::ParseError;
 pub use play::Player;

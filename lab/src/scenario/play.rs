@@ -5,8 +5,10 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::observe::{UNSETTLED, place};
+use super::record::Recorder;
 use super::xml::Element;
 use super::{Action, Observation, Scenario, Step};
+use crate::order::{Event, Trace};
 use crate::{Cluster, Fault, Machine, Outcome, Setup, Signal, Stack, Status};
 use crate::{cib, now, poll, wait_until};
 
@@ -15,13 +17,14 @@ const QUIET: Duration = Duration::from_millis(2500);
 /// The same while a node is unclean, since a DC that has just gained quorum waits before it fences.
 const QUIET_WHILE_UNCLEAN: Duration = Duration::from_secs(8);
 /// For a command, a shutdown, an `expect`, and for the cluster to settle.
-const DEADLINE: Duration = Duration::from_secs(60);
+pub(super) const DEADLINE: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub struct Player {
     cluster: Cluster,
     partition: Vec<String>,
     faults: Vec<String>,
+    recorder: Recorder,
 }
 
 impl Player {
@@ -70,7 +73,12 @@ impl Player {
         }
         setup.corosync.extend(shape.corosync.iter().cloned());
         setup.resources = cib::fence_device("power", &names.join(","), &[]);
-        let player = Player { cluster: setup.build(), partition: Vec::new(), faults: Vec::new() };
+        let player = Player {
+            cluster: setup.build(),
+            partition: Vec::new(),
+            faults: Vec::new(),
+            recorder: Recorder::default(),
+        };
         if shape.remote {
             player.cluster.add_node();
         }
@@ -81,12 +89,28 @@ impl Player {
         &self.cluster
     }
 
+    /// Everything so far, for [`crate::order::check`].
+    pub fn trace(&self) -> Trace {
+        self.recorder.trace(&self.cluster)
+    }
+
+    pub(super) fn record_configuration(&self, since: u128) {
+        if let Some(xml) = run(&self.console(), "cibadmin --query --scope configuration").ok() {
+            self.recorder.add(since, Event::Configured(xml));
+        }
+    }
+
     pub fn step(&mut self, step: &Step) -> Observation {
         let (begun, mut seen) = (now(), Observation::default());
-        let mut number = 1;
+        let (mut number, mut edited) = (1, None);
         for batch in
             step.0.chunk_by(|a, b| matches!((&a.1, &b.1), (Action::Edit(_), Action::Edit(_))))
         {
+            match batch[0].1 {
+                Action::Run { .. } => edited = Some(now()),
+                Action::Edit(_) => edited = None,
+                _ => {}
+            }
             if let Some(status) = self.perform(batch, &mut seen) {
                 seen.add(format!("exit {number} {status}"));
             }
@@ -96,6 +120,8 @@ impl Player {
             seen.add(UNSETTLED.into());
             now()
         });
+        // A command may have changed it. An earlier query would delay the step's next action.
+        edited.into_iter().for_each(|since| self.record_configuration(since));
 
         let agents = self.cluster.agents();
         let mut calls = agents.calls();
@@ -121,7 +147,11 @@ impl Player {
     }
 
     /// Performs one action or adjacent edits, and returns the exit status if there is one.
-    fn perform(&mut self, batch: &[(String, Action)], seen: &mut Observation) -> Option<String> {
+    pub(super) fn perform(
+        &mut self,
+        batch: &[(String, Action)],
+        seen: &mut Observation,
+    ) -> Option<String> {
         let (cluster, agents) = (&self.cluster, self.cluster.agents());
         match &batch[0].1 {
             Action::Edit(_) => {
@@ -146,6 +176,7 @@ impl Player {
                 }
             }
             Action::PowerOff(names) => {
+                self.recorder.faults(names);
                 let machines = names.iter().map(|name| cluster.machine(name));
                 // The host's kernel would report closed ports, and a node could react before its own power is cut.
                 let nodes = machines.clone().filter(|machine| !cluster.is_remote(machine));
@@ -153,6 +184,7 @@ impl Player {
                 crate::in_parallel(machines, |machine| machine.power_off());
             }
             Action::Partition(names) => {
+                self.recorder.faults(names);
                 self.partition.clone_from(names);
                 cluster.fence_device().set_unreachable_from(names);
                 cluster
@@ -161,12 +193,16 @@ impl Player {
                     .for_each(|machine| machine.set_partition(self.side(machine)));
             }
             Action::Kill { node, subsystem } => {
+                self.recorder.add(now(), Event::Faulted(node.clone()));
                 let processes = cluster.stack().subsystem(&cluster.machine(node), subsystem);
                 processes.iter().for_each(|process| process.signal(Signal::KILL));
             }
             Action::Crash { service, node } => {
                 let nodes = node.clone().map_or_else(|| agents.places(service), |node| vec![node]);
-                nodes.iter().for_each(|node| agents.crash(service, &cluster.machine(node)));
+                for node in nodes {
+                    agents.crash(service, &cluster.machine(&node));
+                    self.recorder.add(now(), Event::Crashed { node, resource: service.clone() });
+                }
             }
             Action::Fail { operation, status } => {
                 agents.inject(operation, Fault::ExitOnce(*status));
@@ -198,7 +234,7 @@ impl Player {
     }
 
     /// The node on which commands run by default.
-    fn console(&self) -> Machine {
+    pub(super) fn console(&self) -> Machine {
         let nodes = self.cluster.nodes().into_iter().filter(is_up);
         nodes.min_by_key(|node| self.side(node)).unwrap_or_else(|| self.cluster.machine("node1"))
     }
@@ -216,6 +252,7 @@ impl Player {
         let has_messaging = |machine: &Machine| machine.daemon("messaging").is_running();
         crate::in_parallel(&machines, |machine| {
             machine.power_on();
+            self.recorder.add(now(), Event::PoweredOn(machine.name().into()));
             machine.set_partition(self.side(machine));
             if !self.cluster.is_remote(machine) && !has_messaging(machine) {
                 self.cluster.stack().start_messaging(machine);
@@ -248,23 +285,31 @@ impl Player {
                 return "unknown-id".into();
             }
         }
+        let (begun, configuration) = (now(), new.section("configuration").to_string());
         for (name, cib) in [("old.xml", old), ("new.xml", new)] {
             std::fs::write(node.folder().join(name), cib.to_string()).unwrap();
         }
         let patch = r#"cd "$LAB_HOME"
             crm_diff --no-version --original old.xml --new new.xml >patch.xml || cibadmin --patch -x patch.xml"#;
-        report(&run(&node, patch), seen)
+        let outcome = run(&node, patch);
+        if outcome.succeeded() {
+            self.recorder.add(begun, Event::Configured(configuration));
+        }
+        report(&outcome, seen)
     }
 
     /// Waits until the cluster has been idle and unchanged for a while, and returns since when.
-    fn settle(&self) -> Option<u128> {
+    pub(super) fn settle(&self) -> Option<u128> {
         let end = Instant::now() + DEADLINE;
         sleep(Duration::from_millis(500));
         let mut before = None;
         while Instant::now() < end {
             let current = self.idle_statuses().map(|statuses| (statuses, self.activity()));
             match (before, current) {
-                (Some((state, since)), Some(current)) if state == current => return Some(since),
+                (Some((state, since)), Some(current)) if state == current => {
+                    self.recorder.settled(current.0.into_iter().find_map(|status| status.dc));
+                    return Some(since);
+                }
                 (_, current) => before = current.map(|state| (state, now())),
             }
             sleep(match &before {
@@ -318,11 +363,11 @@ impl Player {
     }
 }
 
-fn is_up(machine: &Machine) -> bool {
+pub(super) fn is_up(machine: &Machine) -> bool {
     machine.daemon("node").is_running()
 }
 
-fn run(node: &Machine, command: &str) -> Outcome {
+pub(super) fn run(node: &Machine, command: &str) -> Outcome {
     let seconds = DEADLINE.as_secs().to_string();
     Outcome::of(node.command("timeout").args(["--kill-after=1", &seconds, "sh", "-c", command]))
 }

@@ -9,6 +9,7 @@ mod daily;
 mod differential;
 mod directed;
 mod machines;
+mod order;
 mod postgresql;
 mod predictions;
 mod scenarios;
