@@ -16,7 +16,8 @@ use cluster_lab::scenario::{Player, Scenario};
 use cluster_lab::soak::{self, Fault};
 
 /// Plays scenarios on Understudy and on the installed Pacemaker. Exits with 1 after an unlisted difference, a
-/// failed soak or sweep, or an error or a rejected edit in a scenario file; with 2 if it could not start.
+/// failed soak or sweep, an error or a rejected edit in a scenario file, or if every history ended early;
+/// with 2 if it could not start.
 #[derive(Parser)]
 struct Options {
     #[command(subcommand)]
@@ -121,7 +122,10 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
             let result =
                 search.check(&file.to_string_lossy(), &read(&file)?, &binary?, search.jobs.get());
             result.rejected.iter().for_each(|step| println!("# {step}: the edit was rejected"));
-            result.difference.is_none() && result.errors.is_empty() && result.rejected.is_empty()
+            result.difference.is_none()
+                && !result.ended_early
+                && result.errors.is_empty()
+                && result.rejected.is_empty()
         }
         Command::Seeds { first, count, length, search } => {
             search.seeds(first, count, &length, &binary?)
@@ -175,7 +179,7 @@ impl Search {
     }
 
     fn seeds(&self, first: u32, count: u64, length: &Length, binary: &Path) -> bool {
-        let (next, passed) = (AtomicU64::new(0), AtomicU64::new(0));
+        let [next, passed, early] = [0; 3].map(AtomicU64::new);
         let workers = self.jobs.get().min(count as usize);
         let work = || {
             let offsets = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
@@ -184,20 +188,19 @@ impl Search {
             {
                 let (title, scenario) =
                     (format!("seed {seed}"), generate(seed, length.steps.into()));
-                let check = || {
-                    self.check(&title, &scenario, binary, self.jobs.get() / workers)
-                        .difference
-                        .is_none()
-                };
+                let check = || self.check(&title, &scenario, binary, self.jobs.get() / workers);
                 match std::panic::catch_unwind(check) {
-                    Ok(agreed) => drop(passed.fetch_add(agreed.into(), Ordering::Relaxed)),
+                    Ok(result) if result.difference.is_some() => {}
+                    Ok(result) if result.ended_early => drop(early.fetch_add(1, Ordering::Relaxed)),
+                    Ok(_) => drop(passed.fetch_add(1, Ordering::Relaxed)),
                     Err(_) => println!("# {title} could not be played"),
                 }
             }
         };
         std::thread::scope(|scope| (0..workers).for_each(|_| drop(scope.spawn(work))));
-        let passed = passed.into_inner();
-        println!("{passed} passed, {} failed", count - passed);
-        passed == count
+        let (passed, early) = (passed.into_inner(), early.into_inner());
+        let failed = count - passed - early;
+        println!("{passed} passed, {early} ended early, {failed} failed");
+        failed == 0 && passed > 0
     }
 }

@@ -5,7 +5,10 @@ use std::fmt::{self, Display};
 use std::path::Path;
 use std::time::SystemTime;
 
-use super::{INTENDED, KNOWN_FAULTS, schedulers};
+use super::evidence::{gather, tagged};
+use super::facts::{differing, kind};
+use super::lists::explain;
+use super::schedulers::disagreements;
 use crate::scenario::{Observation, Player, Scenario};
 use crate::{Stack, in_parallel};
 
@@ -14,9 +17,11 @@ const OUTPUT_LINES: usize = 4;
 
 #[derive(Debug, Default)]
 pub struct Comparison {
-    /// How many steps had no unlisted difference. One that leaves the clusters unsettled or in different states is the
-    /// last.
+    /// How many steps had no unlisted difference.
     pub steps: usize,
+    /// Part of the history was not compared: a cluster did not settle, or a listed difference left the two in
+    /// different states before the last step.
+    pub ended_early: bool,
     /// The names of the list entries that were needed.
     pub listed: BTreeSet<&'static str>,
     /// The `error` facts of Understudy, also if Pacemaker has the same.
@@ -46,53 +51,41 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
     let mut result = Comparison::default();
     // A monitor keeps its variables, so an explained difference in them comes again with each step.
     let mut lasting = BTreeSet::new();
-    let mut calls = Vec::new();
+    let mut earlier = Vec::new();
     for (index, step) in scenario.steps.iter().enumerate() {
         let history = Scenario { steps: scenario.steps[..=index].to_vec(), ..scenario.clone() };
-        let (mut begun, logged) = (SystemTime::now(), log_lines(&players[0]));
+        let mut begun = SystemTime::now();
+        let mut logged = Vec::from_iter(players.iter().map(log_lines));
         let mut seen = in_parallel(&mut players, |player| player.step(step));
         result.errors.extend(seen[0].errors().map(|error| format!("{step}: {error}")));
         result.rejected.extend(seen[0].has_rejected_edit.then(|| step.to_string()));
-        let mut context: Vec<String> =
-            history.to_string().lines().map(|line| format!("history {line}")).collect();
-        context.push(format!("step {step}"));
-        calls.extend(
-            seen[0]
-                .facts
-                .iter()
-                .filter(|fact| fact.starts_with("calls "))
-                .map(|fact| format!("ever {fact}")),
-        );
-        context.extend(calls.iter().cloned());
-        context.extend(seen[0].output.lines().map(|line| format!("printed {line}")));
-        context.extend(seen[0].facts.iter().map(|fact| format!("seen {fact}")));
-        context
-            .extend((&log_lines(&players[0]) - &logged).iter().map(|line| format!("log {line}")));
+        let log = tagged("log", &log_lines(&players[0]) - &logged[0]);
         loop {
             let all = differing(&seen[0], &seen[1]);
             let mut facts = all.clone();
             facts.retain(|fact| !lasting.contains(fact));
-            let mut context = [&context[..], &facts].concat();
-            let diverged = !seen.iter().all(Observation::has_settled)
-                || facts.iter().any(|fact| ["runs", "down", "monitor"].contains(&kind(fact)));
-            let mut listed = explain(&mut facts, &context);
+            let mut evidence = gather(&history.steps, &earlier, &seen[0], &seen[1]);
+            evidence.extend(log.iter().chain(&facts).cloned());
+            let has_settled = seen.iter().all(Observation::has_settled);
+            let diverged =
+                facts.iter().any(|fact| ["runs", "down", "monitor"].contains(&kind(fact)));
+            let mut listed = explain(&mut facts, &evidence);
             if !facts.is_empty() {
-                let actions = schedulers::disagreements(players[1].cluster(), binary, begun);
-                context.extend(
-                    actions.iter().map(|action| format!("schedulers disagree on {action}")),
-                );
-                context.extend(
-                    log_lines(&players[1]).iter().map(|line| format!("Pacemaker logged {line}")),
-                );
-                listed.extend(explain(&mut facts, &context));
+                evidence.extend(disagreements(players[1].cluster(), binary, begun));
+                evidence.extend(tagged("Pacemaker logged", &log_lines(&players[1]) - &logged[1]));
+                evidence.extend(tagged("Pacemaker had logged", &logged[1]));
+                listed.extend(explain(&mut facts, &evidence));
             }
             if facts.is_empty() {
                 lasting.extend(all.into_iter().filter(|fact| fact.contains(".monitor ")));
                 result.listed.extend(listed);
                 result.steps += 1;
-                if diverged {
+                result.ended_early =
+                    !has_settled || diverged && result.steps < scenario.steps.len();
+                if result.ended_early {
                     return result;
                 }
+                earlier.push(seen.swap_remove(0));
                 break;
             }
             if replays == 0 {
@@ -103,7 +96,7 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
             replays -= 1;
             players[1] = Player::with_fixed_dc(scenario, &Stack::Pacemaker);
             for step in &history.steps {
-                begun = SystemTime::now();
+                (begun, logged[1]) = (SystemTime::now(), log_lines(&players[1]));
                 seen[1] = players[1].step(step);
             }
         }
@@ -115,43 +108,6 @@ fn log_lines(player: &Player) -> BTreeSet<String> {
     let logs: String =
         player.cluster().machines().iter().map(|node| node.daemon("node").log()).collect();
     logs.lines().map(str::to_owned).collect()
-}
-
-/// The first word of a differing fact.
-pub(super) fn kind(fact: &str) -> &str {
-    fact[1..].split(' ').next().unwrap()
-}
-
-/// Leaves out the variables of calls that differ anyway.
-fn differing(ours: &Observation, theirs: &Observation) -> Vec<String> {
-    let only = |sign, a: &Observation, b: &Observation| {
-        (&a.facts - &b.facts).into_iter().map(move |fact| format!("{sign}{fact}"))
-    };
-    let mut facts: Vec<String> = only('-', theirs, ours).chain(only('+', ours, theirs)).collect();
-    let place = |fact: &str| fact.split(' ').nth(1).map(str::to_owned);
-    let subjects: Vec<_> = facts.iter().map(|fact| (kind(fact).to_owned(), place(fact))).collect();
-    facts.retain(|fact| {
-        let call = match fact.split(' ').nth(2).unwrap_or_default() {
-            label if label.ends_with(".monitor") => "monitor",
-            label if label.contains(".pre-") || label.contains(".post-") => "notified",
-            _ => "calls",
-        };
-        kind(fact) != "variable" || !subjects.contains(&(call.into(), place(fact)))
-    });
-    facts.sort_by_key(|fact| (kind(fact).to_owned(), place(fact)));
-    facts
-}
-
-/// Removes the facts that the lists explain, and returns the entries' names.
-fn explain(facts: &mut Vec<String>, context: &[String]) -> BTreeSet<&'static str> {
-    let mut names = BTreeSet::new();
-    facts.retain(|fact| {
-        let entry =
-            INTENDED.iter().chain(&*KNOWN_FAULTS).find(|entry| entry.explains(fact, context));
-        names.extend(entry.map(|entry| entry.name));
-        entry.is_none()
-    });
-    names
 }
 
 fn output(sign: char, seen: &Observation) -> Vec<String> {
@@ -169,6 +125,9 @@ impl Display for Difference {
 impl Display for Comparison {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{} compared", self.steps)?;
+        if self.ended_early {
+            write!(out, ", ended early")?;
+        }
         if !self.listed.is_empty() {
             write!(out, " (listed: {})", Vec::from_iter(self.listed.iter().copied()).join(", "))?;
         }

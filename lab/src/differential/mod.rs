@@ -4,9 +4,13 @@ mod tables;
 
 mod generate;
 
-mod compare;
+mod facts;
+
+mod evidence;
 mod lists;
 mod schedulers;
+
+mod compare;
 
 mod shrink;
 
@@ -15,3 +19,6 @@ pub use generate::generate;
 pub use lists::{Entry, INTENDED, KNOWN_FAULTS};
 pub use schedulers::disagreements;
 pub use shrink::shrink;
+
+#[cfg(test)]
+mod tests;

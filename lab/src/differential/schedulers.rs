@@ -8,13 +8,15 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use super::facts::diff;
 use crate::machine::clean_command;
 use crate::{Cluster, Outcome};
 
 /// A cluster that does not settle saves thousands.
 const MAX_INPUTS: usize = 40;
 
-/// The actions that only one of the schedulers orders, for the inputs since `begun`.
+/// The actions that only one of the schedulers orders, for the inputs since `begun`: `-scheduled web stop on node1`
+/// for Pacemaker's, `+scheduled Fencing node1 (reboot)` for Understudy's.
 pub fn disagreements(pacemaker: &Cluster, binary: &Path, begun: SystemTime) -> BTreeSet<String> {
     let folders =
         pacemaker.nodes().into_iter().map(|node| node.host_path("/var/lib/pacemaker/pengine"));
@@ -25,18 +27,25 @@ pub fn disagreements(pacemaker: &Cluster, binary: &Path, begun: SystemTime) -> B
             && file.metadata().and_then(|data| data.modified()).is_ok_and(|time| time >= begun)
     };
     let compare = |input: PathBuf| {
-        Some(&actions(binary, &input)? ^ &actions("crm_simulate".as_ref(), &input)?)
+        let (theirs, ours) = (actions("crm_simulate".as_ref(), &input)?, actions(binary, &input)?);
+        let lines = diff(&theirs, &ours).map(|(side, action)| format!("{side}scheduled {action}"));
+        Some(lines.collect::<Vec<_>>())
     };
     files.filter(is_input).take(MAX_INPUTS).filter_map(compare).flatten().collect()
 }
 
 /// `None` if the simulation fails, which explains nothing.
-fn actions(program: &Path, input: &Path) -> Option<BTreeSet<String>> {
+fn actions(program: &Path, input: &Path) -> Option<Vec<String>> {
     let mut command = clean_command(program);
     let text =
         Outcome::of(command.arg0("crm_simulate").args(["--simulate", "-x"]).arg(input)).ok()?;
     let lines = text
         .lines()
         .filter(|line| line.contains("* Resource action:") || line.contains("* Fencing "));
-    Some(lines.map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" ")).collect())
+    let action = |line: &str| {
+        Vec::from_iter(line.split_whitespace().skip(1)).join(" ").replace("Resource action: ", "")
+    };
+    let mut actions: Vec<_> = lines.map(action).collect();
+    actions.sort();
+    Some(actions)
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::compare::kind;
+use super::facts::kind;
 use super::{Difference, compare};
 use crate::in_parallel;
 use crate::scenario::{Scenario, Step};

@@ -39,7 +39,8 @@ impl Observation {
                 let (sequence, action) =
                     (sequences.entry((kind, place.clone())).or_default(), action(call));
                 sequence.push(format!("{}.{action}={status}", call.agent));
-                format!("{}.{action}", sequence.len())
+                let same = sequence.iter().filter(|call| call.contains(&format!(".{action}=")));
+                format!("{}.{action}", same.count())
             } else if call.at >= settled && call.status.is_some() {
                 let interval = &call.variables["CRM_meta_interval"];
                 self.add(format!("monitor {place} {}.{interval}={status}", call.agent));

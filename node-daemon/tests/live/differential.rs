@@ -16,7 +16,8 @@ fn read(name: &str) -> Scenario {
 /// Every step must be compared, so a listed difference must not end the history.
 fn agrees(scenario: &Scenario) {
     let result = compare(scenario, BINARY.as_ref(), PACEMAKER_REPLAYS);
-    assert!(result.steps == scenario.steps.len() && result.errors.is_empty(), "{result}");
+    let is_complete = result.difference.is_none() && !result.ended_early;
+    assert!(is_complete && result.errors.is_empty(), "{result}");
 }
 
 /// For what Understudy promises beyond Pacemaker.
