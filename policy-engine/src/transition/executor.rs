@@ -244,6 +244,10 @@ impl TransitionExecutor {
         self.pending -= 1;
         self.settled += 1;
         let action = self.transition.synapses()[i as usize].action.head.id;
+        self.release_followers(action, failed);
+    }
+
+    fn release_followers(&mut self, action: u32, failed: bool) {
         let Some(followers) = self.followers.get(&action) else {
             return;
         };
@@ -293,7 +297,7 @@ impl TransitionExecutor {
     /// Handles the loss of a node, from which no more results will come. Returns the numbers of its
     /// actions, which are marked as failed. If there are any, the transition is aborted.
     pub fn fail_node(&mut self, node: &str, node_id: &str) -> Vec<u32> {
-        let mut lost = Vec::new();
+        let (mut lost, mut starts) = (Vec::new(), Vec::new());
         for (i, synapse) in self.transition.synapses().iter().enumerate() {
             let head = &synapse.action.head;
             let step = &mut self.steps[i];
@@ -316,7 +320,10 @@ impl TransitionExecutor {
             }
             self.ready.remove(&(i as u32));
             lost.push(head.id);
+            starts.extend((head.operation == "start").then_some(head.id));
         }
+        // The other instances of a clone still get their post-start. A post-stop has to wait for the fencing.
+        starts.into_iter().for_each(|start| self.release_followers(start, true));
         if !lost.is_empty() {
             self.abort(INFINITY, CompletionAction::Restart, "Node failure");
         }
