@@ -39,6 +39,8 @@ fn who_is_cut_off_stops_all_and_fences_nobody() {
             assert_eq!(foreign, 0, "{orders:?}");
             assert_eq!(scene.select_at(id(number), "/cib", "have-quorum"), ["0"]);
             scene.reality().fencing = FenceMode::Works;
+            // Fencing during the merge can delay its result until the node has booted, which stops that node.
+            scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
             heal(&mut scene);
             assert_eq!((scene.place("d"), scene.places("s").len()), (id(2), 3));
             scene.finish();
