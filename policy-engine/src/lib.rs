@@ -41,6 +41,7 @@ pub mod options;
 mod ordering;
 mod placement;
 mod plan;
+mod related;
 pub mod report;
 pub mod simulate;
 mod start_rules;
@@ -54,6 +55,8 @@ pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan, plan_live};
+#[doc(hidden)]
+pub use related::related_resources;
 pub use simulate::simulate;
 pub use start_rules::{StartRule, StartRules, start_rules};
 pub use survey::survey;

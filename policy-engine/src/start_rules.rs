@@ -125,7 +125,7 @@ pub fn start_rules(cib: &Document, now: DateTime) -> StartRules {
 }
 
 /// A copy without the status, which is most of a large CIB.
-fn upgraded_configuration(cib: &Document) -> Document {
+pub(crate) fn upgraded_configuration(cib: &Document) -> Document {
     let mut copy = Document::new("cib");
     let root = copy.root_id();
     cib.root().attributes().for_each(|(name, value)| copy.set_attribute(root, name, value));

@@ -134,6 +134,11 @@ pub enum Event {
     },
     Collective(Collective),
     ConfigurationChanged(ConfigurationChange),
+    /// The DC delays the start or promotion of resources until an action, such as `stop of web on anna`, has completed.
+    Delayed {
+        resources: BTreeSet<String>,
+        action: String,
+    },
     /// An event of a later release.
     #[serde(other)]
     Unknown,

@@ -253,6 +253,10 @@ impl Display for Entry {
             Event::ShutdownRequested { node } => write!(f, "{node} requested its shutdown"),
             Event::Decision(decision) => write!(f, "{me} (DC) {decision}"),
             Event::Operation(operation) => operation.fmt(f),
+            Event::Delayed { resources, action } => {
+                let resources = Vec::from_iter(resources.iter().map(String::as_str)).join(", ");
+                write!(f, "recovery of {resources} waits for the {action}")
+            }
             Event::Refused(refused) => refused.fmt(f),
             Event::RefusalEnded(ended) => {
                 write!(f, "{} of {} is no longer refused", ended.action, ended.resource)

@@ -1,6 +1,7 @@
 //! The state that all controller roles share, and the requests to other subsystems.
 
 mod calls;
+mod handover;
 mod load;
 mod peers;
 mod remotes;
@@ -25,6 +26,7 @@ pub use peers::{Expected, Peer, Peers, Phase};
 pub(crate) use remotes::ago;
 
 use calls::Calls;
+use handover::Handover;
 use load::Load;
 use remotes::Remotes;
 use tenures::Tenures;
@@ -73,6 +75,7 @@ pub(crate) struct Context {
     pub shutting_down: bool,
     /// The number of failed fencing attempts since the last success, by target node.
     pub fence_failures: BTreeMap<String, u32>,
+    pub handover: Handover,
     pub calls: Calls,
     pub recorder: Recorder,
 }
@@ -112,6 +115,7 @@ impl Context {
             summaries_above: cluster_mailbox::SMALL_CLUSTER,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
+            handover: Handover::default(),
             recorder: Recorder::default(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),
         }

@@ -188,6 +188,7 @@ impl Controller {
             return;
         };
         if !self.leads() {
+            self.cx.handover.follow_other_dc();
             self.take_role(Role::Pending(Pending::new(&self.cx)));
         }
         if let Some(joiner) = self.role.joiner() {
@@ -223,7 +224,7 @@ impl Controller {
     fn confirm_to(&mut self, dc: NodeId, round: u32, confirmation: Confirmation) {
         let Confirmation { mut state, remote, connected } = confirmation;
         if self.role.joiner().is_some_and(|joiner| joiner.summarises) {
-            if remote.is_empty() && connected.is_empty() {
+            if remote.is_empty() && connected.is_empty() && !self.resources.is_busy() {
                 state = summary::of(&state, &self.cx.understood).into();
             } else {
                 tell_feature_set(&mut self.cx);

@@ -105,6 +105,11 @@ impl Controller {
             ToController::Cleanup { session, is_complete } => {
                 self.as_leader(|leader, cx| leader.cleanup(cx, (from.node, session), is_complete));
             }
+            ToController::DcState(state) => {
+                if !self.leads() && self.cx.dc.is_none_or(|dc| dc == from.node) {
+                    self.cx.handover.received(state);
+                }
+            }
             ToController::ProbeDeleted(resource) => {
                 self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
             }

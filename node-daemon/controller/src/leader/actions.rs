@@ -13,7 +13,7 @@ use cluster_tenure::terms::{GatedAction, Policy};
 use policy_engine::transition::{ActionKind, GraphAction};
 
 use super::fencing::record_fenced;
-use super::run::{Run, is_awaited, node, task};
+use super::run::{Run, is_awaited, node, notified_of_stop, task};
 use crate::context::{Context, Phase};
 use crate::remote;
 use crate::status::delete_all;
@@ -21,11 +21,14 @@ use crate::task::Task;
 
 impl Run {
     pub fn transition_key(&self, cx: &Context, action: &GraphAction) -> String {
-        action.key(self.id, &cx.uuid).to_string()
+        self.adopted.clone().unwrap_or_else(|| action.key(self.id, &cx.uuid)).to_string()
     }
 
     pub fn initiate(&mut self, cx: &mut Context, action: &GraphAction) {
         self.downed.extend(action.downed.iter().map(|id| (task(action), id.clone())));
+        if let Some(resource) = notified_of_stop(action) {
+            self.stops_notified(cx, resource);
+        }
         match (action.head.kind, task(action)) {
             (ActionKind::Pseudo, Task::Maintain) => {
                 remote::change_maintenance(cx, &action.maintenance);

@@ -66,8 +66,8 @@ impl Leader {
         record_fenced(cx, target);
         self.confirm_action(number, false);
         self.failover.is_active = true;
-        // The stops that fencing implies may have linked other resources to busy ones.
-        self.wanted |= !self.failover.overtaken.is_empty();
+        let remaining = self.run.as_mut().and_then(|run| run.unrecovered.remove(target));
+        cx.handover.set_unrecovered(target, remaining);
     }
 
     fn fencing_failed(

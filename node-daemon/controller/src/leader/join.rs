@@ -1,8 +1,9 @@
 //! The DC's side of the join protocol: the DC sends offers, nodes accept, the newest CIB is synced to all, and each
 //! node confirms with its operation history. A node's side is in `joiner`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
@@ -28,6 +29,8 @@ pub(super) struct Join {
     /// Nodes whose confirmations are being written to the CIB, and whether a node has recorded something itself since
     /// it confirmed: its older confirmation is written over that.
     written: BTreeMap<NodeId, bool>,
+    /// The resources of the last [`Leader::probe_before_shutdown`].
+    probed: BTreeSet<(String, String)>,
 }
 
 impl Leader {
@@ -210,12 +213,13 @@ impl Leader {
         round: u32,
         confirmation: Confirmation,
     ) {
-        let Confirmation { state, mut remote, connected } = confirmation;
         let finalized = cx.peers.get(from).is_some_and(|peer| peer.phase == Phase::Finalized);
         if round != cx.round || !finalized {
             return;
         }
         cx.peers.entry(from).phase = Phase::Confirmed;
+        self.adopt_pending(cx, cx.peers.name(from), &confirmation);
+        let Confirmation { state, mut remote, connected } = confirmation;
         if summary::is_one(&state) {
             let expression = format!("/cib/status/node_state[@id='{from}']");
             let query = CibOperation::Query {
@@ -278,6 +282,28 @@ impl Leader {
         }
     }
 
+    /// Has nodes probe these resources of theirs, once, and then rejoin, so that the probes are adopted. Returns true if
+    /// a join has begun.
+    pub(super) fn probe_before_shutdown(
+        &mut self,
+        cx: &mut Context,
+        resources: BTreeSet<(String, String)>,
+    ) -> bool {
+        let mut nodes = BTreeSet::new();
+        for (name, id) in &resources - &self.join.probed {
+            if let Some(node) = cx.peers.by_name(&name) {
+                cx.out.send_to(node, ToController::ProbeDeleted(id));
+                nodes.insert(node);
+            }
+        }
+        self.join.probed = resources;
+        for node in nodes {
+            cx.peers.entry(node).phase = Phase::None;
+            self.announced(cx, node);
+        }
+        !self.stage.is_joined()
+    }
+
     fn ask_once_more(&mut self, cx: &mut Context, node: NodeId) {
         log::info!(
             "controller: the resource history of {} changed during its join; repeating the join",
@@ -302,6 +328,7 @@ impl Leader {
         updates.extend(seen.iter().flat_map(|node| status::node_state(cx, *node)));
         self.enter(cx, Stage::Planning(Planning::Waiting));
         cx.write(updates, Call::Write { what: "node states" });
+        cx.handover.is_due = true;
         self.told_quorum = None;
         self.tell_quorum(cx);
         self.cancel_transition();

@@ -2,13 +2,16 @@
 //! `fencing`) and watches the CIB for `results`.
 
 mod actions;
+mod adoption;
 mod fencing;
+mod independence;
 mod join;
 mod overtaking;
 mod passes;
 mod projection;
 mod promotion;
 mod refusals;
+mod repeated_starts;
 mod results;
 mod run;
 mod schedule;
@@ -16,8 +19,10 @@ mod stage;
 mod stale_history;
 mod transition;
 mod trial;
+mod unrecovered;
 
 pub(crate) use results::{node_name, quoted};
+pub(crate) use run::fence_target;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -189,6 +194,7 @@ impl Leader {
     /// Advances the DC's join, scheduling and transition work as far as is possible without further input.
     pub fn proceed(&mut self, cx: &mut Context) -> Next {
         self.check_join(cx);
+        cx.share_dc_state();
         self.finish_overtaken(cx);
         let next = self.pass(cx);
         self.watch_for_delay(cx);
@@ -213,7 +219,7 @@ impl Leader {
             Some(Timer::TransitionDelay) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
             Some(Timer::Overtake) => self.overtake(cx),
-            Some(Timer::Released) => self.schedule_released(),
+            Some(Timer::Released) => self.schedule_released(cx),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(

@@ -1,7 +1,7 @@
 //! Lets the recovery of a lost node overtake slow actions.
 //!
-//! A transition that delays the next one is set aside and finishes on its own. Until then, new transitions leave out
-//! the actions that depend on it. Its expected results abort nothing: two clones would otherwise interrupt each other
+//! A transition that delays the next one is set aside and finishes on its own. Until then, new transitions act
+//! only on independent resources. Its expected results abort nothing: two clones would otherwise interrupt each other
 //! after their pre-notifications for ever.
 
 use std::collections::BTreeSet;
@@ -10,8 +10,9 @@ use std::time::Duration;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 
-use super::passes::busy::Busy;
-use super::run::{Budget, Run, task};
+use super::independence::{Unfinished, fenced_guest};
+use super::repeated_starts::RepeatedStarts;
+use super::run::{Budget, Run, base, task};
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer};
 use crate::context::Context;
@@ -26,8 +27,11 @@ pub(super) struct Failover {
     pub is_active: bool,
     /// The transitions that were set aside.
     pub overtaken: Vec<Run>,
-    /// Their work when the scheduler last ran.
-    busy: Option<Busy>,
+    /// Their unfinished actions when the scheduler last ran.
+    unfinished: Vec<Unfinished>,
+    pub repeated_starts: RepeatedStarts,
+    /// The transitions with nothing else in flight that were to send the notifications about a saved state.
+    pub recovery_attempts: u32,
     /// The resources that were active on the lost nodes.
     displaced: BTreeSet<String>,
     /// The remote connections whose failure was counted before their fencing began.
@@ -35,10 +39,11 @@ pub(super) struct Failover {
 }
 
 impl Failover {
-    /// The overtaken transition and the action number that a key refers to.
-    pub fn find(&mut self, key: &TransitionKey) -> Option<(&mut Run, u32)> {
-        let run = self.overtaken.iter_mut().find(|run| run.id == key.transition);
-        run.zip(key.action.try_into().ok())
+    /// The overtaken transition and the action number that a key refers to. An action that was given up and then
+    /// adopted is in two of them, and the later one counts.
+    pub fn find(&mut self, uuid: &str, key: &TransitionKey) -> Option<(&mut Run, u32)> {
+        let run = self.overtaken.iter_mut().rfind(|run| run.has_key(uuid, key));
+        run.map(|run| (run, key.action.cast_unsigned()))
     }
 
     pub fn abort(&mut self, reason: &str) {
@@ -47,17 +52,26 @@ impl Failover {
         }
     }
 
-    fn current_work(&self) -> Option<Busy> {
-        let runs = || self.overtaken.iter();
-        let in_flight = runs().flat_map(|run| run.executor.under_way());
-        let upcoming = runs().flat_map(|run| run.executor.upcoming());
-        (!self.overtaken.is_empty()).then(|| Busy::new(in_flight, upcoming))
+    fn current_work(&self, cx: &Context) -> Vec<Unfinished> {
+        let actions = self.overtaken.iter().flat_map(|run| {
+            let uuid = run.adopted.as_ref().map_or(&cx.uuid, |key| &key.uuid);
+            let has_same_configuration = cx.handover.has_same_configuration(uuid, run.id);
+            let actions = run.executor.under_way().chain(run.executor.upcoming());
+            actions.filter(|action| base(action).or(fenced_guest(action)).is_some()).map(
+                move |action| Unfinished {
+                    action: action.clone(),
+                    adopted: run.adopted.clone(),
+                    has_same_configuration,
+                },
+            )
+        });
+        actions.collect()
     }
 
-    /// The work that the next transition must not interfere with.
-    pub fn snapshot(&mut self) -> Option<Busy> {
-        self.busy = self.current_work();
-        self.busy.clone()
+    /// The actions that the next transition must not interfere with.
+    pub fn snapshot(&mut self, cx: &Context) -> Vec<Unfinished> {
+        self.unfinished = self.current_work(cx);
+        self.unfinished.clone()
     }
 
     /// A stop that fencing implies is a pseudo-action.
@@ -123,7 +137,7 @@ impl Leader {
         key: &TransitionKey,
         failed: bool,
     ) -> bool {
-        let Some((run, number)) = self.failover.find(key) else { return false };
+        let Some((run, number)) = self.failover.find(&cx.uuid, key) else { return false };
         let was_in_flight = run.confirm(number, failed);
         if was_in_flight && run.action(number).is_some_and(|it| run.precedes_promotion(it)) {
             self.check_scores(cx);
@@ -135,8 +149,11 @@ impl Leader {
         was_in_flight
     }
 
-    pub(super) fn schedule_released(&mut self) {
-        self.wanted |= self.failover.current_work() != self.failover.busy;
+    pub(super) fn schedule_released(&mut self, cx: &Context) {
+        let current = self.failover.current_work(cx);
+        let busy: BTreeSet<_> = current.iter().map(|work| base(&work.action)).collect();
+        self.wanted |=
+            self.failover.unfinished.iter().any(|work| !busy.contains(&base(&work.action)));
     }
 
     /// Continues the overtaken transitions, and drops the finished ones. A node refuses actions while it joins.
@@ -151,7 +168,9 @@ impl Leader {
         overtaken.retain_mut(|run| {
             let (progress, _) = run.fire(cx, Some(&mut budget));
             if progress != Progress::Pending {
-                run.log_end(progress);
+                if run.adopted.is_none() {
+                    run.log_end(progress);
+                }
                 self.wanted = true;
             } else if std::mem::take(&mut run.has_advanced)
                 && !self.timers.is_armed(&Timer::Released)

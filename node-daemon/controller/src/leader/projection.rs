@@ -21,6 +21,9 @@ pub(super) fn apply(cx: &mut Context, cib: &mut Document) {
     let mut updates = Vec::new();
     for (node, name) in inactive_nodes(cx, cib) {
         let Some(peer) = cx.peers.get(node) else { continue };
+        if peer.expected == Some(Expected::Member) {
+            undo_pending_demotions(cib, node);
+        }
         let existing = status::state_of(cib, node);
         if existing.is_some_and(|state| shows(state, peer)) {
             continue;
@@ -40,6 +43,18 @@ pub(super) fn apply(cx: &mut Context, cib: &mut Document) {
     }
     if !updates.is_empty() {
         cx.write(updates, Call::Write { what: "node states" });
+    }
+}
+
+/// A pending demotion is all that is left of its instance's history, and the scheduler would take the instance for
+/// stopped. As a pending promotion, it gets the demotion, stop and notifications that fencing implies.
+fn undo_pending_demotions(cib: &mut Document, lost: NodeId) {
+    let entries = status::state_of(cib, lost).into_iter().flat_map(Element::descendants);
+    let demotions = entries.filter(|entry| {
+        entry.attribute("op-status") == Some("-1") && entry.attribute("operation") == Some("demote")
+    });
+    for entry in Vec::from_iter(demotions.map(Element::id)) {
+        cib.set_attribute(entry, "operation", "promote");
     }
 }
 

@@ -230,7 +230,7 @@ impl Leader {
         let key = TransitionKey::parse(text);
         if (entry.get)("crm-debug-origin") == Some(RESENT) {
             // A join does not wait for overtaken actions, so this may be the only report of a result.
-            if let Some(key) = key.filter(|key| key.uuid == cx.uuid) {
+            if let Some(key) = key {
                 self.confirm_overtaken(cx, &key, rc != key.target_rc);
             }
             return;
@@ -247,7 +247,7 @@ impl Leader {
         let action = run.filter(|_| current && key.action >= 0);
         let action = action.and_then(|run| run.action(key.action as u32)).cloned();
         let overtaken =
-            self.failover.find(&key).filter(|_| ours).and_then(|(run, number)| run.action(number));
+            self.failover.find(&cx.uuid, &key).and_then(|(run, number)| run.action(number));
         let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
@@ -288,6 +288,10 @@ impl Leader {
                     self.failover.failed_connections.insert(entry.resource.clone());
                 }
             }
+        }
+        // The result of an earlier notification changes no history, and an abort would cut a recovery short.
+        if !current && (entry.get)("operation") == Some("notify") && status != INVALID {
+            return;
         }
         if key.transition == -1 {
             self.restart_transition(cx, "Unexpected event");

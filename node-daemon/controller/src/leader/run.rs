@@ -10,14 +10,23 @@ use cluster_mailbox::mutation::Mistake;
 use cluster_types::Timers;
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
-use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
+use policy_engine::transition::{
+    ActionKind, ActionRef, GraphAction, Synapse, Transition, TransitionKey,
+};
 
+use super::unrecovered::States;
 use crate::task::Task;
 
 /// A transition being carried out.
 pub(super) struct Run {
     pub executor: TransitionExecutor,
     pub id: i32,
+    /// The key of the only action, if that was found in flight at a join.
+    pub adopted: Option<TransitionKey>,
+    /// The states to save when the fencing of these nodes succeeds.
+    pub unrecovered: States,
+    /// The nodes with a saved state whose loss this transition was scheduled for.
+    pub recovers: Vec<String>,
     pub network_delay: Duration,
     pub fencing_timeout: Duration,
     pub failed_start_offset: Option<String>,
@@ -74,6 +83,9 @@ impl Run {
         let network_delay = time("cluster-delay").unwrap_or(Duration::from_secs(60));
         Run {
             id: transition.attribute("transition_id").and_then(|id| id.parse().ok()).unwrap_or(0),
+            adopted: None,
+            recovers: Vec::new(),
+            unrecovered: States::new(),
             network_delay,
             fencing_timeout: time("fencing-timeout")
                 .or(time("stonith-timeout"))
@@ -118,6 +130,13 @@ impl Run {
     /// Whether the transition has finished.
     pub fn is_over(&self) -> bool {
         self.over
+    }
+
+    /// Whether a key refers to this transition, given this controller's UUID.
+    pub fn has_key(&self, uuid: &str, key: &TransitionKey) -> bool {
+        self.adopted
+            .as_ref()
+            .map_or(key.uuid == uuid && key.transition == self.id, |own| own == key)
     }
 
     pub fn recheck_by(&self) -> Option<i64> {
@@ -207,6 +226,22 @@ pub(super) fn node(action: &ActionRef) -> Option<&str> {
     action.node.as_deref().map(|(name, _)| name.as_str())
 }
 
+/// The node that an action fences with a device. `None` for unfencing.
+pub(crate) fn fence_target(action: &GraphAction) -> Option<&str> {
+    let fences = action.head.kind == ActionKind::Cluster
+        && action.attributes.get("CRM_meta_stonith_action").is_some_and(|verb| verb != "on");
+    node(&action.head).filter(|_| fences)
+}
+
+/// The resource that gets a post-stop notification from an action.
+pub(super) fn notified_of_stop(action: &GraphAction) -> Option<&str> {
+    base(action).filter(|_| {
+        task(action) == Task::Notify
+            && action.attributes.get("CRM_meta_notify_type") == Some("post")
+            && action.attributes.get("CRM_meta_notify_operation") == Some("stop")
+    })
+}
+
 pub(super) fn is_probe(action: &GraphAction) -> bool {
     let interval = action.attributes.get("CRM_meta_interval").unwrap_or("0");
     action.head.kind == ActionKind::Resource && task(action) == Task::Monitor && interval == "0"
@@ -268,22 +303,16 @@ pub(super) struct Budget<'b> {
     /// Each with the number of actions in the whole cluster.
     all: (Jobs, usize),
     urgent: (Jobs, usize),
-    /// The oldest transition that has an action of a resource in flight, recurring ones aside.
-    owners: BTreeMap<String, i32>,
 }
 
 impl<'b> Budget<'b> {
     pub fn new<'r>(runs: impl Iterator<Item = &'r Run>, displaced: &'b BTreeSet<String>) -> Self {
-        let mut budget = Budget {
-            displaced,
-            all: Default::default(),
-            urgent: Default::default(),
-            owners: BTreeMap::new(),
-        };
+        let mut budget = Budget { displaced, all: Default::default(), urgent: Default::default() };
         for run in runs {
             for action in run.executor.under_way() {
-                let counts = !run.before_loss.contains(&action.head.id) || is_migration(action);
-                budget.add(action, run.id, counts);
+                if !run.before_loss.contains(&action.head.id) || is_migration(action) {
+                    budget.add(action);
+                }
             }
         }
         budget
@@ -293,19 +322,7 @@ impl<'b> Budget<'b> {
         !is_migration(action) && base(action).is_some_and(|id| self.displaced.contains(id))
     }
 
-    /// Whether a notification would come between those of another transition.
-    fn interleaves(&self, action: &GraphAction, transition: i32) -> bool {
-        let owner = base(action).and_then(|id| self.owners.get(id));
-        task(action) == Task::Notify && owner.is_some_and(|owner| *owner != transition)
-    }
-
-    fn add(&mut self, action: &GraphAction, transition: i32, counts: bool) {
-        if let Some(id) = base(action).filter(|_| action.interval().is_zero()) {
-            self.owners.entry(id.to_owned()).or_insert(transition);
-        }
-        if !counts {
-            return;
-        }
+    fn add(&mut self, action: &GraphAction) {
         let urgent = self.is_urgent(action).then_some(&mut self.urgent);
         for (jobs, total) in urgent.into_iter().chain([&mut self.all]) {
             add_job(jobs, action);
@@ -316,7 +333,6 @@ impl<'b> Budget<'b> {
 
 /// Collects what is to be started; whether it may is decided with the limits.
 pub(super) struct Collector<'c, 'b> {
-    pub transition: i32,
     /// With the limit on actions in the whole cluster, or 0.
     pub failover: Option<(&'c mut Budget<'b>, usize)>,
     /// The limits on concurrent actions by node name, and the default limit for nodes that are not listed.
@@ -337,7 +353,7 @@ impl Driver for Collector<'_, '_> {
             Some((budget, batch)) => {
                 let (jobs, total) =
                     if budget.is_urgent(action) { &budget.urgent } else { &budget.all };
-                (jobs, *batch > 0 && total >= batch || budget.interleaves(action, self.transition))
+                (jobs, *batch > 0 && total >= batch)
             }
             None => (&*self.jobs, false),
         };
@@ -379,7 +395,7 @@ impl Driver for Collector<'_, '_> {
         if waits {
             add_job(self.jobs, action);
             if let Some((budget, _)) = &mut self.failover {
-                budget.add(action, self.transition, true);
+                budget.add(action);
             }
         }
         self.fired.push(action.clone());
@@ -420,7 +436,6 @@ mod tests {
             let mut collector = Collector {
                 limits: &limits,
                 failover: None,
-                transition: run.id,
                 migration_limit: None,
                 jobs: &mut run.jobs,
                 idle: &mut run.idle,

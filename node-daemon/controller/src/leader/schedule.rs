@@ -12,13 +12,14 @@ use cluster_mailbox::{
     ScheduleRequest, Scope, SharedDocument, SharedTransition, recent,
 };
 use policy_engine::transition::Transition;
-use policy_engine::{StartRules, start_rules};
+use policy_engine::{StartRules, related_resources, start_rules};
 use quorum::election::FeatureSet;
 
+use super::independence::InFlight;
 use super::passes::{self, InputFacts, redefined};
 use super::run::{Run, task};
 use super::stage::{Planning, Stage};
-use super::{Leader, Timer, projection, stale_history};
+use super::{Leader, Timer, projection, stale_history, unrecovered};
 use crate::context::{Call, Context};
 use crate::task::Task;
 
@@ -152,13 +153,26 @@ impl Leader {
         self.refusals.read_nodes(&cib);
         cx.project();
         claim_feature_set(cx, &cib);
-        self.deleted_history = stale_history::delete(cx, &mut cib);
+        let actions = self.failover.snapshot(cx);
+        self.deleted_history = stale_history::delete(cx, &mut cib, &actions);
         projection::apply(cx, &mut cib);
         redefined::probe_deleted(cx, &cib);
-        let input = InputFacts::read(&cib, self.failover.snapshot());
+        unrecovered::restore(cx, &mut cib);
+        self.failover.repeated_starts.request(cx, &mut cib);
+        let cib = SharedDocument::new(cib);
+        let in_flight = (!actions.is_empty()).then(|| {
+            let sets = related_resources(&cib, DateTime::from_epoch(cx.now.epoch(), cx.utc_offset));
+            InFlight {
+                actions,
+                cib: cib.clone(),
+                sets,
+                hides_member: unrecovered::hides_member(cx),
+            }
+        });
+        let input = InputFacts::read(&cib, in_flight);
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
-        cx.out.here(Room::Scheduler, ScheduleRequest { token, cib: SharedDocument::new(cib) });
+        cx.out.here(Room::Scheduler, ScheduleRequest { token, cib });
     }
 
     fn start_rules(&mut self, cx: &mut Context, cib: &Document) -> Arc<StartRules> {
@@ -166,6 +180,7 @@ impl Leader {
         self.rules.take_if(|(version, _)| *version != [admin_epoch, epoch]);
         let (_, rules) = self.rules.get_or_insert_with(|| {
             crate::recorder::configured(cx, cib);
+            cx.handover.configured(cib);
             let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
             ([admin_epoch, epoch], Arc::new(start_rules(cib, date)))
         });
@@ -196,15 +211,20 @@ impl Leader {
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
             }
+            Ok(transition)
+                if unrecovered::drop_harmful(cx, &transition)
+                    || self.failover.repeated_starts.drop_unsafe(&transition) =>
+            {
+                self.want_calculation()
+            }
             Ok(transition) => {
+                if self.probe_before_shutdown(cx, input.left_behind(&transition)) {
+                    return;
+                }
                 self.enter(cx, Stage::Executing);
                 self.failover.note_displaced(&transition);
-                let (transition, is_followed) = passes::apply(cx, transition, &input);
-                crate::recorder::decided(cx, &transition, answer.input.as_deref());
-                self.load(cx, transition, answer.input, rules);
-                if let Some(run) = &mut self.run {
-                    run.is_followed = is_followed;
-                }
+                let run = passes::prepare(cx, transition, &input, answer.input, &mut self.failover);
+                self.load(cx, run, rules);
             }
             Err(error) => {
                 log::error!(

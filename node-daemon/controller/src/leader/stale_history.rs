@@ -7,6 +7,7 @@ use cluster_mailbox::NodeId;
 use cluster_tenure::State;
 use policy_engine::transition::TransitionKey;
 
+use super::independence::Unfinished;
 use crate::attributes;
 use crate::context::{Call, Context};
 use crate::status::delete_all;
@@ -26,11 +27,20 @@ enum Stale {
     PendingArrival,
 }
 
-/// Deletes it from the CIB and from this copy, and returns its paths.
-pub(super) fn delete(cx: &mut Context, cib: &mut Document) -> Vec<String> {
+/// Deletes it from the CIB and from this copy, and returns its paths. The history of a resource with an unfinished
+/// action is not stale: its result will come.
+pub(super) fn delete(
+    cx: &mut Context,
+    cib: &mut Document,
+    unfinished: &[Unfinished],
+) -> Vec<String> {
     let is_fenced = |node| cx.tenures.state(node) == State::Fenced && !cx.peers.is_active(node);
     let (mut elements, mut paths): (Vec<ElementId>, _) = (Vec::new(), Vec::new());
     for (stale, element) in find(cib, is_fenced) {
+        let mut resources = unfinished.iter().filter_map(|work| work.action.resource.as_ref());
+        if resources.any(|resource| has(element, "id", &resource.id)) {
+            continue;
+        }
         let path = path_of(element);
         log::info!("controller: deleting stale resource history ({stale:?}): {path}");
         if let Some(name) = element.parent().and_then(|state| state.attribute("uname"))

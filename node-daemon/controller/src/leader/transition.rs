@@ -6,7 +6,6 @@ use std::time::Duration;
 use cluster_mailbox::NodeId;
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use policy_engine::StartRules;
-use policy_engine::transition::Transition;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
 use super::overtaking::Failover;
@@ -29,14 +28,8 @@ const PAUSE_FOR_EACH: Duration = Duration::from_nanos(500);
 
 impl Leader {
     /// Takes a transition; its first pass comes with the next [`Leader::pass`].
-    pub(super) fn load(
-        &mut self,
-        cx: &Context,
-        transition: Transition,
-        source: Option<String>,
-        rules: Arc<StartRules>,
-    ) {
-        let mut run = Run::new(transition, source);
+    pub(super) fn load(&mut self, cx: &mut Context, mut run: Run, rules: Arc<StartRules>) {
+        cx.handover.scheduled(&cx.uuid, run.id);
         run.rules = Some((rules, cx.is_quorate()));
         run.waived = std::mem::take(&mut self.refusals.waived);
         if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
@@ -299,7 +292,6 @@ impl Run {
                 self.batch_limit(batch)
             });
             let mut collector = Collector {
-                transition: self.id,
                 limits: &limits,
                 failover: budget.as_deref_mut().map(|budget| (budget, batch)),
                 migration_limit,

@@ -18,7 +18,7 @@ use cluster_mailbox::{
 use policy_engine::transition::{ActionKind, GraphAction, Transition};
 
 use crate::context::Context;
-use crate::leader::{node_name, quoted};
+use crate::leader::{fence_target, node_name, quoted};
 use crate::resources::history::{CANCELLED, DONE, INVALID, TIMED_OUT};
 
 /// With more, the cause is not known anyway.
@@ -38,6 +38,7 @@ pub(crate) struct Recorder {
     failing: BTreeSet<(String, String)>,
     /// By id, as of the last configuration that this node scheduled.
     collectives: BTreeMap<String, Collective>,
+    delayed: BTreeMap<String, BTreeSet<String>>,
     refusals: refusals::Refusals,
 }
 
@@ -61,6 +62,7 @@ impl Recorder {
     /// a later decision.
     pub fn idle(&mut self, is_dc: bool) {
         self.triggers.clear();
+        self.delayed.clear();
         if !is_dc {
             self.newcomers.clear();
             self.refusals = refusals::Refusals::default();
@@ -306,16 +308,35 @@ pub(crate) fn configured(cx: &mut Context, cib: &Document) {
     }
 }
 
-/// The DC is about to execute a transition.
-pub(crate) fn decided(cx: &mut Context, transition: &Transition, input: Option<&str>) {
+/// The nodes that the scheduler wants to fence, with all resources that they lose.
+pub(crate) fn planned_fencings(transition: &Transition) -> Vec<PlannedFencing> {
+    let actions = transition.synapses().iter().map(|step| &step.action);
+    actions.filter_map(|action| planned_fencing(transition, action)).collect()
+}
+
+/// Records the resources that wait, by the action that they wait for, unless the last transition had the same.
+pub(crate) fn delayed(cx: &mut Context, delayed: BTreeMap<String, BTreeSet<String>>) {
+    for (action, resources) in &delayed {
+        if cx.recorder.delayed.get(action) != Some(resources) {
+            let resources: Vec<String> = resources.iter().take(MAX_LOST).cloned().collect();
+            log::info!("controller: recovery of {} waits for the {action}", resources.join(", "));
+            let resources = resources.into_iter().collect();
+            cx.out.record(Event::Delayed { resources, action: action.clone() });
+        }
+    }
+    cx.recorder.delayed = delayed;
+}
+
+/// The DC is about to execute a transition. `fencing` may include nodes that it has decided not to fence now.
+pub(crate) fn decided(
+    cx: &mut Context,
+    transition: &Transition,
+    mut fencing: Vec<PlannedFencing>,
+    input: Option<&str>,
+) {
     refusals::scheduled(cx, transition);
     let actions = || transition.synapses().iter().map(|step| &step.action);
-    let fences = |action: &&GraphAction| {
-        action.head.kind == ActionKind::Cluster
-            && action.attributes.get("CRM_meta_stonith_action").is_some_and(|verb| verb != "on")
-    };
-    let fencing: Vec<PlannedFencing> =
-        actions().filter(fences).filter_map(|fence| planned_fencing(transition, fence)).collect();
+    fencing.retain(|planned| actions().any(|action| fence_target(action) == Some(&planned.node)));
     if fencing.is_empty() && !actions().any(|action| CHANGES.contains(&&*action.head.operation)) {
         return;
     }
@@ -356,7 +377,7 @@ fn planned_fencing(transition: &Transition, fence: &GraphAction) -> Option<Plann
             .collect()
     };
     Some(PlannedFencing {
-        node: fence.head.node.as_deref()?.0.clone(),
+        node: fence_target(fence)?.to_owned(),
         active: implied("_stop_0", "_stopped_0"),
         promoted: implied("_demote_0", "_demoted_0"),
     })

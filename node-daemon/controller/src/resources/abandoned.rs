@@ -39,7 +39,7 @@ impl Resources {
         let remotes = cx.remotes.connected_to(cx.me).into_iter().map(ExecutorPlace::Remote);
         for place in remotes.chain([ExecutorPlace::Here]) {
             for (resource, started) in self.definitions.at(&place) {
-                if self.places.known(&place, &resource).is_none()
+                if self.places.known(&place, &resource).is_none_or(|known| known.is_erased)
                     && Known::new(started.agent.clone()).is_service()
                     && !is_configured(configuration.root().child("resources"), &resource)
                 {

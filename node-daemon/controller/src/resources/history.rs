@@ -12,6 +12,9 @@ use super::definitions::Attempt;
 /// What marks history that is sent again with a confirmation of a join: failures in it were counted.
 pub(crate) const RESENT: &str = "build_active_RAs";
 
+/// The attribute with which a pending entry reports its timeout at a join, in milliseconds.
+pub(crate) const TIMEOUT: &str = "timeout";
+
 // Execution statuses of operations.
 pub(crate) const DONE: i32 = 0;
 pub(crate) const CANCELLED: i32 = 1;
@@ -32,6 +35,10 @@ pub(crate) struct Known {
     pub recurring: BTreeMap<(String, u32), Entry>,
     /// The resource's pending operations, by action and interval.
     pub pending: BTreeMap<(String, u32), Entry>,
+    /// Whether the history was erased, and only the operations that were in flight then are left.
+    pub is_erased: bool,
+    /// The longest that the pending operations may take in all, in milliseconds; 0 if unknown.
+    pub timeout_ms: u64,
     /// Recurring operations that the executor runs.
     pub active: BTreeSet<(String, u32)>,
     /// When the resource was locked to this node by `shutdown-lock`, in epoch seconds, according to the latest request.
@@ -51,6 +58,8 @@ impl Known {
             last_failure: None,
             recurring: BTreeMap::new(),
             pending: BTreeMap::new(),
+            is_erased: false,
+            timeout_ms: 0,
             active: BTreeSet::new(),
             lock: None,
             removing: BTreeMap::new(),
@@ -66,6 +75,17 @@ impl Known {
     pub fn forget_results(&mut self) -> bool {
         let recurring = std::mem::take(&mut self.recurring);
         self.last.take().or(self.last_failure.take()).is_some() || !recurring.is_empty()
+    }
+
+    /// The part that outlasts a cleanup: the next DC must learn of a change of role that is in flight.
+    pub fn erased(mut self) -> Option<Known> {
+        self.pending.retain(|(action, interval), _| action != "monitor" && *interval == 0);
+        self.is_changing().then(|| Known {
+            pending: self.pending,
+            timeout_ms: self.timeout_ms,
+            is_erased: true,
+            ..Known::new(self.agent)
+        })
     }
 
     pub fn is_service(&self) -> bool {
@@ -138,7 +158,7 @@ impl Places {
 
     /// Records a pending operation.
     pub fn begun(&mut self, place: &ExecutorPlace, accepted: Acceptance) {
-        let Acceptance { resource, agent, entry, .. } = accepted;
+        let Acceptance { resource, agent, mut entry, .. } = accepted;
         let text = |name: &str| {
             let pair = entry.iter().find(|(key, _)| key == name);
             pair.map(|(_, value)| value.clone()).unwrap_or_default()
@@ -147,6 +167,8 @@ impl Places {
         let known = self.of(place).entry(resource).or_insert_with(|| Known::new(agent));
         if key.1 > 0 {
             known.active.insert(key.clone());
+        } else {
+            entry.push((TIMEOUT.to_owned(), known.timeout_ms.to_string()));
         }
         known.pending.insert(key, entry);
     }

@@ -121,7 +121,7 @@ impl Resources {
             || self.definitions.get(place, resource).is_some_and(|it| !it.is_cleaned_up)
     }
 
-    /// Probes a resource that this node has started, but that has neither a history nor a configuration any more.
+    /// Probes a resource that this node has started, but that has no history and that the scheduler does not probe.
     pub fn probe_deleted(
         &mut self,
         cx: &mut Context,
@@ -142,8 +142,8 @@ impl Resources {
             resource: Some((resource, None)),
             agent: Some(started.agent.clone()),
             attributes,
-            // No action of a transition has the number -1; 7 is "not running".
-            transition_key: format!("-1:0:7:{}", cx.uuid),
+            // No action of a transition has the number -1; 7 is "not running". The token makes the key unique.
+            transition_key: format!("-1:{}:7:{}", cx.token() % (1 << 31), cx.uuid),
             shutdown_lock: None,
         };
         self.invoked(cx, from, probe, None, state);
@@ -181,10 +181,14 @@ impl Resources {
         let known = self.places.of(place).entry(resource.clone());
         let known = known.or_insert_with(|| Known::new(agent.clone()));
         known.agent.clone_from(agent);
+        known.is_erased = false;
         known.lock = action.shutdown_lock;
         if attempt.is_some() {
             known.attempt = attempt;
         }
+        let queued_ms = if known.pending.is_empty() { 0 } else { known.timeout_ms };
+        known.timeout_ms =
+            queued_ms.saturating_add(timeout).saturating_add(operation.start_delay_ms);
         let once = interval == 0;
         let mut cancels = Vec::new();
         let hands_over = task == Task::MigrateTo && agent.is_connection();
@@ -250,8 +254,13 @@ impl Resources {
         for resource in all {
             self.forget(cx, place, resource);
         }
-        let kept: Vec<String> =
-            self.places.of(place).keys().map(|resource| format!("@id='{resource}'")).collect();
+        let kept: Vec<String> = self
+            .places
+            .of(place)
+            .iter()
+            .filter(|(_, known)| !known.is_erased)
+            .map(|(resource, _)| format!("@id='{resource}'"))
+            .collect();
         let state = format!("/cib/status/node_state[@uname='{}']", cx.name_at(place));
         let expression = match kept.as_slice() {
             [] => format!("{state}/lrm"),
@@ -261,7 +270,8 @@ impl Resources {
     }
 
     fn forget(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: String) {
-        self.places.of(place).remove(&resource);
+        let erased = self.places.of(place).remove(&resource).and_then(Known::erased);
+        self.places.of(place).extend(erased.map(|known| (resource.clone(), known)));
         cx.ask_executor(place, ExecutorRequest::Unregister { resource });
     }
 

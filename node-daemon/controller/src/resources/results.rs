@@ -80,6 +80,16 @@ impl Resources {
 
     fn operation_ended(&mut self, cx: &mut Context, place: &ExecutorPlace, mut end: OperationEnd) {
         let key = key_of(&end);
+        if let Some(known) = self.places.known(place, &end.resource)
+            && known.is_erased
+            && known.pending.remove(&key).is_some()
+        {
+            if known.pending.is_empty() {
+                self.places.of(place).remove(&end.resource);
+            }
+            // A join may have recorded it again.
+            delete_pending(cx, place, &end);
+        }
         if end.status == CANCELLED {
             if end.interval_ms > 0 {
                 let known = self.places.known(place, &end.resource);

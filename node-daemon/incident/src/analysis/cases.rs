@@ -64,6 +64,7 @@ impl Cases {
                 }
                 Event::Operation(operation) => cases.operation(timeline, index, operation),
                 Event::Refused(refused) => cases.refused(index, refused),
+                Event::Delayed { resources, .. } => cases.delayed(index, resources),
                 Event::Link { .. } => cases.link(timeline, index),
                 _ => cases.node_event(timeline, index),
             }

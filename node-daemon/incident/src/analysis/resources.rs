@@ -85,6 +85,15 @@ impl Cases {
         }
     }
 
+    pub(super) fn delayed(&mut self, index: usize, resources: &BTreeSet<String>) {
+        for outage in &self.resources.open {
+            let outage = &mut self.outages[*outage];
+            if outage.of.resource().is_some_and(|id| resources.contains(id)) {
+                outage.steps.push(index);
+            }
+        }
+    }
+
     /// The open outage of the case that led to a decision.
     fn open_outage_behind(
         &mut self,

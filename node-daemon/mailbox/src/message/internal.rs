@@ -5,6 +5,8 @@
 
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
+use std::collections::BTreeMap;
+
 use cluster_incident::event::Event;
 use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
@@ -12,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation};
-use crate::{NodeId, Outputs, Room, Target};
+use crate::{NodeId, Outputs, Room, SharedDocument, Target};
 
 /// A message whose type names its receiver, so that it cannot be misaddressed.
 pub trait Addressed: Into<Message> {
@@ -89,11 +91,13 @@ pub enum ToController {
     Reprobe { probe: ActionRequest, may_run: bool },
     /// From the host of a remote node's connection: how a resource was started there, or `None` once it has stopped.
     RemoteDefinition { node: String, resource: String, definition: Option<Definition> },
-    /// From the DC: probe this resource, which is no longer configured, if the node has started it.
+    /// From the DC: probe this resource, which the scheduler does not probe, if the node has started it.
     ProbeDeleted(String),
     /// From a client to its controller, and from there to the DC: a cleanup begins, or the CIB shows all its effects.
     /// The DC does not run the scheduler in between. `session` identifies the client on its node.
     Cleanup { session: u64, is_complete: bool },
+    /// From the DC to all: sent on each change, and after a join.
+    DcState(DcState),
 }
 
 #[derive(Debug, Clone)]
@@ -147,6 +151,17 @@ pub struct Definition {
     pub has_failed_stop: bool,
 }
 
+/// The state that the next DC needs besides the CIB.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct DcState {
+    /// Covers the resources' definitions and the constraints between them.
+    pub digest: String,
+    /// The UUID of each DC that has scheduled with that digest, and the first transition in which it did.
+    pub first_transitions: Vec<(String, i32)>,
+    /// The last `node_state` of each fenced node whose resources still wait for their recovery, by name.
+    pub unrecovered: BTreeMap<String, SharedDocument>,
+}
+
 impl ToController {
     pub(super) fn may_come_from(&self, sender: Room) -> bool {
         match self {
@@ -158,6 +173,7 @@ impl ToController {
             Self::ActionRefused { .. }
             | Self::Reprobe { .. }
             | Self::RemoteDefinition { .. }
+            | Self::DcState(_)
             | Self::ProbeDeleted(_) => sender == Room::Controller,
             Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
         }

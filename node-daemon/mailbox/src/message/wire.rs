@@ -8,8 +8,8 @@ use cluster_tenure::{Refusal, Stamp, Summary};
 use serde::{Deserialize, Serialize};
 
 use super::internal::{
-    Definition, Message, ToAttributes, ToClients, ToController, ToExecutor, ToFencer, ToMessaging,
-    ToObserver,
+    DcState, Definition, Message, ToAttributes, ToClients, ToController, ToExecutor, ToFencer,
+    ToMessaging, ToObserver,
 };
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{
@@ -43,6 +43,7 @@ enum Wire {
     Cleanup { session: u64, is_complete: bool },
     ListedNodes(Vec<NodeName>),
     SharedQuorum(bool),
+    DcState(DcState),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -101,6 +102,7 @@ impl Message {
             Message::Controller(ToController::Cleanup { session, is_complete }) => {
                 Wire::Cleanup { session, is_complete }
             }
+            Message::Controller(ToController::DcState(state)) => Wire::DcState(state),
             Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
             Message::Messaging(ToMessaging::ListedNodes(nodes)) => Wire::ListedNodes(nodes),
             Message::Executor(ToExecutor::Progress(stamp)) => Wire::Gate(Gate::Progress(stamp)),
@@ -189,6 +191,7 @@ impl Wire {
             Wire::Cleanup { session, is_complete } => {
                 ToController::Cleanup { session, is_complete }.into()
             }
+            Wire::DcState(state) => ToController::DcState(state).into(),
             Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),
             Wire::Gate(Gate::Progress(stamp)) => ToExecutor::Progress(stamp).into(),
             Wire::Gate(Gate::Decided { key, refusal }) => {

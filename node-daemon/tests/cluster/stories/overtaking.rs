@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::NodeId;
+use cluster_incident::analysis::explain;
+use node_daemon::subsystem::{NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -150,6 +151,19 @@ impl Failover {
         assert_eq!(self.scene.places("app"), [self.takeover], "{:?}", self.scene.changes());
     }
 
+    /// The node is fenced at once, but `app` stays down, and `why` names the action.
+    fn waits_for(&mut self, action: &str, node: NodeId) {
+        self.kill(self.lost);
+        self.scene.run(BOUND);
+        assert_eq!(self.scene.fenced(), [name(self.lost)]);
+        self.scene.run(10.0);
+        assert_eq!(self.scene.places("app"), []);
+        let report = explain(&self.scene.world.records(self.bystander), "app", 1);
+        let (steps, text) = (&report.incidents[0].timeline, format!("{action} on {}", name(node)));
+        let names_action = |line: &str| line.contains(&format!("waits for the {text}"));
+        assert!(steps.iter().any(|step| names_action(&step.text)), "{steps:?}");
+    }
+
     fn finish(&mut self) {
         self.scene.reality().slow.clear();
         self.scene.world.run_for(SLOW);
@@ -205,7 +219,7 @@ fn exhausts(it: &mut Failover, option: &str) {
     it.begin_move("stop", it.bystander);
     for id in queue {
         it.slow_down(id, "stop", SLOW);
-        it.set_meta("primitive", id, "target-role", "Stopped");
+        it.prefer(id, it.bystander, 300);
     }
     it.recovers();
     for _ in 0..3 {
@@ -231,15 +245,14 @@ fn promote_on_the_lost_node(it: &mut Failover) {
 
 cases! {
     start_on_the_takeover_node: after(Bed::three().resource(&primitive("later")), "slow", "later"),
-    [Follower, Dc, Remote], |it, lost| {
+    [Follower, Dc, Remote], |it, _| {
         it.begin_restart("slow", "start");
         it.recovers();
         it.scene.run(30.0);
         assert_eq!(it.scene.places("later"), []);
         it.finish();
         assert_eq!(it.scene.did("later", "start").len(), 1);
-        // The scheduler gives a new DC the pending start once more.
-        assert_eq!(it.scene.did("slow", "start").len(), if lost == Lost::Dc { 2 } else { 1 });
+        assert_eq!(it.scene.did("slow", "start").len(), 1);
     };
     start_on_the_dc: Bed::three(), [Follower], |it, _| {
         it.begin_move("start", it.bystander);
@@ -264,10 +277,11 @@ cases! {
         it.recovers();
         it.finish();
     };
-    first_monitor_of_a_prerequisite: after(Bed::three(), "slow", "app"), [Follower, Dc], |it, _| {
+    first_monitor_of_a_prerequisite: after(Bed::three(), "slow", "app"), [Follower, Dc], |it, lost| {
         it.begin_move("monitor", it.bystander);
         it.scene.run(0.5);
-        it.recovers();
+        // A new DC adopts no recurring operations.
+        if lost == Lost::Dc { it.recovers() } else { it.waits_for("monitor of slow", it.bystander) }
         it.finish();
     };
     migration: Bed::three(), [Follower, Dc], |it, _| {
@@ -291,18 +305,78 @@ cases! {
     };
     start_beside_a_shared_prerequisite: with_shared_clone(), [Follower, Dc], |it, _| {
         it.begin_restart("slow", "start");
-        it.recovers();
+        it.waits_for("start of slow", it.takeover);
         it.finish();
     };
     stop_beside_a_shared_prerequisite: with_shared_clone(), [Follower, Dc], |it, _| {
         it.begin_move("stop", it.bystander);
-        it.recovers();
+        it.waits_for("stop of slow", it.takeover);
         it.finish();
         assert_eq!(it.notified("clone-n"), pairs(&["stop"]));
     };
+    a_new_resource_may_be_the_same_service: Bed::three(), [Follower, Dc], |it, _| {
+        it.begin_move("stop", it.bystander);
+        it.edit("resources", &primitive("successor"));
+        it.scene.run(1.0);
+        it.waits_for("stop of slow", it.takeover);
+        assert_eq!(it.scene.places("successor"), []);
+        it.finish();
+    };
+    an_adopted_start_is_notified: Bed::three().resource(&notifying("clone-n")), [Dc], |it, _| {
+        it.begin_restart("clone-n", "start");
+        it.recovers();
+        it.finish();
+        let expected = format!("{} pre-start {}", pairs(&["stop"]), pairs(&["stop", "start"]));
+        assert_eq!(it.notified("clone-n"), expected);
+    };
+    a_cleanup_hides_no_operation_from_the_next_dc: with_shared_clone(), [Dc], |it, _| {
+        it.begin_move("stop", it.bystander);
+        it.scene.world.fault(Fault::CleanUp(it.takeover, "slow".to_owned()));
+        it.scene.run(1.0);
+        it.waits_for("stop of slow", it.takeover);
+        it.finish();
+    };
+    an_abort_during_early_fencing_loses_no_notification: Bed::three(), [Follower, Dc], |it, _| {
+        promote_on_the_lost_node(it);
+        it.begin_restart("slow", "start");
+        it.scene.reality().fence_agent_delay = Duration::from_secs(4);
+        it.kill(it.lost);
+        it.scene.run(2.0);
+        it.set_attribute();
+        it.scene.run(4.0);
+        assert_eq!(it.scene.promoted(), [it.bystander]);
+        it.finish();
+        assert_eq!(it.notified("s"), pairs(&["demote", "demote", "stop", "promote"]));
+    };
+    a_waiting_recovery_survives_a_rejoin: with_shared_clone(), [Follower, Dc], |it, _| {
+        it.begin_restart("slow", "start");
+        it.waits_for("start of slow", it.takeover);
+        it.scene.world.fault(Fault::Start(it.lost));
+        it.finish();
+        // The promotion score of the returning node may abort its first start.
+        assert_eq!(it.notified("clone-n").replace("pre-start pre-start", "pre-start"), pairs(&["stop", "start"]));
+        assert_eq!((it.scene.fenced().len(), it.scene.places("app")), (1, vec![it.lost]));
+    };
+    a_rejoined_node_serves_unrelated_resources: after(with_queue(), "app", "slow"), [Follower], |it, _| {
+        it.begin_restart("slow", "start");
+        it.waits_for("start of slow", it.takeover);
+        it.scene.world.fault(Fault::Start(it.lost));
+        it.prefer("q1", it.lost, 300);
+        it.scene.run(10.0);
+        assert_eq!(["q1", "app"].map(|id| it.scene.places(id)), [vec![it.lost], vec![]]);
+        it.finish();
+    };
+    a_waiting_recovery_survives_its_dc: with_shared_clone(), [Follower], |it, _| {
+        it.begin_restart("slow", "start");
+        it.waits_for("start of slow", it.takeover);
+        it.scene.world.fault(Fault::Crash(it.bystander, Room::Controller));
+        it.finish();
+        assert_eq!(it.notified("clone-n"), pairs(&["stop"]));
+        assert_eq!(it.scene.fenced().len(), 1);
+    };
     a_prerequisite_is_not_stopped_under_a_slow_start: with_shared_clone(), [Follower], |it, _| {
         it.begin_restart("slow", "start");
-        it.recovers();
+        it.waits_for("start of slow", it.takeover);
         it.prefer("clone-n-all", it.takeover, -1_000_000);
         it.scene.run(30.0);
         assert_eq!((it.scene.did("clone-n", "stop"), it.scene.did("app", "stop")), (vec![], vec![]));
@@ -364,13 +438,13 @@ cases! {
         it.finish();
         assert_eq!(it.notified("s"), pairs(&["start", "demote", "stop", "promote"]));
     };
-    a_stop_that_is_held_back_is_not_announced: Bed::three(), [Follower], |it, _| {
+    a_restarting_clone_is_notified_of_the_loss: Bed::three(), [Follower], |it, _| {
         promote_on_the_lost_node(it);
         // Until the start completes, the scheduler wants to recover the instance once more.
         it.begin_restart("s", "start");
         it.recovers();
         it.finish();
-        assert_eq!(it.notified("s"), pairs(&["stop", "start", "demote", "promote"]));
+        assert_eq!(it.notified("s"), pairs(&["stop", "start", "demote", "stop", "promote"]));
     };
     slow_notifications_do_not_interrupt_each_other: Bed::three().resource(&(notifying("clone-m") + &notifying("clone-n"))),
     [Follower], |it, _| {

@@ -1,6 +1,5 @@
 //! Every change that the DC makes to the scheduler's transition. The scheduler itself must give Pacemaker's result.
 
-pub(super) mod busy;
 mod circles;
 pub(super) mod precautions;
 pub(super) mod redefined;
@@ -8,10 +7,16 @@ pub(super) mod redefined;
 use cib_model::Document;
 use policy_engine::transition::Transition;
 
-use super::run::task;
-use super::stale_history;
+use super::independence::InFlight;
+use super::overtaking::Failover;
+use super::run::{Run, task};
+use super::{stale_history, unrecovered};
 use crate::context::Context;
+use crate::recorder;
 use crate::task::Task;
+
+/// How often an aborted recovery is repeated for its notifications. Their own agents may cause the aborts.
+const MAX_REPEATS: u32 = 3;
 
 /// What the passes need to know of the scheduler's input.
 #[derive(Debug, Default)]
@@ -20,24 +25,77 @@ pub(super) struct InputFacts {
     has_interrupted_migration: bool,
     has_quorum: bool,
     active: redefined::Active,
+    forgotten: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
-    busy: Option<Box<(busy::Busy, busy::Dependencies)>>,
+    in_flight: Option<InFlight>,
 }
 
 impl InputFacts {
-    pub fn read(cib: &Document, busy: Option<busy::Busy>) -> InputFacts {
+    pub fn read(cib: &Document, in_flight: Option<InFlight>) -> InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
             has_quorum: cib.root().attribute("have-quorum") == Some("1"),
             active: redefined::active(cib),
-            busy: busy.map(|busy| Box::new((busy, busy::Dependencies::read(cib)))),
+            forgotten: redefined::forgotten(cib)
+                .map(|(node, id)| (node.into(), id.into()))
+                .collect(),
+            in_flight,
         }
+    }
+
+    pub fn left_behind(&self, transition: &Transition) -> redefined::Active {
+        redefined::left_behind(transition, &self.forgotten)
     }
 }
 
-/// Returns the transition to execute, and whether another must follow even if it succeeds.
-pub(super) fn apply(
+/// Turns the scheduler's transition into the one to execute, and records the decision.
+pub(super) fn prepare(
+    cx: &mut Context,
+    mut transition: Transition,
+    input: &InputFacts,
+    source: Option<String>,
+    failover: &mut Failover,
+) -> Run {
+    let requested = std::mem::take(&mut failover.repeated_starts);
+    let fencing = recorder::planned_fencings(&transition);
+    let (mut delayed, mut remaining) = (Default::default(), unrecovered::States::new());
+    if let Some(in_flight) = &input.in_flight {
+        let waiting = in_flight.waiting(&transition);
+        delayed = waiting.delayed(&transition);
+        failover.repeated_starts = requested.after(&transition, in_flight, &waiting);
+        remaining = unrecovered::remaining(cx, &in_flight.cib, &transition, &waiting);
+        transition = waiting.independent_part(transition, &input.forgotten);
+    } else if failover.recovery_attempts < MAX_REPEATS {
+        remaining = unrecovered::until_notified(cx, &transition);
+    }
+    // The next transition drops the retained states, or repeats their recovery.
+    let retains = input.in_flight.is_none() && !remaining.is_empty();
+    failover.recovery_attempts += u32::from(retains);
+    let (transition, fenced) = unrecovered::without_repeated_fencing(cx, transition);
+    let (transition, is_followed) = add_precautions(cx, transition, input);
+    recorder::decided(cx, &transition, fencing, source.as_deref());
+    recorder::delayed(cx, delayed);
+    let mut run = Run::new(transition, source);
+    run.recovers = remaining.keys().cloned().collect();
+    (run.is_followed, run.unrecovered) = (is_followed || retains, remaining);
+    fenced.iter().for_each(|target| run.skip_fencing(cx, target));
+    run
+}
+
+/// Removes the actions with these numbers. The remaining ones no longer wait for them.
+pub(super) fn without(transition: Transition, is_removed: impl Fn(u32) -> bool) -> Transition {
+    if !transition.synapses().iter().any(|step| is_removed(step.action.head.id)) {
+        return transition;
+    }
+    let kept = transition.synapses().iter().filter(|step| !is_removed(step.action.head.id));
+    let mut steps: Vec<_> = kept.cloned().collect();
+    steps.iter_mut().for_each(|step| step.inputs.retain(|input| !is_removed(input.id)));
+    Transition::new(transition.attributes, steps)
+}
+
+/// Also returns whether another transition must follow even if this one succeeds.
+fn add_precautions(
     cx: &Context,
     mut transition: Transition,
     input: &InputFacts,
@@ -58,11 +116,6 @@ pub(super) fn apply(
         cx.remotes.host(node).is_some()
     });
     circles::untie(&mut transition);
-    if let Some((busy, dependencies)) = input.busy.as_deref() {
-        transition = dependencies.omit(busy, transition);
-        // The same empty transition would follow until the overtaken one is over.
-        is_followed &= transition.synapses().iter().any(|step| step.action.resource.is_some());
-    }
     precautions::fence_first(&mut transition);
     (transition, is_followed)
 }

@@ -15,7 +15,7 @@ use crate::task::Task;
 ///
 /// - a node is let go only when all probes there have found what the plan was made for: it has no stops for what
 ///   they are yet to find;
-/// - nothing is stopped there before they are over: what they find may have to be stopped first;
+/// - nothing is stopped or demoted there before they are over: what they find may have to be stopped first;
 /// - a resource is promoted only when no other node can be found to have it promoted: one in maintenance is
 ///   probed and nothing else, so the plan itself would not wait.
 pub(super) fn wait_for_probes(transition: &mut Transition) {
@@ -40,7 +40,7 @@ pub(super) fn wait_for_probes(transition: &mut Transition) {
             (ActionKind::Cluster, Task::ShutDown) => {
                 probes.iter().filter(|probe| probe.head.node == head.node).collect()
             }
-            (ActionKind::Resource, Task::Stop) => {
+            (ActionKind::Resource, Task::Stop | Task::Demote) => {
                 at_once_on.get(&head.node).into_iter().flatten().collect()
             }
             (ActionKind::Resource, Task::Promote) => {
@@ -104,7 +104,7 @@ pub(in crate::leader) fn fence_first(transition: &mut Transition) {
 }
 
 /// The numbers of the chosen actions, and of all that wait for them, directly or not.
-pub(super) fn with_followers(
+pub(in crate::leader) fn with_followers(
     transition: &Transition,
     is_chosen: impl Fn(&Synapse) -> bool,
 ) -> BTreeSet<u32> {

@@ -1,4 +1,4 @@
-//! The DC's handling of resources whose agent has changed, or that were deleted before their probe.
+//! The DC's handling of resources whose agent has changed, or that the scheduler does not probe.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +8,12 @@ use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;
 use crate::context::Context;
-use crate::leader::run::{base, node, task};
+use crate::leader::run::{base, is_probe, node, task};
 use crate::resources::is_configured;
 use crate::task::Task;
 
 /// The node and id of each resource that may be active.
-pub(super) type Active = BTreeSet<(String, String)>;
+pub(in crate::leader) type Active = BTreeSet<(String, String)>;
 
 /// Each `lrm_resource`, with the name of its node and its id.
 fn histories(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>)> {
@@ -25,7 +25,7 @@ fn histories(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>)> 
     })
 }
 
-pub(super) fn active(cib: &Document) -> Active {
+pub(in crate::leader) fn active(cib: &Document) -> Active {
     let active = histories(cib).filter_map(|(node, resource, history)| {
         let once = history.children().filter(|entry| entry.attribute("interval") == Some("0"));
         // A pending operation has the call id -1.
@@ -39,7 +39,8 @@ pub(super) fn active(cib: &Document) -> Active {
     active.collect()
 }
 
-fn subject(action: &GraphAction) -> Option<(String, String)> {
+/// The node and id of an action's resource.
+pub(in crate::leader) fn subject(action: &GraphAction) -> Option<(String, String)> {
     Some((node(&action.head)?.to_owned(), action.resource.as_ref()?.id.clone()))
 }
 
@@ -68,11 +69,29 @@ pub(super) fn without_unprobed_starts(
         .then(|| Transition::new(transition.attributes.clone(), steps.cloned().collect()))
 }
 
-/// After a restart of its executor, a node lists the resources that it had started, without operations. The scheduler
-/// probes only those that are still configured.
+/// The node and id of each resource that is listed without operations. After a restart of its executor, a node lists so
+/// the resources that it had started.
+pub(super) fn forgotten(cib: &Document) -> impl Iterator<Item = (&str, &str)> {
+    let empty = histories(cib).filter(|(.., history)| history.children().next().is_none());
+    empty.map(|(node, id, _)| (node, id))
+}
+
+/// The forgotten resources that a node would shut down with, because `resource-discovery` prevents their probes.
+pub(super) fn left_behind(transition: &Transition, forgotten: &Active) -> Active {
+    if forgotten.is_empty() {
+        return Active::new();
+    }
+    let actions = || transition.synapses().iter().map(|step| &step.action);
+    let shutdowns = actions().filter(|action| task(action) == Task::ShutDown);
+    let leaving: BTreeSet<_> = shutdowns.filter_map(|action| node(&action.head)).collect();
+    let probed: Active = actions().filter(|action| is_probe(action)).filter_map(subject).collect();
+    forgotten.difference(&probed).filter(|(node, _)| leaving.contains(&**node)).cloned().collect()
+}
+
+/// The scheduler probes only the forgotten resources that are still configured.
 pub(in crate::leader) fn probe_deleted(cx: &mut Context, cib: &Document) {
     let section = cib.root().child("configuration").and_then(|it| it.child("resources"));
-    for (node, id, _) in histories(cib).filter(|(.., it)| it.children().next().is_none()) {
+    for (node, id) in forgotten(cib) {
         if let Some(node) = cx.peers.by_name(node).filter(|_| !is_configured(section, id)) {
             cx.out.send_to(node, ToController::ProbeDeleted(id.to_owned()));
         }

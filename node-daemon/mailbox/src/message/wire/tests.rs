@@ -19,7 +19,7 @@ const PLAIN: &[Case] = &[
     (Fencer, Fencer, &[b"\x15\x01\x09"], "Plain(FencerPeer([9]))"),
 ];
 
-/// Release 0.2.0 has all but the last four.
+/// Release 0.2.0 has all but the last five.
 #[rustfmt::skip]
 const WRAPPED: &[Case] = &[
     (Messaging, Clients, &[b"\x01\x01"], "Clients(SubsystemDown(Cib))"),
@@ -43,6 +43,7 @@ const WRAPPED: &[Case] = &[
     (Messaging, Observer, &[b"\x0c\x26", br#"{"nodes":[[{"id":7,"name":"n"},null]]}"#], "Observer(Events(Nodes"),
     (Controller, Controller, &[b"\x0d\x01n\x01r\0"], "Controller(RemoteDefinition*node: \"n\""),
     (Controller, Controller, &[b"\x0e\x01r"], "Controller(ProbeDeleted"),
+    (Controller, Controller, &[b"\x12\x01d\x01\x01u\x02\0"], "Controller(DcState"),
     (Clients, Controller, &[b"\x0f\x09\x01"], "Controller(Cleanup*session: 9"),
     (Fencer, Messaging, &[b"\x10\x01\x07\x01n"], "Messaging(ListedNodes"),
 ];

@@ -1,0 +1,212 @@
+//! Decides which resources a transition may act on while earlier actions are in flight.
+//!
+//! The scheduler orders nothing after a pending operation, and misreads the history that the operation hides. So a set
+//! of related resources gets either all of its actions or none, and none unless it is shown to be independent.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster_mailbox::SharedDocument;
+use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
+
+use super::passes::redefined::{self, Active, subject};
+use super::passes::without;
+use super::run::{base, connection, fence_target, is_probe, node, notified_of_stop, task};
+use crate::task::Task;
+
+/// An action of an earlier transition that is in flight or will still start.
+#[derive(Debug, Clone)]
+pub(super) struct Unfinished {
+    pub action: GraphAction,
+    /// Its key, if it was found in flight at a join.
+    pub adopted: Option<TransitionKey>,
+    /// Whether the resources and their relations are known to be the same as when it was scheduled.
+    pub has_same_configuration: bool,
+}
+
+/// The unfinished actions at a scheduler run, with that run's input.
+#[derive(Debug)]
+pub(super) struct InFlight {
+    pub actions: Vec<Unfinished>,
+    pub cib: SharedDocument,
+    /// See [`policy_engine::related_resources`].
+    pub sets: BTreeMap<String, usize>,
+    /// Whether the input shows a rejoined node as lost, which affects the placement of every resource.
+    pub hides_member: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Part {
+    /// Every resource. It stands in for a relation that is unknown.
+    All,
+    Set(usize),
+    Action(u32),
+}
+
+/// The parts of a transition that wait, each with an action that it waits for.
+pub(super) struct Waiting<'f> {
+    in_flight: &'f InFlight,
+    causes: BTreeMap<Part, &'f Unfinished>,
+}
+
+impl InFlight {
+    /// A remote node has the name of its connection resource.
+    fn set(&self, id: &str) -> Option<Part> {
+        self.sets.get(id.split(':').next()?).copied().map(Part::Set)
+    }
+
+    /// The sets whose resources an action is about. A pseudo-action names its resource only in its key.
+    fn sets_of(&self, action: &GraphAction) -> Vec<Part> {
+        if let Some(id) = base(action).or(fenced_guest(action)) {
+            return Vec::from_iter(self.set(id));
+        }
+        let key = &action.head.operation_key;
+        let splits = key.match_indices('_').map(|(at, _)| (&key[..at], &key[at + 1..]));
+        let is_task = |rest: &str| rest.matches('_').count() == 1 || rest.contains("_notify_");
+        splits.filter(|(_, rest)| is_task(rest)).filter_map(|(id, _)| self.set(id)).collect()
+    }
+
+    /// For each part, the parts that must wait if it does.
+    fn dependents(&self, transition: &Transition) -> BTreeMap<Part, Vec<Part>> {
+        let mut edges: BTreeMap<Part, Vec<Part>> = BTreeMap::new();
+        let mut link = |from, to| edges.entry(from).or_default().push(to);
+        let (mut fenced, mut fenced_guests) = (BTreeSet::new(), BTreeSet::new());
+        let actions = transition.synapses().iter().map(|step| &step.action);
+        let reconnected: BTreeSet<_> =
+            actions.filter(|action| task(action) == Task::Start).filter_map(connection).collect();
+        for step in transition.synapses() {
+            let (action, part) = (&step.action, Part::Action(step.action.head.id));
+            if let Some(target) = fence_target(action) {
+                fenced.insert(target);
+                // The whole transition assumes that the target is down.
+                link(part, Part::All);
+                continue;
+            }
+            fenced_guests.extend(fenced_guest(action));
+            link(Part::All, part);
+            step.inputs.iter().for_each(|input| link(Part::Action(input.id), part));
+            nodes(action).filter_map(|node| self.set(node)).for_each(|remote| link(remote, part));
+            for set in self.sets_of(action) {
+                link(set, part);
+                link(part, set);
+            }
+            // A reconnection erases the node's history, so no later transition would notify its instances.
+            if let Some(node) = notified_of_stop(action).and(node(&action.head))
+                && let Some(remote) = self.set(node).filter(|_| reconnected.contains(node))
+            {
+                link(part, remote);
+            }
+            if base(action).is_some_and(|id| self.set(id).is_none()) {
+                link(part, Part::All);
+            }
+        }
+        for (node, id) in redefined::active(&self.cib) {
+            let Some((connection, resource)) = self.set(&node).zip(self.set(&id)) else { continue };
+            if !fenced.contains(&*node) {
+                link(connection, resource);
+            }
+            if fenced_guests.contains(&*node) {
+                link(resource, connection);
+            }
+        }
+        edges
+    }
+
+    pub fn waiting(&self, transition: &Transition) -> Waiting<'_> {
+        let dependents = self.dependents(transition);
+        let actions = || transition.synapses().iter().map(|step| &step.action);
+        let fences: Vec<_> =
+            actions().filter_map(|fence| Some((fence.head.id, fence_target(fence)?))).collect();
+        let shutdowns = actions().filter(|action| task(action) == Task::ShutDown);
+        let mut open: Vec<_> = shutdowns.map(|action| Part::Action(action.head.id)).collect();
+        // While a dead remote node is being reconnected, the scheduler would place the waiting resources on it.
+        open.extend(fences.iter().filter_map(|(_, target)| self.set(target)));
+        open.extend(self.hides_member.then_some(Part::All));
+        let mut causes = BTreeMap::new();
+        for work @ Unfinished { action, has_same_configuration, .. } in &self.actions {
+            let own = self.sets_of(action).pop();
+            open.push(own.filter(|_| *has_same_configuration).unwrap_or(Part::All));
+            open.extend(nodes(action).filter_map(|node| self.set(node)));
+            // The reason for such fencing may pass: an old failure whose recovery a pending entry hides, or a
+            // connection that cannot be placed yet. A lost node has no unfinished actions.
+            let route = [node(&action.head), action.head.router_node.as_deref()];
+            let premature = fences.iter().filter(|(_, target)| {
+                route.contains(&Some(target)) || own.is_some() && own == self.set(target)
+            });
+            open.extend(premature.map(|(number, _)| Part::Action(*number)));
+            while let Some(part) = open.pop() {
+                causes.entry(part).or_insert_with(|| {
+                    open.extend(dependents.get(&part).into_iter().flatten());
+                    work
+                });
+            }
+        }
+        Waiting { in_flight: self, causes }
+    }
+}
+
+impl Waiting<'_> {
+    /// The action that a resource waits for.
+    pub fn cause(&self, resource: &str) -> Option<&Unfinished> {
+        let parts = self.in_flight.set(resource).into_iter().chain([Part::All]);
+        parts.filter_map(|part| self.causes.get(&part)).copied().next()
+    }
+
+    /// The resources that would start or be promoted, by a description of the action that they wait for.
+    pub fn delayed(&self, transition: &Transition) -> BTreeMap<String, BTreeSet<String>> {
+        let mut delayed: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for action in transition.synapses().iter().map(|step| &step.action) {
+            if matches!(task(action), Task::Start | Task::Promote)
+                && let Some(resource) = &action.resource
+                && let Some(cause) = self.cause(&resource.id)
+                && (task(&cause.action), base(&cause.action)) != (task(action), base(action))
+            {
+                delayed.entry(describe(cause)).or_default().insert(resource.id.clone());
+            }
+        }
+        delayed
+    }
+
+    /// A node whose executor has restarted is probed at once for the resources that it had started. If it were lost
+    /// without their history, its fencing would imply no stops and no notifications.
+    pub fn independent_part(&self, transition: Transition, forgotten: &Active) -> Transition {
+        let busy: Active =
+            self.in_flight.actions.iter().filter_map(|work| subject(&work.action)).collect();
+        let urgent = transition.synapses().iter().filter(|step| {
+            step.inputs.is_empty()
+                && is_probe(&step.action)
+                && step.action.head.router_node.is_none()
+                && subject(&step.action)
+                    .is_some_and(|key| forgotten.contains(&key) && !busy.contains(&key))
+        });
+        let urgent: BTreeSet<u32> = urgent.map(|step| step.action.head.id).collect();
+        without(transition, |number| {
+            self.causes.contains_key(&Part::Action(number)) && !urgent.contains(&number)
+        })
+    }
+}
+
+/// A guest node is fenced by the stop of its VM or container; this pseudo-action records that.
+pub(super) fn fenced_guest(action: &GraphAction) -> Option<&str> {
+    node(&action.head)
+        .filter(|_| action.head.kind == ActionKind::Pseudo && task(action) == Task::Fence)
+}
+
+/// The nodes that a resource action needs.
+fn nodes(action: &GraphAction) -> impl Iterator<Item = &str> {
+    let ends = ["CRM_meta_migrate_source", "CRM_meta_migrate_target"];
+    let ends = ends.into_iter().filter_map(|name| action.attributes.get(name));
+    ends.chain(node(&action.head)).filter(|_| action.head.kind == ActionKind::Resource)
+}
+
+fn describe(Unfinished { action, has_same_configuration, .. }: &Unfinished) -> String {
+    let node = node(&action.head).unwrap_or_default();
+    let reason = if *has_same_configuration {
+        ""
+    } else {
+        ", because resources may have been edited since it began"
+    };
+    match base(action) {
+        Some(resource) => format!("{} of {resource} on {node}{reason}", action.head.operation),
+        None => format!("fencing of {node}{reason}"),
+    }
+}

@@ -1,0 +1,104 @@
+//! Divides the configured resources into sets that do not affect each other.
+
+use crate::cluster::constraint::Ordered;
+use crate::cluster::demand::Demand;
+use crate::cluster::options::PlacementStrategy;
+use crate::cluster::{Cluster, input};
+use crate::start_rules::upgraded_configuration;
+use cib_model::{DateTime, Document};
+use std::collections::BTreeMap;
+
+/// The number of each resource's set, by its id without an instance number.
+///
+/// Resources are in one set if a group, clone, bundle, guest node, ordering or colocation links them, directly or not,
+/// whatever its direction and score. With a `placement-strategy`, so are all resources that use capacity.
+pub fn related_resources(cib: &Document, now: DateTime) -> BTreeMap<String, usize> {
+    let document = upgraded_configuration(cib);
+    let generated = input::generate(&document);
+    let cluster = Cluster::read_configuration(&document, &generated, now).with_constraints();
+    let mut links = links(&cluster);
+    let mut sets = BTreeMap::new();
+    for (set, resource) in cluster.resources.iter().enumerate() {
+        sets.entry(resource.base_id.to_string()).or_insert(set);
+        let mut open = std::mem::take(&mut links[set]);
+        while let Some(member) = open.pop() {
+            if !links[member].is_empty() {
+                sets.insert(cluster.resources[member].base_id.to_string(), set);
+                open.append(&mut links[member]);
+            }
+        }
+    }
+    sets
+}
+
+/// For each resource, the indices of those that it is linked with directly.
+fn links(cluster: &Cluster<'_>) -> Vec<Vec<usize>> {
+    let mut links = vec![Vec::new(); cluster.resources.len()];
+    let mut link = |one: usize, other: usize| {
+        links[one].push(other);
+        links[other].push(one);
+    };
+    let counts_capacity = cluster.options.placement_strategy != PlacementStrategy::Default;
+    let mut first_consumer = None;
+    for (index, resource) in cluster.resources.iter().enumerate() {
+        for outer in resource.parent.into_iter().chain(resource.launcher) {
+            link(index, outer.index());
+        }
+        if counts_capacity && !resource.utilization.is_empty() {
+            link(index, *first_consumer.get_or_insert(index));
+        }
+    }
+    for colocation in &cluster.colocations {
+        link(colocation.dependent.index(), colocation.primary.index());
+    }
+    for demand in &cluster.demands {
+        let Demand::Ordering(ordering) = demand else { continue };
+        let members = match &ordering.ordered {
+            Ordered::Pair { first, then, .. } => vec![first.0, then.0],
+            Ordered::Sets(sets) => sets.iter().flat_map(|set| &set.members).copied().collect(),
+        };
+        for member in &members {
+            link(members[0].index(), member.index());
+        }
+    }
+    links
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CIB: &str = "<cib validate-with='pacemaker-4.0'><configuration><crm_config>
+        <cluster_property_set id='o'><nvpair id='p' name='placement-strategy' value='STRATEGY'/></cluster_property_set>
+        </crm_config><nodes><node id='1' uname='anna'/></nodes><resources>
+          <template id='large' AGENT><utilization id='u'><nvpair id='cpu' name='cpu' value='2'/></utilization></template>
+          <group id='g'><primitive id='ip' AGENT/><primitive id='web' AGENT/></group>
+          <clone id='dbs'><primitive id='db' AGENT/></clone>
+          <primitive id='x' template='large'/><primitive id='y' template='large'/>
+          <bundle id='b'><podman image='i'/><network control-port='1'/><primitive id='inner' AGENT/></bundle>
+          <primitive id='vm' AGENT><meta_attributes id='m'><nvpair id='r' name='remote-node' value='guest'/>
+          </meta_attributes></primitive><primitive id='rival' AGENT/>
+        </resources><constraints>
+          <rsc_order id='c1' first='data' then='g' kind='Optional'/>
+          <rsc_colocation id='c2' rsc='rival' with-rsc='vm' score='-1'/>
+          <rsc_location id='c3' rsc='all' node='anna' score='1'/>
+        </constraints><tags><tag id='data'><obj_ref id='dbs'/></tag>
+          <tag id='all'><obj_ref id='dbs'/><obj_ref id='x'/></tag></tags></configuration><status/></cib>";
+
+    #[test]
+    fn nesting_constraints_and_capacity_link_resources() {
+        for (strategy, resource, expected) in [
+            ("default", "web", "db dbs g ip web"),
+            ("default", "guest", "guest rival vm"),
+            ("default", "inner", "b b-0 b-clone b-podman-0 inner"),
+            ("default", "x", "x"),
+            ("balanced", "x", "x y"),
+        ] {
+            let text = CIB.replace("STRATEGY", strategy).replace("AGENT", "class='lsb' type='t'");
+            let now = DateTime::from_epoch(1_790_000_000, 0);
+            let sets = related_resources(&Document::parse(&text).unwrap(), now);
+            let related = sets.iter().filter(|(_, set)| **set == sets[resource]);
+            assert_eq!(Vec::from_iter(related.map(|(id, _)| &**id)).join(" "), expected);
+        }
+    }
+}
