@@ -74,7 +74,9 @@ impl Configuration {
 
     /// The name by which the relations refer to the resource of a call.
     pub fn id<'a>(&'a self, resource: &'a str) -> &'a str {
-        self.bundles.get(resource).map_or_else(|| resource.split(':').next().unwrap(), |id| id)
+        self.bundles
+            .get(resource)
+            .map_or_else(|| resource.split(':').next().unwrap(), String::as_str)
     }
 
     pub fn resource(&self, resource: &str) -> Option<&Resource> {

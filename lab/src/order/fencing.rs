@@ -1,6 +1,6 @@
 //! A node is fenced only for a fault of its own, and only once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::state::State;
@@ -10,17 +10,27 @@ use super::{Event, LATENCY, Rule, Violation};
 pub struct Fencing<'t> {
     /// When the nodes that are still off were fenced.
     fenced: BTreeMap<&'t str, Duration>,
+    /// Those to which a migration has succeeded since. The cluster cannot rule out that they have rebooted and run it.
+    migrated_to: BTreeSet<&'t str>,
 }
 
 impl<'t> Fencing<'t> {
-    pub fn check(&mut self, state: &State, event: &'t Event) -> Option<Violation> {
+    pub fn check(&mut self, state: &State<'t>, event: &'t Event) -> Option<Violation> {
         let text = match event {
             Event::PoweredOn(node) => {
                 self.fenced.remove(node.as_str());
                 return None;
             }
+            Event::Ended { id, status: Some(0) } => {
+                let call = state.pending.get(id)?.call;
+                if call.action == "migrate_to" && self.fenced.contains_key(call.effect().1) {
+                    self.migrated_to.insert(call.effect().1);
+                }
+                return None;
+            }
             Event::Fenced(node) => match self.fenced.insert(node, state.now) {
                 None if !state.is_faulty(node) => format!("{node} was fenced without a fault"),
+                Some(_) if self.migrated_to.remove(node.as_str()) => return None,
                 // As in Pacemaker, once every node has failed to reconnect.
                 Some(first) if state.is_remote(node) && state.now > first + LATENCY => return None,
                 // The result may have been lost with the DC.

@@ -144,6 +144,8 @@ fn notifications() {
 fn fencing() {
     let cases = "on 1, off 1, fence 1\n! fence 2\n! fence 1\n! on 1, fence 1";
     verify(Fencing, "", "off 1, fence 1, ", cases);
+    let cases = "-migrate_to a 2 1, fence 1\n! fence 1";
+    verify(Fencing, PRIMITIVES, "start a 2, +migrate_to a 2 1, off 1, fence 1, ", cases);
     let cases = "fence 1\n! on 1, fence 1";
     verify(Fencing, "<primitive id='1' type='remote'/>", "off 1, fence 1, ", cases);
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
+use regex::Regex;
 
 use super::Fault::*;
 use super::Role::{A, B, C, Remote};
@@ -28,7 +29,23 @@ pub const REGRESSIONS: &[&str] = &[
     "group move dc=b hold=app.stop@a delete lose:c",
     // The target of a migration was overcommitted.
     "migration move dc=a hold=vm1.migrate_to@a lose:c",
+    // A resource ran twice after a subsystem had restarted during its stop.
+    "unprobed move dc=c hold=db.stop@a unconstrain kill:a:cib",
+    "unprobed shutdown dc=c hold=db.stop@a kill:a:executor",
+    // Notifications were lost with a demoting node, a starting node, an executor, and the DC.
+    "primary switchover dc=c hold=db.demote@a lose:a",
+    "primary start dc=a hold=db.start@c lose:c",
+    "broker start dc=b hold=queue.start@b lose:a",
+    "primary restart dc=c hold=app.stop@c kill:a:executor rejoin:a",
+    "broker shutdown dc=c hold=queue.pre-stop@b lose:c",
 ];
+
+/// Whether a failure, given as `KIND: HISTORY: TEXT`, is one that Pacemaker has too.
+pub fn is_shared_with_pacemaker(failure: &str) -> bool {
+    let lines = include_str!("../../differences/shared-with-pacemaker.txt").lines();
+    let mut patterns = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
+    patterns.any(|pattern| Regex::new(&format!("^(?:{pattern})")).unwrap().is_match(failure))
+}
 
 impl History {
     /// Without faults.
@@ -75,7 +92,7 @@ impl History {
     }
 
     /// This history with each fault in turn.
-    pub fn with_each_fault(&self) -> Vec<History> {
+    pub fn with_each_fault(&self, random: &mut Rng) -> Vec<History> {
         let node = self.held.as_ref().and_then(|held| held.node);
         let actor = node.filter(|node| *node != Remote).unwrap_or(A);
         let bystander = if actor == C { A } else { C };
@@ -102,13 +119,27 @@ impl History {
             cases.extend([Lose(Remote), Rejoin(Remote), LoseLate(A)].map(|it| (C, vec![it])));
         }
         cases.extend(self.layout.guests.iter().map(|it| (C, vec![Crash(it.resource.into())])));
-        cases.into_iter().map(|(dc, faults)| History { dc, faults, ..self.clone() }).collect()
+        cases
+            .into_iter()
+            .map(|(dc, faults)| History { dc, faults, ..self.clone() }.with_effect(random.bool()))
+            .collect()
+    }
+
+    /// Lets the held call take effect before the faults, unless a guest then crashes before it is connected: the
+    /// connection would wait for it until its timeout.
+    fn with_effect(mut self, lingers: bool) -> History {
+        if let Some(held) = &mut self.held {
+            let is_guest = self.layout.guests.iter().any(|guest| guest.resource == held.resource);
+            held.lingers =
+                lingers && !(is_guest && self.faults.contains(&Crash(held.resource.clone())));
+        }
+        self
     }
 
     /// This history with old failures and two faults.
     pub fn with_random_pair(&self, random: &mut Rng) -> History {
         let mut history = History { dc: random.choice(Role::MEMBERS).unwrap(), ..self.clone() };
-        history.held.iter_mut().for_each(|held| held.lingers = random.bool());
+        let lingers = random.bool();
         let old = &mut history.old_failures;
         if self.operation != Operation::Start {
             old.push(Crash(random.choice(self.layout.services()).unwrap().id));
@@ -122,8 +153,14 @@ impl History {
         loop {
             history.faults = vec![self.random_fault(random), self.random_fault(random)];
             // An edit would create the deleted resource again.
-            if history.endangered().len() < 3 && !matches!(history.faults[..], [Delete, Edit(_)]) {
-                return history;
+            let recreates = matches!(history.faults[..], [Delete, Edit(_)]);
+            // `migrate_from` would wait for the crashed VM until its timeout.
+            let hangs = self.held.as_ref().is_some_and(|held| {
+                held.action.starts_with("migrate_")
+                    && history.faults.contains(&Crash(held.resource.clone()))
+            });
+            if history.endangered().len() < 3 && !recreates && !hangs {
+                return history.with_effect(lingers);
             }
         }
     }

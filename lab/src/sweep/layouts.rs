@@ -81,7 +81,7 @@ fn clones() -> Vec<Layout> {
             "shared-fs",
             "app",
             &[interleaved("locks", "dlm"), interleaved("mounts", "fs"), plain("app")],
-            &[on_top("mounts", "locks"), on_top("app", "mounts")],
+            &[on_top("mounts", "locks"), on_top("app", "mounts"), prefers("app", &[A, B])],
         ),
         layout(
             "broker",

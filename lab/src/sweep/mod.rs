@@ -10,7 +10,7 @@ mod layouts;
 mod steps;
 mod xml;
 
-pub use enumerate::REGRESSIONS;
+pub use enumerate::{REGRESSIONS, is_shared_with_pacemaker};
 pub use history::{Fault, Held, History, Operation, Role};
 pub use layout::{Guest, Layout, Service};
 pub use layouts::LAYOUTS;

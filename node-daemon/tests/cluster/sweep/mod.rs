@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 
 use cluster_lab::order::Event;
-use cluster_lab::sweep::{Held, History, LAYOUTS, REGRESSIONS, Role};
+use cluster_lab::sweep::{Held, History, LAYOUTS, REGRESSIONS, Role, is_shared_with_pacemaker};
 use fastrand::Rng;
 
 use crate::agents::action_of;
@@ -31,6 +31,8 @@ struct Failure {
 struct Summary {
     played: usize,
     failed: usize,
+    /// The histories whose only failures are ones that Pacemaker has too.
+    shared: usize,
     not_set_up: usize,
     /// The number of histories, by kind of failure and layout.
     groups: BTreeMap<String, BTreeMap<&'static str, usize>>,
@@ -56,6 +58,11 @@ impl Summary {
             self.not_set_up += 1;
             println!("NotSetUp | {history} | the call never came");
         }
+        let had_failures = !player.failures.is_empty();
+        player.failures.retain(|Failure { kind, text }| {
+            !is_shared_with_pacemaker(&format!("{kind}: {history}: {text}"))
+        });
+        self.shared += usize::from(had_failures && player.failures.is_empty());
         self.failed += usize::from(!player.failures.is_empty());
         let mut kinds = BTreeSet::new();
         for Failure { kind, text } in player.failures.iter().filter(|it| kinds.insert(&it.kind)) {
@@ -71,9 +78,11 @@ impl Summary {
     }
 
     fn finish(&self) {
-        let Summary { played, failed, not_set_up, groups } = self;
+        let Summary { played, failed, shared, not_set_up, groups } = self;
         groups.iter().for_each(|(kind, layouts)| println!("{kind}: {layouts:?}"));
-        println!("{played} histories played, {failed} failed; {not_set_up} could not be set up");
+        println!(
+            "{played} histories played, {failed} failed, {shared} as on Pacemaker; {not_set_up} could not be set up"
+        );
         assert!(*played > 0, "no history was played");
         assert!(*failed == 0, "replay a history with SWEEP_HISTORY");
     }
@@ -130,7 +139,7 @@ fn each_fault_during_each_call() {
         for call in calls(&summary.play(&operation), &operation) {
             let held = History { held: Some(call), ..operation.clone() };
             let mut random = Rng::with_seed(seed(&held.to_string()));
-            let mut histories = held.with_each_fault();
+            let mut histories = held.with_each_fault(&mut random);
             histories.extend((0..PAIRS_PER_CALL).map(|_| held.with_random_pair(&mut random)));
             for history in histories.iter().filter(|_| random.u64(..100) < percentage) {
                 summary.play(history);

@@ -163,10 +163,20 @@ impl Player {
         let request = CibRequest { token: 1, operation, client: "cibadmin".into(), user: None };
         self.world.answers.clear();
         self.world.deliver(node, Room::Cib, request.into());
-        let is_ok =
-            |(_, body): &(_, Body)| matches!(body, Body::CibAnswer(it) if it.result.is_ok());
-        let is_done = wait(&mut self.world, 10, |world| world.answers.iter().any(is_ok));
-        assert!(is_done, "the edit failed: {:?}", self.world.answers);
+        let is_accepted = |world: &World| {
+            world.answers.iter().find_map(|(_, body)| match body {
+                Body::CibAnswer(answer) => Some(answer.result.is_ok()),
+                _ => None,
+            })
+        };
+        // While a join waits for the held call, an edit takes effect but is not yet acknowledged.
+        wait(&mut self.world, 10, |world| is_accepted(world).is_some());
+        assert_ne!(
+            is_accepted(&self.world),
+            Some(false),
+            "the edit failed: {:?}",
+            self.world.answers
+        );
         let cib = self.world.nodes[&node].cib.document();
         let xml = cib.root().children_named("configuration").next().unwrap().to_xml();
         let mut reality = self.reality();
