@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 19] = [
+const LAYERS: [&str; 20] = [
     "model",
     "options",
     "cluster",
     "fence_devices",
     "estimate",
     "start_rules",
+    "related",
     "status",
     "placement",
     "actions",
