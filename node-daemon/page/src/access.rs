@@ -6,7 +6,6 @@
 //!
 //! Only Linux identifies users. Elsewhere a server without a token generates one: see [`Server::url`](crate::Server::url).
 
-#[cfg(feature = "tls")]
 mod tls;
 
 use crate::http::Request;
@@ -14,7 +13,6 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-#[cfg(feature = "tls")]
 use tls::Identity;
 
 /// The minimum length of a token, in characters.
@@ -30,9 +28,6 @@ pub struct Access {
     readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
     is_health_only: bool,
 }
-
-#[cfg(not(feature = "tls"))]
-type Identity = std::convert::Infallible;
 
 /// Why an access configuration is invalid.
 #[derive(Debug, thiserror::Error)]
@@ -158,7 +153,6 @@ impl Access {
         let missing = match (self.token.as_ref().or(self.metrics_token.as_ref()), &self.tls) {
             _ if is_loopback(address.ip()) || self.is_health_only => return Ok(()),
             (Some(_), Some(_)) => return Ok(()),
-            _ if !cfg!(feature = "tls") => "TLS, which this build lacks",
             (None, None) => "a token and TLS (--token-file, --certificate, --key)",
             (None, _) => "a token (--token-file or --metrics-token-file)",
             (_, None) => "TLS (--certificate, --key)",
@@ -225,7 +219,6 @@ impl Access {
     /// Is this a name or address of the server?
     fn is_called(&self, name: &str, here: IpAddr) -> bool {
         let bare = name.trim_matches(['[', ']']);
-        #[cfg(feature = "tls")]
         if self.tls.as_ref().is_some_and(|identity| identity.is_valid_for(bare)) {
             return true;
         }

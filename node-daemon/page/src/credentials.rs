@@ -9,7 +9,6 @@ use std::path::Path;
 /// Largest token file, in bytes. Browsers store no longer cookie.
 const MAX_TOKEN: u64 = 4 << 10;
 /// Largest PEM file, in bytes.
-#[cfg(feature = "tls")]
 const MAX_PEM: u64 = 1 << 20;
 /// Mode bits that a file with a secret must not have. Its group may read it.
 const EXPOSING: u32 = 0o027;
@@ -24,12 +23,10 @@ pub fn read_token(path: &Path) -> io::Result<String> {
     Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }
 
-#[cfg(feature = "tls")]
 pub(crate) fn read_key(path: &Path) -> io::Result<Vec<u8>> {
     read(path, MAX_PEM, EXPOSING)
 }
 
-#[cfg(feature = "tls")]
 pub(crate) fn read_certificates(path: &Path) -> io::Result<Vec<u8>> {
     read(path, MAX_PEM, 0)
 }
@@ -60,7 +57,7 @@ fn read(path: &Path, limit: u64, forbidden: u32) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-#[cfg(all(test, feature = "tls"))]
+#[cfg(test)]
 mod tests {
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;

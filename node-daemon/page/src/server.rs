@@ -191,7 +191,6 @@ impl Channel for Timed {
     }
 }
 
-#[cfg(feature = "tls")]
 impl Channel for rustls::StreamOwned<rustls::ServerConnection, Timed> {
     fn timed(&mut self) -> &mut Timed {
         &mut self.sock
@@ -209,7 +208,6 @@ impl Shared {
         let (peer, here) = (stream.peer_addr()?, stream.local_addr()?);
         stream.set_nodelay(true)?;
         let timed = Timed { stream, until: Instant::now() + PATIENCE };
-        #[cfg(feature = "tls")]
         if let Some(config) = self.access.tls() {
             let connection = rustls::ServerConnection::new(config).map_err(io::Error::other)?;
             return self.converse(rustls::StreamOwned::new(connection, timed), slot, peer, here);

@@ -40,6 +40,6 @@ pub use verify::{Finding, Verification, verify};
 pub use wait::{Activity, poll};
 
 // Crates whose types appear in public signatures.
-#[cfg(feature = "client")]
+#[cfg(target_os = "linux")]
 pub use cluster_client;
 pub use {cib_model, policy_engine};

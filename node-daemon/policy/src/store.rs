@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use cib_model::operation::OperationError;
 use cib_model::patch::{self, AttributeOrder, Patch};
 use cib_model::{DateTime, Document};
-#[cfg(feature = "client")]
+#[cfg(target_os = "linux")]
 use {
     cib_model::operation::Operation,
     cluster_client::cib::{Call, Cib},
@@ -17,11 +17,11 @@ use crate::{Activity, Error};
 const COMMIT_ATTEMPTS: usize = 50;
 
 /// Why a [`Store`] has failed.
-#[cfg(feature = "client")]
+#[cfg(target_os = "linux")]
 pub use cluster_client::cib::CibError as StoreError;
 
-/// Why a [`Store`] has failed. With the feature `client` this is the client's `CibError`, which has these variants too.
-#[cfg(not(feature = "client"))]
+/// Why a [`Store`] has failed. On Linux this is the client's `CibError`, which has these variants too.
+#[cfg(not(target_os = "linux"))]
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
@@ -71,7 +71,7 @@ pub trait Store {
     }
 }
 
-#[cfg(feature = "client")]
+#[cfg(target_os = "linux")]
 impl Store for Cib {
     fn is_live(&self) -> bool {
         true

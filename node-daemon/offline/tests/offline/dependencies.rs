@@ -2,11 +2,9 @@
 
 use std::process::Command;
 
-const TLS_AND_DBUS: [&str; 3] = ["ring", "rustls", "zbus"];
-/// The drivers of `lrm`, `fencing` and `quorum` need `mio`.
-const DAEMON: &str = "agent-process cluster-client cluster-configuration cluster-control cluster-controller \
-    cluster-ipc cluster-mailbox cluster-messaging cluster-operations cluster-subsystems cluster-tools cpg mio \
-    node-daemon";
+const TLS: [&str; 2] = ["ring", "rustls"];
+const DAEMON_AND_DBUS: &str = "agent-process cluster-configuration cluster-control cluster-controller \
+    cluster-mailbox cluster-messaging cluster-operations cluster-subsystems cluster-tools cpg node-daemon zbus";
 
 fn assert_lacks(package: &str, unwanted: impl IntoIterator<Item = &'static str>) {
     let arguments = format!("tree --frozen --edges no-dev --prefix none --package {package}");
@@ -18,10 +16,9 @@ fn assert_lacks(package: &str, unwanted: impl IntoIterator<Item = &'static str>)
 }
 
 #[test]
-fn the_policy_packages_build_no_daemon_tls_or_dbus() {
-    for package in ["understudy-policy", "cluster-policy --no-default-features"] {
-        assert_lacks(package, DAEMON.split(' ').chain(TLS_AND_DBUS));
+fn the_policy_packages_build_no_daemon_or_dbus_and_tls_only_for_the_web_ui() {
+    assert_lacks("understudy-policy", DAEMON_AND_DBUS.split(' '));
+    for package in ["understudy-policy --no-default-features", "cluster-policy"] {
+        assert_lacks(package, DAEMON_AND_DBUS.split(' ').chain(TLS).chain(["cluster-page"]));
     }
-    assert_lacks("cluster-policy", TLS_AND_DBUS);
-    assert_lacks("understudy-policy --no-default-features", ["cluster-page"]);
 }
