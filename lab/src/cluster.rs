@@ -1,6 +1,5 @@
 //! A lab whose machines are the nodes of one cluster.
 
-use std::net::UdpSocket;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -84,8 +83,7 @@ impl Setup {
     fn corosync_conf(&self, nodes: &[Machine]) -> CorosyncConf {
         let mut file = CorosyncConf::of(nodes);
         if self.kind == Kind::Loopback {
-            let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-            file = file.set("totem.interface.mcastport", port);
+            file = file.set("totem.interface.mcastport", crate::reserve_port());
         }
         self.corosync.iter().fold(file, |file, (path, value)| match value.as_str() {
             "" => file.unset(path),

@@ -10,6 +10,7 @@
 #![doc(hidden)]
 
 mod background;
+mod ports;
 mod process;
 mod wait;
 
@@ -47,6 +48,7 @@ pub use corosync_conf::CorosyncConf;
 pub use journal::{Call, Event, now};
 pub use lab::Lab;
 pub use machine::{Kind, Machine};
+pub use ports::{reserve_port, reserve_ports};
 pub use power::{FenceDevice, FenceMode, Fencing};
 pub use process::{Daemon, Outcome, Process};
 pub use rustix::process::Signal;

@@ -94,6 +94,12 @@ impl Process {
         line.split_whitespace().last()?.parse().ok()
     }
 
+    /// Whether its main thread is blocked in an interruptible system call.
+    pub fn is_sleeping(&self) -> bool {
+        fs::read_to_string(format!("/proc/{}/status", self.pid))
+            .is_ok_and(|status| status.contains("State:\tS"))
+    }
+
     /// Does nothing if the process has exited. SIGSTOP has taken effect when this returns.
     pub fn signal(&self, signal: Signal) {
         self.send(signal);

@@ -1,7 +1,7 @@
 //! Deterministic simulation of whole clusters on a faulty network.
 //!
-//! `CPG_SIMULATION_SECONDS=120 cargo test --release -p cpg --test simulation` runs new seeds for two
-//! minutes; `CPG_SIMULATION_SEED=17` replays one.
+//! `CPG_SIMULATION_SEEDS=1000 cargo test --release -p cpg --test simulation -- --exact random_faults_break_no_invariant`
+//! runs more seeds; `CPG_SIMULATION_SEED=17` replays one.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod exploration;
@@ -13,7 +13,7 @@ mod observer;
 mod visits;
 mod world;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use world::{Scenario, World};
 
 fn number(name: &str) -> Option<u64> {
@@ -31,12 +31,11 @@ fn random_faults_break_no_invariant() {
         }
         return;
     }
-    let limit = Duration::from_secs(number("CPG_SIMULATION_SECONDS").unwrap_or(4));
+    let seeds =
+        number("CPG_SIMULATION_SEEDS").unwrap_or(if cfg!(debug_assertions) { 20 } else { 400 });
     let first = number("CPG_SIMULATION_FIRST").unwrap_or(1);
-    let start = Instant::now();
-    let mut seed = first;
     let mut totals = world::Totals::default();
-    while start.elapsed() < limit || seed == first {
+    for seed in first..first + seeds {
         let mut world = World::new(Scenario::random(seed));
         if let Err(violation) = world.run() {
             panic!(
@@ -44,9 +43,8 @@ fn random_faults_break_no_invariant() {
             );
         }
         totals.add(&world);
-        seed += 1;
     }
-    println!("{} seeds from {first}: {totals:?}", seed - first);
+    println!("{seeds} seeds from {first}: {totals:?}");
     assert!(totals.deliveries > 0 && totals.rings > 0);
 }
 

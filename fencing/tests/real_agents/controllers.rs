@@ -1,7 +1,6 @@
 //! Debian's fence agents with what they talk to: a management controller that `ipmi_sim` plays, a node that
 //! writes its memory to disk, a network that is there or not.
 
-use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -41,7 +40,7 @@ impl Machine {
     fn new() -> Machine {
         let directory = tempfile::tempdir().unwrap();
         let at = |name: &str| directory.path().join(name);
-        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = cluster_lab::reserve_port();
         let switch = at("switch").display().to_string();
         let configuration = format!(
             "name \"machine\"\nset_working_mc 0x20\nstartlan 1\naddr 127.0.0.1 {port}\npriv_limit admin\n\
@@ -157,7 +156,7 @@ fn who_has_no_network_does_not_get_to_the_power_switch() {
 fn a_node_that_writes_its_memory_to_disk_says_that_it_is_gone() {
     const SENDER: &str = "/usr/libexec/fence-agents/fence_kdump_send";
     need(&["/usr/sbin/fence_kdump", SENDER]);
-    let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port().to_string();
+    let port = cluster_lab::reserve_port().to_string();
     let mut lone = Lone::new(Path::new(AGENT_DIRECTORY));
     let parameters = Parameters::new()
         .with("pcmk_host_list", "localhost")

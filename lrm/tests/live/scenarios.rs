@@ -515,8 +515,7 @@ fn a_service_serves_while_it_runs() {
     use std::io::Read;
     let mut rig = Rig::new();
     rig::needs("perl", rig::has_program("perl"));
-    // A port that is free now.
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = cluster_lab::reserve_port();
     let port_text = port.to_string();
     let with = [("port", port_text.as_str()), ("greeting", "hello")];
     rig.register("r", "ocf:understudy:Service");

@@ -99,8 +99,7 @@ fn who_does_not_read_is_not_written_to_without_end() {
 
 #[test]
 fn a_closed_port_is_told() {
-    let (listener, address) = listener();
-    drop(listener);
+    let address = ([127, 0, 0, 1], cluster_lab::reserve_port()).into();
     let mut client = RemoteExecutor::connect(address, &key(32)).unwrap();
     let error = wait_for(|| client.receive().err());
     assert!(matches!(error, ConnectionError::Io(_)), "{error}");

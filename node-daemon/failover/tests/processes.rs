@@ -28,10 +28,9 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// `test` is a number from 0 to 2 that gives each test ports of its own.
-    fn start(test: u16) -> Cluster {
+    fn start() -> Cluster {
         let directory = tempfile::tempdir().unwrap();
-        let port = 20_000 + (std::process::id() % 750) as u16 * 16 + test * 4;
+        let port = cluster_lab::reserve_ports(4);
         let text = include_str!("../examples/failover.xml").replace("7171", &port.to_string());
         fs::write(directory.path().join("cib.xml"), text).unwrap();
         let mut cluster = Cluster { directory, port, nodes: vec![None, None, None] };
@@ -131,7 +130,7 @@ fn end_service(machine: &Path) {
 #[test]
 #[ignore = "needs perl"]
 fn a_service_moves_when_its_node_is_killed_and_what_that_left_is_ended() {
-    let mut cluster = Cluster::start(0);
+    let mut cluster = Cluster::start();
     let mut process = cluster.server("");
     for _ in 0..3 {
         let node = cluster.place(&process);
@@ -158,7 +157,7 @@ fn a_service_moves_when_its_node_is_killed_and_what_that_left_is_ended() {
 #[test]
 #[ignore = "needs perl"]
 fn a_service_that_dies_is_restarted_and_moves_at_its_migration_threshold() {
-    let cluster = Cluster::start(1);
+    let cluster = Cluster::start();
     let first = cluster.server("");
     let node = cluster.place(&first);
     signal("-KILL", &first);
@@ -173,7 +172,7 @@ fn a_service_that_dies_is_restarted_and_moves_at_its_migration_threshold() {
 #[test]
 #[ignore = "needs perl"]
 fn the_service_of_a_node_that_hangs_waits_until_fencing_succeeds() {
-    let cluster = Cluster::start(2);
+    let cluster = Cluster::start();
     let first = cluster.server("");
     let node = cluster.place(&first);
     // The fence agent fails at this file, which it reads before the others.
@@ -287,7 +286,7 @@ impl Drop for Listeners {
 
 #[test]
 fn a_rust_resource_moves_off_a_hung_node_and_returns_after_a_power_cut() {
-    let port = 20_000 + (std::process::id() % 750) as u16 * 16 + 12;
+    let port = cluster_lab::reserve_ports(4);
     let mut cluster =
         Listeners { directory: tempfile::tempdir().unwrap(), port, nodes: [None, None, None] };
     let until_served = || {
@@ -320,7 +319,7 @@ fn a_rust_resource_moves_off_a_hung_node_and_returns_after_a_power_cut() {
 #[test]
 #[ignore = "needs .ci/previous-release"]
 fn daemons_of_the_previous_release_accept_a_clean_shutdown_and_are_upgraded_one_by_one() {
-    let port = 17_000 + (std::process::id() % 750) as u16 * 4;
+    let port = cluster_lab::reserve_ports(4);
     let mut cluster =
         Listeners { directory: tempfile::tempdir().unwrap(), port, nodes: [None, None, None] };
     cluster.switch_on_previous(1);

@@ -32,11 +32,6 @@ fn example(name: &str) -> PathBuf {
     test.ancestors().nth(2).unwrap().join("examples").join(name)
 }
 
-/// Four ports for each test, which differ between runs at the same time.
-fn ports(test: u16) -> u16 {
-    20_000 + (std::process::id() % 750) as u16 * 16 + test * 4
-}
-
 fn start(name: &str, node: u16, port: u16) -> Process {
     start_in(name, node, port, &std::env::temp_dir())
 }
@@ -67,7 +62,8 @@ impl Process {
 
 #[test]
 fn the_lease_goes_to_another_when_its_holder_is_killed() {
-    let mut processes: Vec<Process> = (1..=3).map(|node| start("lease", node, ports(0))).collect();
+    let port = cluster_lab::reserve_ports(4);
+    let mut processes: Vec<Process> = (1..=3).map(|node| start("lease", node, port)).collect();
     let holder = |processes: &mut Vec<Process>| {
         let end = Instant::now() + PATIENCE;
         loop {
@@ -92,7 +88,8 @@ fn the_lease_goes_to_another_when_its_holder_is_killed() {
 
 #[test]
 fn a_value_outlives_each_process_that_held_it() {
-    let mut processes: Vec<Process> = (1..=3).map(|node| start("store", node, ports(1))).collect();
+    let port = cluster_lab::reserve_ports(4);
+    let mut processes: Vec<Process> = (1..=3).map(|node| start("store", node, port)).collect();
     processes[0].hears("colour=green");
     assert_eq!(processes[0].says(), "done");
     for node in 1..=3 {
@@ -101,7 +98,7 @@ fn a_value_outlives_each_process_that_held_it() {
         let other = at.min(1);
         processes[other].hears(&format!("round={node}"));
         assert_eq!(processes[other].says(), "done");
-        processes.insert(at, start("store", node, ports(1)));
+        processes.insert(at, start("store", node, port));
         // Its own change is made once it has the state.
         processes[at].hears("back=yes");
         assert_eq!(processes[at].says(), "done");
@@ -115,7 +112,7 @@ fn a_value_outlives_each_process_that_held_it() {
 #[test]
 fn a_node_with_another_key_is_named() {
     let directory = tempfile::tempdir().unwrap();
-    let port = ports(2);
+    let port = cluster_lab::reserve_ports(4);
     let member = |me: u32, key: u8| {
         let at = |node| ([127, 0, 0, 1], port + node).into();
         let cluster = Cluster::new(&[key; 128]).node(1, at(1)).node(2, at(2));
@@ -143,8 +140,7 @@ fn a_key_that_is_missing_on_one_side_is_named_on_both() {
     use cpg::link::{LinkAddress, Peer};
 
     let directory = tempfile::tempdir().unwrap();
-    let sockets = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
-    let [first, second] = sockets.map(|socket| socket.local_addr().unwrap());
+    let [first, second] = [(); 2].map(|()| ([127, 0, 0, 1], cluster_lab::reserve_port()).into());
     let cluster = Cluster::new(&[1; 128]).node(1, first).node(2, second);
     let mut member = Member::start(&cluster, 1, directory.path()).unwrap();
     let peers = [("1", first), ("2", second)].map(|(id, address)| Peer {
@@ -168,7 +164,7 @@ fn a_key_that_is_missing_on_one_side_is_named_on_both() {
 #[test]
 fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
     let directory = tempfile::tempdir().unwrap();
-    let port = ports(3);
+    let port = cluster_lab::reserve_ports(4);
     let cluster = Cluster::new(&[1; 128]).node(1, ([127, 0, 0, 1], port).into());
     let mut member = Member::start(&cluster, 1, directory.path()).unwrap();
     let (mut poll, mut ready) = (mio::Poll::new().unwrap(), mio::Events::with_capacity(8));
@@ -186,7 +182,7 @@ fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
 #[test]
 fn the_durable_store_restarts_with_a_majority() {
     // These are TCP ports, and the other tests here use UDP.
-    let port = ports(0);
+    let port = cluster_lab::reserve_ports(4);
     let directory = tempfile::tempdir().unwrap();
     let start = |node| start_in("kv", node, port, directory.path());
     let mut processes = [1, 2, 3].map(start);

@@ -1,7 +1,6 @@
 //! A node as `node-daemon run` makes it, in a network of its own: there the classic tools find it, too.
 
 use std::io;
-use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -90,7 +89,7 @@ impl LiveNode {
         let agent = home.join("ocf/resource.d/understudy/Demo");
         executable(&agent, include_str!("agents/Demo")).unwrap();
         std::fs::create_dir_all(home.join("state")).unwrap();
-        let port = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = cluster_lab::reserve_port();
         let lab = Lab::default();
         let machine = lab.add("node1", Kind::Loopback);
         let configuration = CorosyncConf::of(&lab.machines())

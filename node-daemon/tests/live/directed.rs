@@ -198,7 +198,12 @@ fn the_attribute_manager_dies_while_a_stop_deletes_its_promotion_score() {
     manager.signal(Signal::STOP);
     cluster.agents().clear("s.stop");
     cluster.wait("only the score is left", || !cluster.did("s", "stop").is_empty());
-    sleep(Duration::from_secs(1)); // for `crm_attribute` to send its request
+    cluster.wait("crm_attribute waits for the manager", || {
+        let processes = cluster.machine(&node).processes();
+        processes
+            .iter()
+            .any(|process| process.arguments[0].ends_with("crm_attribute") && process.is_sleeping())
+    });
     manager.signal(Signal::KILL);
     cluster.settled_with("the stop has completed", |status| status.places("s").len() == 2);
     cluster.run("crm_resource --clear -r s-clone");

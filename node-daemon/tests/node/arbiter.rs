@@ -1,25 +1,22 @@
 //! Two live nodes and Debian's `corosync-qnetd`: the arbiter's vote keeps the last node quorate, as
 //! long as the arbiter is there.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 
 use cluster_lab::{CorosyncConf, Machine, wait_until};
 
-use crate::bed::{Bed, File, RESERVATION, text};
+use crate::bed::{Bed, File, text};
 
 struct Arbiter {
     machine: Machine,
     port: u16,
-    _reservation: TcpListener,
 }
 
 impl Arbiter {
     fn on(machine: Machine) -> Arbiter {
         let found = machine.sh("command -v corosync-qnetd").succeeded();
         assert!(found, "needs corosync-qnetd; see quorum/tests/install.sh");
-        let reservation = TcpListener::bind(RESERVATION).unwrap();
-        let port = reservation.local_addr().unwrap().port();
-        let arbiter = Arbiter { machine, port, _reservation: reservation };
+        let arbiter = Arbiter { machine, port: cluster_lab::reserve_port() };
         arbiter.start();
         arbiter
     }

@@ -1,6 +1,5 @@
 //! Nodes on loopback addresses of this machine.
 
-use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -11,9 +10,6 @@ use cluster_lab::{
 use serde_json::Value;
 
 use crate::PROGRAM;
-
-/// A socket on this unused address reserves its port number against other tests, also while a daemon is down.
-pub const RESERVATION: &str = "127.0.0.254:0";
 
 /// A running node; its machine is powered off with this handle.
 pub struct Node {
@@ -46,7 +42,7 @@ impl Drop for Node {
 /// Nodes on loopback addresses, each with a directory of its own.
 pub struct Bed {
     lab: Lab,
-    port: UdpSocket,
+    port: u16,
 }
 
 /// What a `corosync.conf` says.
@@ -72,7 +68,7 @@ impl Default for File<'_> {
 
 impl Bed {
     pub fn new() -> Bed {
-        Bed { lab: Lab::default(), port: UdpSocket::bind(RESERVATION).unwrap() }
+        Bed { lab: Lab::default(), port: cluster_lab::reserve_port() }
     }
 
     /// Adds machines up to this number if necessary.
@@ -103,13 +99,12 @@ impl Bed {
 
     /// Writes the file of a node; its key is there already.
     pub fn write(&self, n: u32, file: &File) {
-        let port = self.port.local_addr().unwrap().port();
         let mut conf =
             CorosyncConf::base().set("totem.keyfile", self.home(n).join("authkey").display());
         for link in file.links {
             conf = conf
                 .set(&format!("totem.interface#{link}.linknumber"), link)
-                .set(&format!("totem.interface#{link}.mcastport"), port);
+                .set(&format!("totem.interface#{link}.mcastport"), self.port);
             for n in 1..=file.nodes as usize {
                 conf = conf
                     .set(&format!("nodelist.node#{n}.nodeid"), n)

@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
-use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use super::authority;
 
@@ -37,7 +37,7 @@ impl Arbiter {
     fn start_with(tls: &'static [&'static str], prepare: impl Fn(&Path)) -> Arbiter {
         let found = Command::new("corosync-qnetd").arg("-v").stdout(Stdio::null()).status();
         assert!(found.is_ok(), "needs corosync-qnetd; see quorum/tests/install.sh");
-        let port = free_port();
+        let port = cluster_lab::reserve_port();
         let directory = tempfile::tempdir().unwrap();
         prepare(directory.path());
         let child = spawn(&directory, port, tls);
@@ -68,23 +68,6 @@ impl Drop for Arbiter {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
-    }
-}
-
-/// Below the range from which the system takes ports for connections, so that it is still free
-/// after the arbiter was killed.
-fn free_port() -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Not by the process id: two runs may each have a namespace of its own for them.
-    static BASE: LazyLock<u16> = LazyLock::new(|| {
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-        20_000 + (now.subsec_micros() % 10_000) as u16
-    });
-    loop {
-        let port = *BASE + NEXT.fetch_add(1, Ordering::SeqCst);
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
     }
 }
 

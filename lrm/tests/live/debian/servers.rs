@@ -1,20 +1,15 @@
 //! Agents of servers, with the servers.
 
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cluster_lab::Kind;
+use cluster_lab::{Kind, reserve_port};
 use rustix::process::{Signal, kill_process};
 
 use super::{crash, live, rig};
 use crate::rig::{Rig, is_alive, is_on_machine};
-
-/// A port that is free now.
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
 
 #[test]
 #[ignore = "needs Debian's resource agents and servers"]
@@ -24,7 +19,7 @@ fn nginx_serves_while_it_runs() {
     }
     let needed = ["nginx", "curl", "pgrep"];
     let mut rig = rig(&["heartbeat/nginx"], &needed);
-    let (dir, port) = (rig.dir(), free_port());
+    let (dir, port) = (rig.dir(), reserve_port());
     let config = format!("{dir}/nginx.conf");
     let text = format!(
         "pid {dir}/pid;\nerror_log {dir}/errors;\nevents {{}}\nhttp {{ access_log {dir}/access;\n\
@@ -82,7 +77,7 @@ fn redis_answers_while_it_runs() {
     let needed = ["redis-server", "redis-cli"];
     let mut rig = rig(&["heartbeat/redis"], &needed);
     let data = directory_of(&rig, "redis", "redis").display().to_string();
-    let (port, config) = (free_port(), format!("{}/redis.conf", rig.dir()));
+    let (port, config) = (reserve_port(), format!("{}/redis.conf", rig.dir()));
     let text = format!(
         "port {port}\ndir {data}\nlogfile {data}/log\npidfile {data}/pid\nunixsocket {data}/sock\n"
     );
@@ -127,7 +122,7 @@ fn postgresql_answers_while_it_runs() {
     let mut rig = rig(&["heartbeat/pgsql"], &["psql"]);
     let bin = postgresql();
     let base = directory_of(&rig, "postgres", "pg").display().to_string();
-    let (data, port) = (format!("{base}/data"), free_port().to_string());
+    let (data, port) = (format!("{base}/data"), reserve_port().to_string());
     let initdb = format!("{} -D {data} -A trust -N >/dev/null", bin.join("initdb").display());
     let made = Command::new("su").args(["postgres", "-s", "/bin/sh", "-c", &initdb]).status();
     assert!(made.unwrap().success());
@@ -159,7 +154,8 @@ fn apache_serves_while_it_runs() {
         return;
     }
     let mut rig = rig(&["heartbeat/apache"], &["apache2", "curl"]);
-    let (dir, port) = (directory_of(&rig, "www-data", "apache").display().to_string(), free_port());
+    let (dir, port) =
+        (directory_of(&rig, "www-data", "apache").display().to_string(), reserve_port());
     let modules = "/usr/lib/apache2/modules";
     let load = |name: &str| format!("LoadModule {name}_module {modules}/mod_{name}.so\n");
     let loaded: String = ["mpm_event", "authz_core", "authz_host", "status", "alias"]
@@ -240,7 +236,7 @@ fn rsyncd_gives_files_while_it_runs() {
         return;
     }
     let mut rig = rig(&["heartbeat/rsyncd"], &["rsync"]);
-    let (dir, port) = (rig.dir(), free_port());
+    let (dir, port) = (rig.dir(), reserve_port());
     std::fs::write(format!("{dir}/file"), "kept").unwrap();
     let text = format!(
         "pid file = {dir}/rsyncd.pid\nport = {port}\naddress = 127.0.0.1\nuse chroot = no\n\

@@ -1,7 +1,6 @@
 //! Configurations that cannot work are refused at the start, by name.
 #![allow(deprecated)]
 
-use std::net::UdpSocket;
 use std::time::Duration;
 
 use cib_model::Document;
@@ -25,13 +24,10 @@ fn a_cib_that_cannot_work_is_refused() {
         ),
         ("<crm_config/>", watchdog, "watchdog fencing needs node-daemon"),
     ] {
-        let sockets = [1, 2, 3].map(|id| (id, UdpSocket::bind("127.0.0.1:0").unwrap()));
         let mut cluster = Cluster::new(&[7; 128]);
-        for (id, socket) in &sockets {
-            cluster = cluster.node(*id, socket.local_addr().unwrap());
+        for id in 1..=3 {
+            cluster = cluster.node(id, ([127, 0, 0, 1], cluster_lab::reserve_port()).into());
         }
-        let [own, _others @ ..] = sockets;
-        drop(own);
         let directory = tempfile::tempdir().unwrap();
         let cib = Document::parse(&include_str!("../../examples/failover.xml").replace(old, new))
             .unwrap();

@@ -2,7 +2,6 @@
 #![allow(deprecated)]
 
 use std::fs;
-use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -32,11 +31,10 @@ fn start(directory: &Path) -> [(SharedCib, Agents); 2] {
     fs::create_dir_all(agent.parent().unwrap()).unwrap();
     fs::write(&agent, AGENT).unwrap();
     fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
-    let sockets = [1, 2].map(|id| (id, UdpSocket::bind("127.0.0.1:0").unwrap()));
     // Both members share a thread, which a busy host may stall.
     let mut cluster = Cluster::new(&[7; 128]).token(Duration::from_secs(10));
-    for (id, socket) in sockets {
-        cluster = cluster.node(id, socket.local_addr().unwrap());
+    for id in 1..=2 {
+        cluster = cluster.node(id, ([127, 0, 0, 1], cluster_lab::reserve_port()).into());
     }
     [1, 2].map(|me| {
         let own = directory.join(me.to_string());

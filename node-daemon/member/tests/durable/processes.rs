@@ -1,6 +1,6 @@
 //! Three processes in network namespaces, killed, paused, partitioned and wiped under concurrent clients.
 //!
-//! `DURABLE_SECONDS` and `DURABLE_FIRST` set the length and the seed of a run.
+//! `DURABLE_FAULTS` and `DURABLE_FIRST` set the number of faults and the seed of a run.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -218,12 +218,10 @@ impl Harness {
         self.load(0..500);
     }
 
-    fn history(mut self, length: Duration) -> History {
+    fn history(mut self, faults: u64) -> History {
         self.await_recovery();
-        let (end, mut faults) = (Instant::now() + length, 0);
-        while Instant::now() < end {
+        for _ in 0..faults {
             self.fault();
-            faults += 1;
         }
         for key in self.history.keys() {
             self.read(NODES[key as usize % 3], key);
@@ -245,8 +243,8 @@ impl Drop for Harness {
 #[test]
 #[ignore = "needs root for network namespaces"]
 fn a_history_of_real_processes_is_linearizable() {
-    let length = Duration::from_secs(setting("DURABLE_SECONDS", 15));
-    assert!(Harness::new("none", &[]).history(length).is_linearizable());
+    let faults = setting("DURABLE_FAULTS", 15);
+    assert!(Harness::new("none", &[]).history(faults).is_linearizable());
 }
 
 #[test]
@@ -267,7 +265,7 @@ fn a_cluster_of_two_releases_is_linearizable() {
             harness.start(node);
         }
     }
-    assert!(harness.history(Duration::from_secs(setting("DURABLE_SECONDS", 8))).is_linearizable());
+    assert!(harness.history(setting("DURABLE_FAULTS", 8)).is_linearizable());
 }
 
 #[test]

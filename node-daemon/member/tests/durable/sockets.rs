@@ -1,7 +1,7 @@
 //! Nodes in this process, on loopback and real files.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::{Duration, Instant};
@@ -19,11 +19,8 @@ const TIMEOUT: Duration = Duration::from_millis(300);
 /// Longest time for anything that is waited for, on a busy host.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Free addresses. The host differs between tests, so that no outgoing connection takes a port meanwhile.
 fn addresses<const N: usize>() -> [SocketAddr; N] {
-    let host = [127, fastrand::u8(1..), fastrand::u8(..), fastrand::u8(1..255)];
-    let listeners = [(); N].map(|()| TcpListener::bind(SocketAddr::from((host, 0))).unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap())
+    [(); N].map(|()| ([127, 0, 0, 1], cluster_lab::reserve_port()).into())
 }
 
 fn cluster(key: u8, addresses: &[SocketAddr]) -> Cluster {
@@ -237,9 +234,7 @@ async fn nodes_move_to_a_host_name_and_to_an_address_that_they_do_not_listen_on(
     nodes[0].propose(Swap(0, 1)).await.unwrap();
     shut_down(&nodes).await;
 
-    // Below the ephemeral ports, which other tests' connections from this host take.
-    let free = |port| TcpListener::bind(("127.0.0.1", port)).ok()?.local_addr().ok();
-    let named = (fastrand::u16(10_000..20_000)..30_000).find_map(free).unwrap();
+    let [named] = addresses();
     let moved = cluster(1, &all[2..3]).host(2, &format!("localhost:{}", named.port()));
     let nodes = [(1, all[3]), (2, named)]
         .map(|(id, at)| spawn::<Registers>(&moved.clone().listen_on(at), id, directory.path()));

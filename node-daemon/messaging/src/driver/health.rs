@@ -215,9 +215,14 @@ mod tests {
     fn a_thread_is_seen_to_work_and_to_rest() {
         let (stop, stopped) = std::sync::mpsc::channel::<()>();
         let rests = std::thread::Builder::new().name(Room::Fencer.name().to_owned());
-        let rests = rests.spawn(move || stopped.recv()).unwrap();
-        std::thread::sleep(Duration::from_millis(50));
-        assert!(!works(Room::Fencer, None));
+        let (started, is_started) = std::sync::mpsc::channel();
+        let block = move || {
+            started.send(()).unwrap();
+            stopped.recv()
+        };
+        let rests = rests.spawn(block).unwrap();
+        is_started.recv().unwrap();
+        cluster_lab::wait_until("the thread blocks", || !works(Room::Fencer, None));
         drop(stop);
         rests.join().unwrap().unwrap_err();
         let own = std::fs::read_to_string("/proc/thread-self/stat").unwrap();

@@ -256,16 +256,17 @@ mod tests {
         Document::parse(&text).unwrap()
     }
 
+    fn saved_as(files: &mut InputFiles, input: &Input) -> String {
+        let path = cluster_lab::wait_for("the queue has room", || files.keep(input.clone()));
+        path.rsplit('/').next().unwrap().to_owned()
+    }
+
     #[test]
     fn series_are_numbered_on_their_own_and_wrap_at_their_limit() {
         let directory = tempfile::tempdir().unwrap();
         let mut files = InputFiles::new(directory.path()).unwrap();
-        let mut keep = |epoch, series, limit| {
-            // As slow as a cluster is.
-            std::thread::sleep(std::time::Duration::from_millis(20));
-            let path = files.keep(input(epoch, series, limit, false)).unwrap();
-            path.rsplit('/').next().unwrap().to_owned()
-        };
+        let mut keep =
+            |epoch, series, limit| saved_as(&mut files, &input(epoch, series, limit, false));
         assert_eq!(keep(1, Series::Input, 3), "pe-input-0.bz2");
         assert_eq!(keep(2, Series::Error, -1), "pe-error-0.bz2");
         assert_eq!(keep(3, Series::Input, 3), "pe-input-1.bz2");
@@ -317,10 +318,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut files = InputFiles::new(directory.path()).unwrap();
         let mut at = |version, epoch, idle| {
-            // As slow as a cluster is.
-            std::thread::sleep(Duration::from_millis(20));
-            let input = Input { epoch, ..input(version, Series::Input, -1, idle) };
-            files.keep(input).unwrap().rsplit('/').next().unwrap().to_owned()
+            saved_as(&mut files, &Input { epoch, ..input(version, Series::Input, -1, idle) })
         };
         assert_eq!(at(1, 100, true), "pe-input-0.bz2");
         assert_eq!(at(2, 100, true), "pe-input-0.bz2");

@@ -125,6 +125,7 @@ fn of_two_that_lose_sight_the_favoured_one_survives() {
     });
     cluster.mark();
     cluster.start("node2");
+    cluster.wait("node2 answers", || cluster.status_at("node2").is_some());
     std::thread::sleep(Duration::from_secs(2));
     // Back again, but alone: it waits for the other.
     assert!(cluster.status_at("node2").is_none_or(|status| !status.quorum));
