@@ -1,5 +1,5 @@
 //! Parse, plan, simulate: synthetic clusters, our own fixtures, and the recorded cases where they lie beside the
-//! project.
+//! project. Run it with `cargo bench -p benches --features criterion`.
 
 use benches::cluster::{Status, synthetic};
 use cib_model::{DateTime, Document, schema};

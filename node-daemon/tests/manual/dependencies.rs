@@ -62,3 +62,31 @@ fn the_crates_have_exactly_the_allowed_dependencies() {
     assert_eq!(&found - &allowed, BTreeSet::new(), "not allowed");
     assert_eq!(&allowed - &found, BTreeSet::new(), "no longer needed");
 }
+
+/// Each package with its features, in a build of the whole workspace.
+fn features(edges: &str) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--frozen",
+            "--workspace",
+            "--prefix=none",
+            "--format={p} {f}",
+            "--edges",
+            edges,
+        ])
+        .current_dir(crate::pages::root())
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8(output.stdout).unwrap();
+    tree.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect()
+}
+
+#[test]
+fn the_tests_reuse_the_build_of_the_demo() {
+    let mut rebuilt = &features("normal") - &features("normal,dev");
+    // The daemon does not use it.
+    rebuilt.retain(|package| !package.starts_with("tokio "));
+    assert_eq!(rebuilt, BTreeSet::new(), "add the tests' features to benches/Cargo.toml");
+}

@@ -107,7 +107,7 @@ fn check_output(shown: &[String], output: &str) -> Result<(), String> {
 fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
     let line = command
         .line
-        .replace("cargo run -p node-daemon --", "node-daemon")
+        .replace("cargo run --", "node-daemon")
         .replace("cargo run -p policy-engine --example plan --", "example-plan")
         .replace("~/.cargo/bin/", "");
     // The same rules apply to all three names.
