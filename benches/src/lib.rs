@@ -3,6 +3,7 @@
 #![doc(hidden)]
 
 pub mod cluster;
+pub mod compare;
 pub mod executor;
 pub mod live;
 pub mod messaging;
