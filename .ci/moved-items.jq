@@ -5,9 +5,12 @@
 def moved($old):
     . as $new
     | ([$old.paths[] | select(.crate_id == 0) | {(.path[-1]): true}] | add) as $defined
+    | ([$old.index[].inner.use // empty | $old.paths[.id | tostring] // empty | select(.crate_id != 0)
+        | {(.path | join("::")): true}] | add) as $already_moved
     | .index[] | .id as $id | .inner.use // empty
     | select(($defined[.name] or .is_glob) and ($new.index[.id | tostring] | not))
     | $new.paths[.id | tostring] // empty
+    | select($already_moved[.path | join("::")] | not)
     | {$id, path, kind};
 
 def standard_traits: .paths | to_entries[] | select(.value.kind == "trait" and .value.path[0] == "core");

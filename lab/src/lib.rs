@@ -12,6 +12,7 @@
 mod background;
 mod ports;
 mod process;
+mod releases;
 mod wait;
 
 mod lab;
@@ -51,6 +52,7 @@ pub use machine::{Kind, Machine};
 pub use ports::{reserve_port, reserve_ports};
 pub use power::{FenceDevice, FenceMode, Fencing};
 pub use process::{Daemon, Outcome, Process};
+pub use releases::Release;
 pub use rustix::process::Signal;
 pub use stack::Stack;
 pub use status::Status;

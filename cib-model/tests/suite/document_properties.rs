@@ -366,6 +366,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn no_text_makes_the_reader_panic(text in "(<|>|/|a|b|=|'|\"| |&|;|#|x|!|-|\\[|CDATA|\\]|\\?|é|\n){0,60}") {
         match Document::parse(&text) {
             Ok(document) => {

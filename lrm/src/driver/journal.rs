@@ -258,6 +258,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_child_is_found_by_its_pid_and_by_its_command_alone() {
         use std::os::unix::process::CommandExt;
         let scratch = tempfile::tempdir().unwrap();

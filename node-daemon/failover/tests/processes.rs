@@ -216,9 +216,7 @@ impl Listeners {
     }
 
     fn switch_on_previous(&mut self, node: usize) {
-        let binary =
-            concat!(env!("CARGO_TARGET_TMPDIR"), "/../previous-release/debug/examples/listener");
-        assert!(Path::new(binary).exists(), "needs the previous release: run .ci/previous-release");
+        let binary = cluster_lab::Release::previous().example("listener");
         self.run(node, Command::new(binary));
     }
 
@@ -285,6 +283,7 @@ impl Drop for Listeners {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rust_resource_moves_off_a_hung_node_and_returns_after_a_power_cut() {
     let port = cluster_lab::reserve_ports(4);
     let mut cluster =

@@ -136,6 +136,7 @@ mod tests {
 
     /// Nodes 1 to 3 have had quorum. Any node may restart with either list, and any set may form a ring.
     #[test]
+    #[ignore = "slow"]
     fn no_two_partitions_have_quorum_while_three_nodes_become_five() {
         for seed in 0..100 {
             let mut random = fastrand::Rng::with_seed(seed);

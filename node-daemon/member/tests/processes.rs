@@ -195,6 +195,7 @@ fn the_durable_store_restarts_with_a_majority() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bank_keeps_its_money_under_faults() {
     assert!(Command::new(example("faults")).status().unwrap().success());
 }

@@ -141,7 +141,7 @@ fn all_end_in_order(history: fn(u64) -> World) {
         return check(&world);
     }
     let first = variable("CLUSTER_FIRST").unwrap_or(1);
-    let seeds = variable("CLUSTER_SEEDS").unwrap_or(if cfg!(debug_assertions) { 4 } else { 100 });
+    let seeds = variable("CLUSTER_SEEDS").unwrap_or(if cfg!(debug_assertions) { 10 } else { 100 });
     let mut failed = Vec::new();
     for seed in (first..).take(seeds as usize) {
         if std::panic::catch_unwind(|| check(&history(seed))).is_err() {

@@ -20,7 +20,8 @@
 //! agents find around them; [`fence_devices`] and [`monitor_daemon`] need a running node, too.
 //!
 //! Where the classic tools 2.1.5 are installed, they run beside ours on a copy of the same file. With
-//! `RECORD_SESSIONS=1` the sessions are written anew from what our tools print.
+//! `RECORD_SESSIONS=1` the sessions are written anew from what our tools print; add `--include-ignored` for the
+//! slow ones.
 
 mod classic;
 mod fence_devices;
@@ -105,6 +106,7 @@ fn difference(other: &str, command: &Command, wanted: &Ended, got: &Ended) -> St
 }
 
 #[test]
+#[ignore = "slow"]
 fn cibadmin_reads_and_changes() {
     check("cibadmin.session");
 }
@@ -115,21 +117,25 @@ fn users_see_and_change_of_a_file_what_acls_allow() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn options_and_attributes_of_nodes() {
     check("crm_attribute.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn resources_where_they_are_and_shall_be() {
     check("crm_resource.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn settings_of_resources_and_options() {
     check("resource_settings.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_status_in_all_its_forms() {
     check("crm_mon.session");
 }
@@ -140,11 +146,13 @@ fn what_is_wrong_with_a_configuration_and_what_needs_a_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn spellings_and_precedence_of_options_are_those_of_pacemaker_2_1() {
     check("options.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn tickets_are_granted_and_revoked() {
     check("crm_ticket.session");
 }
@@ -155,11 +163,13 @@ fn crm_simulate_sessions_are_those_of_the_classic_tool() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changes_are_tried_on_a_copy() {
     check("crm_shadow.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn numbers_dates_rules_and_differences() {
     check("numbers_and_dates.session");
 }
@@ -170,16 +180,19 @@ fn secrets_are_kept_beside_the_cib() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_report_has_everything_but_passwords() {
     check("crm_report.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_calls_of_third_party_scripts_are_answered_as_by_pacemaker_2_1() {
     check_live("live_scripts.session");
 }
 
 #[test]
+#[ignore = "slow"]
 fn fencing_by_hand_on_a_live_node() {
     check_live("live_fencing.session");
 }

@@ -123,6 +123,7 @@ fn said(command: &mut Command) -> (String, bool) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fence_devices_secret_is_in_the_cib_alone() {
     let directory = tempfile::tempdir().unwrap();
     let home = directory.path();

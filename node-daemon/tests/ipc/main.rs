@@ -246,6 +246,7 @@ fn a_client_that_does_not_read_is_dropped_and_others_are_served() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_that_do_not_read_cannot_fill_the_memory_together() {
     let node = Node::with_memory("memory", 3 << 20);
     let mut cib = Cib::open(&node, Endpoint::CibWrite);

@@ -66,9 +66,10 @@ const PARSED_ONLY: &[&str] = &[
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.
-const NOT_RUN: [&str; 11] = [
+const NOT_RUN: [&str; 12] = [
     ".ci/",
     "apt",
+    "benches/",
     "cargo",
     "curl",
     "firewall-cmd",
@@ -175,6 +176,7 @@ fn check(terminal: &Terminal, listing: &Listing) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_listing_compiles_or_runs() {
     let (mut count, mut errors) = (0, Vec::new());
     for page in pages::all() {

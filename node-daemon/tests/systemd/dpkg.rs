@@ -1,6 +1,6 @@
 //! Package operations under a node, also those that fail, overlap or are killed.
 
-use cluster_lab::{Lab, Machine, UNPACKED};
+use cluster_lab::{Lab, Machine, Release, UNPACKED};
 
 use crate::setup::{self, BINARY};
 
@@ -109,16 +109,33 @@ fn no_package_operation_harms_a_node_and_a_purge_leaves_nothing() {
     assert_eq!(node.run(HOST), pristine);
 }
 
+/// Returns the command that installs it.
+fn package_of(lab: &Lab, release: &Release) -> &'static str {
+    setup::build_package(
+        release.source().join("node-daemon").to_str().unwrap(),
+        release.daemon().to_str().unwrap(),
+        &lab.folder().join("old"),
+    );
+    "dpkg -i /share/old/debian/understudy_*.deb"
+}
+
+#[test]
+#[ignore = "needs root, systemd and .ci/previous-release"]
+fn the_package_replaces_the_last_one_and_back() {
+    let (lab, node) = host();
+    let old = package_of(&lab, &Release::previous());
+    node.run(&format!("{old}; understudy install --only names; systemctl start understudy"));
+    let before = node.run(HOST);
+    is_harmless(&node, INSTALL);
+    is_harmless(&node, old);
+    assert_eq!(node.run(HOST), before);
+}
+
 #[test]
 #[ignore = "needs root, systemd and .ci/previous-release"]
 fn the_package_replaces_that_of_0_2_and_back() {
     let (lab, node) = host();
-    setup::build_package(
-        concat!(env!("CARGO_TARGET_TMPDIR"), "/../releases/3c70515/source/node-daemon"),
-        concat!(env!("CARGO_TARGET_TMPDIR"), "/../previous-release/debug/node-daemon"),
-        &lab.folder().join("old"),
-    );
-    let old = "dpkg -i /share/old/debian/understudy_*.deb";
+    let old = package_of(&lab, &Release::v0_2());
     node.run(&format!("{old}; understudy install --only names; systemctl start understudy"));
     let before = node.run(HOST);
     // After a fatal error, its hook has left saved files and refuses stops.

@@ -13,8 +13,6 @@ const RESOURCES: &str = "rsc_defaults resource-stickiness=100
     location home web 10: n2";
 const FETCH_PAGE: &str = "curl --head --max-time 1 http://10.78.0.100/";
 const TAKE_RUNS: &str = "sort /share/ran | xargs; rm /share/ran";
-const PREVIOUS: &str =
-    concat!(env!("CARGO_TARGET_TMPDIR"), "/../previous-release/debug/node-daemon");
 const FINISHED: &str = "Roll finished after 3 of 3";
 
 fn cluster(binary: &str) -> (Lab, [Machine; 3]) {
@@ -139,7 +137,7 @@ fn an_upgrade_resumes_after_an_interrupt_and_after_its_driver_is_killed() {
 
 /// Upgrades the previous release to this one, with the `roll` of `cli`.
 fn upgrade_with(cli: &str) {
-    let (lab, nodes) = cluster(PREVIOUS);
+    let (lab, nodes) = cluster(cluster_lab::Release::previous().daemon().to_str().unwrap());
     let upgrade = format!("'{BINARY}' install; systemctl restart understudy-messaging understudy");
     write_job(&lab, &format!("set -e; {upgrade}; {FETCH_PAGE} --retry 5"));
     nodes[0].exits(0, &format!("'{cli}' roll -- sh /share/job"), FINISHED);
@@ -159,5 +157,5 @@ fn this_release_upgrades_the_previous_one() {
 #[test]
 #[ignore = "needs root, systemd and .ci/previous-release"]
 fn the_previous_release_upgrades_itself() {
-    upgrade_with(PREVIOUS);
+    upgrade_with(cluster_lab::Release::previous().daemon().to_str().unwrap());
 }

@@ -168,6 +168,7 @@ fn inputs() -> impl Iterator<Item = (String, Document)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_score_and_every_action_is_explained() {
     let mut wrong = Vec::new();
     let mut count = 0;
@@ -186,6 +187,7 @@ fn every_score_and_every_action_is_explained() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recording_changes_nothing() {
     for (name, document) in inputs().take(60) {
         let recorded = explained(&document);

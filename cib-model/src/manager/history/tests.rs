@@ -152,6 +152,7 @@ fn queries(user: Option<&str>) -> impl Iterator<Item = (CibOperation, Option<&st
 }
 
 #[test]
+#[ignore = "slow"]
 fn answers_patches_and_versions_are_those_of_a_manager_that_packs_nothing() {
     let updates = updates();
     for first in &updates {

@@ -274,6 +274,7 @@ impl Simulation {
 const NOTHING: [&str; 0] = [];
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_reconnects_late_after_an_outage_is_not_fenced() {
     // With a head start, the leader proposes the loss of the node just before it loses quorum itself.
     for (late, head_start) in [(1, 0), (2, 0), (3, 0), (3, 25)] {
@@ -414,6 +415,7 @@ fn a_failed_stop_without_quorum_blocks_only_what_it_depends_on() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_an_armed_watchdog_replaces_a_fence_device() {
     let faults: [fn(&mut Simulation); 3] = [
         |it| it.cut(&[1]),

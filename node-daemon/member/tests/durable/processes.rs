@@ -30,10 +30,7 @@ fn node_program() -> PathBuf {
 }
 
 fn previous_release() -> PathBuf {
-    let target = node_program().ancestors().nth(3).unwrap().to_owned();
-    let program = target.join("previous-release/debug/examples/register-node");
-    assert!(program.exists(), "run .ci/previous-release first");
-    program
+    cluster_lab::Release::previous().example("register-node")
 }
 
 struct Harness {

@@ -52,6 +52,7 @@ fn without_status() -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_reads_every_form() {
     let bare = without_status().replace("</cib>", "");
     let bare = &bare[bare.find("<configuration").unwrap()..];

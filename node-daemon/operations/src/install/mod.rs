@@ -266,6 +266,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn what_is_installed_is_taken_away_again_and_nothing_else() {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();
@@ -288,6 +289,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn agents_and_schemas_give_way_to_pacemakers_and_return_after_them() {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();

@@ -106,6 +106,7 @@ fn clones_and_bundles_may_lose_instances_but_not_their_last_promoted_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_promoted_node_comes_last() {
     let clone = format!(
         r#"<clone id="all"><meta_attributes id="p"><nvpair id="pp" name="promotable" value="true"/></meta_attributes>{WEB}</clone>"#

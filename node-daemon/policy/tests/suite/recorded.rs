@@ -69,6 +69,7 @@ fn check(xml: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recorded_clusters_survive_export() {
     for (name, xml) in sample::cibs() {
         check(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));

@@ -61,7 +61,7 @@ fn random_histories_of_any_cluster_end_in_order() {
         return replay(&Story::drawn(seed));
     }
     let first = variable("CLUSTER_FIRST").unwrap_or(1);
-    let count = variable("CLUSTER_SEEDS").unwrap_or(if cfg!(debug_assertions) { 3 } else { 100 });
+    let count = variable("CLUSTER_SEEDS").unwrap_or(if cfg!(debug_assertions) { 15 } else { 100 });
     let mut random = fastrand::Rng::with_seed(first);
     let (mut reached, mut variations, mut failures) =
         (BTreeSet::new(), Vec::new(), Vec::<String>::new());

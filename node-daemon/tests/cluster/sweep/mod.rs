@@ -20,7 +20,7 @@ use player::Player;
 
 const PAIRS_PER_CALL: usize = 2;
 /// Without `SWEEP`: so many operations, and this percentage of their histories.
-const DEFAULT_PART: (usize, u64) = if cfg!(debug_assertions) { (4, 5) } else { (40, 10) };
+const DEFAULT_PART: (usize, u64) = if cfg!(debug_assertions) { (12, 10) } else { (40, 10) };
 
 struct Failure {
     kind: String,

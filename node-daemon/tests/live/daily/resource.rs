@@ -2,7 +2,6 @@ use cluster_lab::{Fault, Stack, cib};
 
 use super::shop;
 use crate::bed::Bed;
-use crate::scenarios::upgrade::{PREVIOUS, binary_of};
 
 #[test]
 #[ignore = "needs root"]
@@ -112,7 +111,7 @@ fn a_switchover_respects_scores_that_the_agent_does_not_change() {
 #[ignore = "needs root and .ci/previous-release"]
 fn the_commands_work_with_nodes_of_the_previous_release() {
     let mut bed = shop();
-    bed.setup.stack = Stack::Understudy(binary_of(PREVIOUS));
+    bed.setup.stack = Stack::Understudy(cluster_lab::Release::previous().daemon());
     let cluster = bed.settled();
     let run = |line: &str| {
         cluster.run(&format!("{} {line} --timeout 2m", env!("CARGO_BIN_EXE_node-daemon")))

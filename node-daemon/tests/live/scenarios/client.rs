@@ -62,6 +62,7 @@ impl Reader {
 }
 
 #[test]
+#[ignore = "slow"]
 fn resources_are_stopped_moved_and_drained() {
     let cluster = Bed::three().on_loopback().settled();
     let client = client(&cluster, "node1");
@@ -102,6 +103,7 @@ fn resources_are_stopped_moved_and_drained() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn attributes_are_set_and_nodes_are_fenced() {
     let devices = Some(cluster_lab::cib::fence_device("F", "node1 node3", &[]));
     let cluster = Bed { devices, ..Bed::three() }.on_loopback().settled();
@@ -136,6 +138,7 @@ fn attributes_are_set_and_nodes_are_fenced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cleanup_returns_only_when_the_cib_shows_it() {
     let cluster = Bed::three().on_loopback().settled();
     let client = client(&cluster, "node1");
@@ -173,6 +176,7 @@ fn a_cleanup_returns_only_when_the_cib_shows_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_watch_survives_restarts_of_the_node_and_of_its_cib_manager() {
     let cluster = Bed::three().on_loopback().dark();
     let (client, other) = (client(&cluster, "node1"), client(&cluster, "node2"));
@@ -205,6 +209,7 @@ fn a_watch_survives_restarts_of_the_node_and_of_its_cib_manager() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_starting_node_reports_no_false_stops() {
     let cluster = Bed::three().on_loopback().settled();
     let client = client(&cluster, "node3");

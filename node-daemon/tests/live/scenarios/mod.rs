@@ -18,5 +18,5 @@ mod roll;
 mod rollback;
 mod start;
 mod subsystem;
-pub mod upgrade;
+mod upgrade;
 mod why;

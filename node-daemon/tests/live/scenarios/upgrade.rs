@@ -1,23 +1,13 @@
 //! A rolling upgrade from earlier releases, and back.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use cluster_lab::Stack;
+use cluster_lab::{Release, Stack};
 
 use crate::bed::{Bed, Cluster};
 
 const CURRENT: &str = env!("CARGO_BIN_EXE_node-daemon");
 const NODES: [&str; 3] = ["node1", "node2", "node3"];
-
-// Folders in the target directory.
-pub const PREVIOUS: &str = "previous-release";
-/// Release 0.1.0 has no start gate and no record of events.
-const WITHOUT_GATE: &str = "releases/3341f3f";
-
-pub fn binary_of(release: &str) -> PathBuf {
-    let binary = format!("{}/../{release}/debug/node-daemon", env!("CARGO_TARGET_TMPDIR"));
-    Path::new(&binary).canonicalize().expect("needs earlier releases: run .ci/previous-release")
-}
 
 fn cluster_of(binary: &Path) -> Cluster {
     let mut bed = Bed::three();
@@ -52,8 +42,8 @@ fn expect_gate(cluster: &Cluster, name: &str, state: &str) {
     });
 }
 
-fn rolling(release: &str) {
-    let old = binary_of(release);
+fn rolling(release: Release) {
+    let old = release.daemon();
     let cluster = cluster_of(&old);
     let mut written = Vec::new();
     for (direction, binary) in [("up", Path::new(CURRENT)), ("down", &old)] {
@@ -74,7 +64,7 @@ fn rolling(release: &str) {
             for option in &written {
                 cluster.until_read(option, "written");
             }
-            if release != WITHOUT_GATE {
+            if release != Release::v0_1() {
                 for node in NODES {
                     expect_gate(&cluster, node, "on");
                     assert!(
@@ -102,8 +92,8 @@ fn rolling(release: &str) {
     cluster.finish();
 }
 
-fn in_maintenance_mode(release: &str) {
-    let old = binary_of(release);
+fn in_maintenance_mode(release: Release) {
+    let old = release.daemon();
     let mut cluster = cluster_of(&old);
     cluster.settled_with("d is where it prefers to be", |status| status.places("d") == ["node2"]);
     cluster.mark();
@@ -125,23 +115,23 @@ fn in_maintenance_mode(release: &str) {
 #[test]
 #[ignore = "needs root and .ci/previous-release"]
 fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
-    rolling(PREVIOUS);
+    rolling(Release::previous());
 }
 
 #[test]
 #[ignore = "needs root and .ci/previous-release"]
 fn the_start_gate_is_off_while_a_node_runs_release_0_1_0() {
-    rolling(WITHOUT_GATE);
+    rolling(Release::v0_1());
 }
 
 #[test]
 #[ignore = "needs root and .ci/previous-release"]
 fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
-    in_maintenance_mode(PREVIOUS);
+    in_maintenance_mode(Release::previous());
 }
 
 #[test]
 #[ignore = "needs root and .ci/previous-release"]
 fn in_maintenance_mode_no_resource_restarts_from_or_to_release_0_1_0() {
-    in_maintenance_mode(WITHOUT_GATE);
+    in_maintenance_mode(Release::v0_1());
 }

@@ -45,7 +45,7 @@ fn call(node: &str, payload: &str) -> CallRequest {
 }
 
 fn previous_release() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join("../previous-release/debug/node-daemon")
+    cluster_lab::Release::previous().daemon()
 }
 
 /// Messaging alone on two of three nodes.

@@ -139,9 +139,8 @@ fn one_member_refuses_a_reload_for_all_and_is_named() {
 
 #[test]
 #[ignore = "needs .ci/previous-release"]
-fn a_member_of_the_previous_release_follows_and_orders_reloads() {
-    let previous =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join("../releases/3341f3f/debug/node-daemon");
+fn a_member_of_release_0_1_0_follows_and_orders_reloads() {
+    let previous = cluster_lab::Release::v0_1().daemon();
     let bed = Bed::new();
     (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
     let _nodes = [bed.start(1), bed.start_binary(&previous, 2, &["--single-process"])];

@@ -82,6 +82,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
+    #[ignore = "slow"]
     fn a_damaged_document_is_planned_all_the_same(damages in damage::damages()) {
         for mut document in CLUSTERS.clone() {
             for damage in &damages {

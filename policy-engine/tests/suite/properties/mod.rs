@@ -301,6 +301,7 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
+    #[ignore = "slow"]
     fn the_same_input_gives_the_same_plan(cluster in cluster::cluster(), incidents in cluster::incidents()) {
         let rest = at_rest(&cluster);
         let story = hit(&rest, &events(&cluster, &incidents, &rest.after));
@@ -313,6 +314,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_run_tells_the_same_whether_or_not_the_transition_is_wanted(
         cluster in cluster::cluster(),
         incidents in cluster::incidents(),
@@ -336,6 +338,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn what_else_is_asked_for_does_not_change_the_transition(
         cluster in cluster::cluster(),
         incidents in cluster::incidents(),
@@ -352,6 +355,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn transitions_have_no_loop_and_starts_are_not_hasty(
         cluster in cluster::cluster(),
         incidents in cluster::incidents(),

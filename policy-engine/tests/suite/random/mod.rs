@@ -46,6 +46,7 @@ fn check(cib: &Document) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_cluster_is_planned_alike_with_causes_and_comes_to_rest_or_says_why_not() {
     let (mut failed, mut at_rest, mut restless) = (Vec::new(), 0, 0);
     for seed in seeds() {

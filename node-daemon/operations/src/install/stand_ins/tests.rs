@@ -323,6 +323,7 @@ fn each_value_has_the_same_result_as_with_pacemakers_agent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_unusable_value_is_a_warning_and_fails_at_most_the_validation() {
     let host = Host::recording();
     for (agent, name, value, validation, effect) in [
