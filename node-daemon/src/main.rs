@@ -98,6 +98,13 @@ struct SubsystemCli {
     arguments: supervisor::SubsystemArguments,
 }
 
+/// Scripts run these in loops, and defining all other commands would delay each run.
+#[derive(Parser)]
+struct OfflineCli {
+    #[command(subcommand)]
+    command: understudy_policy::Command,
+}
+
 /// Every name but its own under which this program is a command, with the options of those that have them from `clap`.
 fn links() -> Vec<install::Link> {
     let mut links = cluster_tools::links();
@@ -105,8 +112,19 @@ fn links() -> Vec<install::Link> {
     links
 }
 
-/// Parses the command line, with usage and help under the name by which the binary was called.
 fn parse(args: &[OsString]) -> Cli {
+    let subcommand = args.get(1).and_then(|word| word.to_str());
+    let parsed = if subcommand.is_some_and(understudy_policy::Command::has_subcommand) {
+        OfflineCli::try_parse_from(args)
+            .map(|offline| Cli { command: Command::Offline(offline.command) })
+    } else {
+        Cli::try_parse_from(args)
+    };
+    parsed.unwrap_or_else(|_| parse_with_help(args))
+}
+
+/// Slower, because it rewrites usage and help for the name by which the binary was called.
+fn parse_with_help(args: &[OsString]) -> Cli {
     let matches = manual::named(Cli::command(), program::name()).try_get_matches_from(args);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| {
         if error.use_stderr() && args.get(1).is_some_and(|word| word == "status" || word == "drill")

@@ -5,12 +5,18 @@ pub fn decode(content: &[u8]) -> String {
     let text = match content {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(content, u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(content, u16::from_be_bytes),
-        _ => content
-            .utf8_chunks()
-            .flat_map(|run| run.valid().chars().chain(run.invalid().iter().map(|b| char::from(*b))))
-            .collect(),
+        _ => utf8_or_latin1(content),
     };
     text.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n")
+}
+
+fn utf8_or_latin1(content: &[u8]) -> String {
+    let mut text = String::with_capacity(content.len());
+    for chunk in content.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
 }
 
 fn utf16(content: &[u8], unit: fn([u8; 2]) -> u16) -> String {

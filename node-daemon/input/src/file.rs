@@ -71,7 +71,19 @@ impl<R: Read, F: FnMut(io::Result<usize>) -> io::Result<usize>> Read for Checked
 
 pub(crate) fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    from.take(LARGEST as u64 + 1).read_to_end(&mut bytes)?;
+    let (mut from, mut chunk) = (from.take(LARGEST as u64 + 1), vec![0; 32 << 10]);
+    // `read_to_end` would first fill up to twice the file's size with zeros.
+    loop {
+        match from.read(&mut chunk) {
+            Ok(0) => break,
+            Ok(length) => {
+                bytes.try_reserve(length)?;
+                bytes.extend_from_slice(&chunk[..length]);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
     if bytes.len() > LARGEST {
         let text = format!("the input is larger than {} MiB", LARGEST >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
