@@ -34,7 +34,7 @@ impl Build {
 
     pub fn simulate(&self) -> Result<Vec<Cost>, Failure> {
         let (new, running) = (synthetic(32, 1000, Status::New), synthetic(16, 400, Status::Steady));
-        let arguments = ["simulate", "-R", "-x", "cib.xml"];
+        let arguments = ["node-daemon", "simulate", "-R", "-x", "cib.xml"];
         let mut costs = self.command("simulate, new cluster", &new, &arguments)?;
         costs.extend(self.command("simulate, running cluster", &running, &arguments)?);
         Ok(costs)
@@ -45,23 +45,26 @@ impl Build {
         self.command("CLI call", &synthetic(3, 10, Status::Steady), &arguments)
     }
 
+    /// The first argument is the name under which the daemon is called.
     fn command(&self, name: &str, cib: &str, arguments: &[&str]) -> Result<Vec<Cost>, Failure> {
         const RUNS: usize = 21;
         let directory = tempfile::tempdir()?;
         std::fs::write(directory.path().join("cib.xml"), cib)?;
+        let program = directory.path().join(arguments[0]);
+        std::os::unix::fs::symlink(&self.daemon, &program)?;
         let complete = |mut command: Command| {
-            command.args(arguments).current_dir(&directory).env("CIB_file", "cib.xml");
+            command.args(&arguments[1..]).current_dir(&directory).env("CIB_file", "cib.xml");
             command
         };
         let mut valgrind = Command::new("valgrind");
         valgrind
             .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=counts"])
-            .arg(&self.daemon);
+            .arg(&program);
         output(&mut complete(valgrind), None).map_err(|error| format!("valgrind: {error}"))?;
         let counts = std::fs::read_to_string(directory.path().join("counts"))?;
         let (_, instructions) =
             counts.rsplit_once("summary:").ok_or("valgrind wrote no summary")?;
-        let usage = process::median(RUNS, &mut || complete(Command::new(&self.daemon)))?;
+        let usage = process::median(RUNS, &mut || complete(Command::new(&program)))?;
         Ok(vec![
             (format!("{name}, million instructions"), instructions.trim().parse::<f64>()? / 1e6),
             (format!("{name}, CPU ms"), usage.cpu * 1e3),
