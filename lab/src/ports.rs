@@ -6,7 +6,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 /// Below Linux's ephemeral ports, which any socket may get while the program is not running.
-const PORTS: Range<u16> = 20_000..32_768;
+const PORTS: Range<u16> = 26_000..32_768;
 
 /// A TCP and UDP port that no other test gets until this process exits.
 pub fn reserve_port() -> u16 {

@@ -181,7 +181,6 @@ fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
 
 #[test]
 fn the_durable_store_restarts_with_a_majority() {
-    // These are TCP ports, and the other tests here use UDP.
     let port = cluster_lab::reserve_ports(4);
     let directory = tempfile::tempdir().unwrap();
     let start = |node| start_in("kv", node, port, directory.path());

@@ -79,14 +79,22 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     file.write_all(content)
 }
 
+/// Below the ephemeral ports, which any socket may get before the start or during a failover.
+fn free_port<S>(bind: fn((&'static str, u16)) -> io::Result<S>) -> io::Result<u16> {
+    let mut result = Err(io::ErrorKind::AddrInUse.into());
+    for port in (fastrand::u16(10_000..20_000)..).take(100) {
+        result = result.or_else(|_| bind(("127.0.0.1", port)).map(|_| port));
+    }
+    result
+}
+
 impl Cluster {
     /// Makes directories and files; nothing runs yet.
     pub fn build(options: &Options) -> io::Result<Cluster> {
         let directory =
             std::env::temp_dir().join(format!("understudy-demo-{}", std::process::id()));
         private(&directory)?;
-        let ring_port = UdpSocket::bind(("127.0.0.1", 0))?.local_addr()?.port();
-        let port = TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port();
+        let (ring_port, port) = (free_port(UdpSocket::bind)?, free_port(TcpListener::bind)?);
         let nodes: Vec<DemoNode> = (1..=options.nodes)
             .map(|number| DemoNode {
                 number,
