@@ -30,3 +30,25 @@ impl<'a> WrittenAddress<'a> {
         (possible && !numeric).then_some(self.host)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn brackets_and_zones_are_split_off_and_numbers_are_no_names() {
+        for (text, host, zone, is_name) in [
+            ("[fe80::1%eth0]", "fe80::1", Some("eth0"), false),
+            ("fd00::1", "fd00::1", None, false),
+            ("192.0.2.1", "192.0.2.1", None, false),
+            ("anna.example", "anna.example", None, true),
+            ("anna%eth0", "anna%eth0", None, false),
+        ] {
+            let address = WrittenAddress::parse(text);
+            assert_eq!(
+                (address.host, address.zone, address.name().is_some()),
+                (host, zone, is_name)
+            );
+        }
+    }
+}

@@ -28,7 +28,7 @@ fn a_killed_node_is_excluded_before_its_token_is_missed_and_may_return() {
     let mut cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     for victim in [2, 1] {
-        std::thread::sleep(Duration::from_millis(700));
+        cluster.expect_traffic(SOON);
         let killed = cluster.kill(victim);
         let rest: Vec<u32> = (1..=3).filter(|node| *node != victim).collect();
         let view = cluster.expect_ring(&rest, SOON);
@@ -48,7 +48,7 @@ fn a_partition_forms_two_rings_that_merge_when_it_ends() {
     let network = Network::new(1);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
-    std::thread::sleep(Duration::from_millis(700));
+    cluster.expect_traffic(SOON);
     network.host(3).set_link(0, false);
     // Taken afterwards, because the command may be slow to start on a busy host.
     let cut = process::wall();
@@ -122,7 +122,7 @@ fn datagrams_played_back_or_altered_neither_reform_the_ring_nor_hold_it_up() {
     cluster.expect_ring(&[1, 3], SOON);
     cluster.start_node(&network, 2);
     cluster.expect_ring(&[1, 2, 3], SOON);
-    std::thread::sleep(Duration::from_secs(1));
+    cluster.expect_traffic(SOON);
     let (formed, before, begun) = (cluster.rings_formed(), relay.replayed(), Instant::now());
     let replayed = || relay.replayed() - before;
     while begun.elapsed() < Duration::from_secs(8) || replayed() <= 10_000 {

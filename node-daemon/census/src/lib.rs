@@ -125,3 +125,29 @@ pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribu
         Some(FailureAttribute { node, primitive: rest.split([':', '#']).next()?, name, value })
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_start_counts_but_the_findings_of_a_probe_do_not() {
+        for (operation, expected, exit, counts) in [
+            ("start", 0, 0, None),
+            ("start", 0, 5, Some(true)),
+            ("monitor", 7, 0, None),
+            ("monitor", 7, 5, Some(false)),
+            ("monitor", 7, 1, Some(true)),
+        ] {
+            let cib = format!(
+                "<cib><status><node_state uname='anna'><lrm_resource id='web'>
+                <lrm_rsc_op operation='{operation}' interval='0' call-id='3' op-status='0' rc-code='{exit}'
+                    transition-key='1:2:{expected}:00000000-0000-0000-0000-000000000000'/>
+                </lrm_resource></node_state></status></cib>"
+            );
+            let cib = Document::parse(&cib).unwrap();
+            let found = failures(&cib).next().map(|failure| failure.counts);
+            assert_eq!(found, counts, "{operation} exits with {exit}");
+        }
+    }
+}

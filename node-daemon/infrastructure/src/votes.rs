@@ -268,3 +268,30 @@ fn voters_of(cib: &Document) -> Vec<Voter> {
         cluster_nodes(cib).map(|node| node.attribute("uname").or(node.xml_id()).map(str::to_owned));
     names.zip(ids).map(|(name, id)| Voter { id, name, votes: 1 }).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pair_with_device(algorithm: &str) -> Result<Votes, String> {
+        let voters = ["1", "2"].map(|id| Voter { id: id.parse().unwrap(), name: None, votes: 1 });
+        let keys = [
+            ("quorum.device.model", "net"),
+            ("quorum.device.votes", "1"),
+            ("quorum.device.net.algorithm", algorithm),
+        ];
+        Votes::new("a file", keys, voters.into())
+    }
+
+    #[test]
+    fn a_quorum_device_counts_only_while_it_casts_its_vote() {
+        let votes = pair_with_device("ffsplit").unwrap();
+        assert!(votes.clone().with_state(3, true).arbiter.is_some());
+        assert!(votes.with_state(3, false).arbiter.is_none());
+    }
+
+    #[test]
+    fn an_unknown_algorithm_is_refused() {
+        assert!(pair_with_device("coin").unwrap_err().contains("ffsplit or lms"));
+    }
+}
