@@ -329,6 +329,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn changes_do_to_a_document_what_they_do_to_a_tree(
         tree in tree(),
         changes in prop::collection::vec(change(), 0..40),

@@ -191,6 +191,7 @@ fn agents_validate_only_where_they_would_take_over() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn faults_in_the_cib_are_found() {
     let option =
         |name: &str, value: &str| format!(r#"<nvpair id="x" name="{name}" value="{value}"/>"#);

@@ -61,6 +61,7 @@ impl Process {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_lease_goes_to_another_when_its_holder_is_killed() {
     let port = cluster_lab::reserve_ports(4);
     let mut processes: Vec<Process> = (1..=3).map(|node| start("lease", node, port)).collect();

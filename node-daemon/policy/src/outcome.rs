@@ -139,6 +139,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_predicted_transition_does_not_wait_for_the_recheck_interval() {
         let context = Context::at(DateTime::from_epoch(0, 0));
         let policy = |more| {

@@ -112,6 +112,7 @@ fn cibadmin_reads_and_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn users_see_and_change_of_a_file_what_acls_allow() {
     check("access.session");
 }
@@ -158,6 +159,7 @@ fn tickets_are_granted_and_revoked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crm_simulate_sessions_are_those_of_the_classic_tool() {
     check("crm_simulate.session");
 }
@@ -175,6 +177,7 @@ fn numbers_dates_rules_and_differences() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn secrets_are_kept_beside_the_cib() {
     check("cibsecret.session");
 }

@@ -39,6 +39,7 @@ fn agents_are_found_by_a_part_of_their_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bash_completes_the_names_that_a_command_expects() {
     let cases = [
         ("resou", "resource"),

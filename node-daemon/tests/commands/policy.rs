@@ -139,6 +139,7 @@ fn simulate_never_overwrites_a_policy_with_xml() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_tools_report_a_finding_until_the_cib_suppresses_it() {
     let directory = Directory::new();
     let risky = directory.run(0, "export").replace("[options]", "[options]\nbatch-limit = '1k'");

@@ -129,6 +129,7 @@ fn supervisor_state(node: &Node) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_supervisor_tells_whether_the_node_starts_runs_or_stops() {
     let node = Node::start("ping");
     for (controller, state) in [

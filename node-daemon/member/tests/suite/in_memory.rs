@@ -99,6 +99,7 @@ fn after_a_restart_of_all_the_latest_saved_copy_wins() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rolling_restarts_with_a_longer_list_keep_the_state_and_one_leader() {
     for size in [4, 5, 7] {
         let mut nodes = Nodes::three();

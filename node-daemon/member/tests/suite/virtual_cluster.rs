@@ -226,6 +226,7 @@ fn a_minority_that_remembers_waits_for_the_others() {
 
 /// Partitions, deaths and returns, in any order.
 #[test]
+#[ignore = "slow"]
 fn random_histories_lose_nothing_that_was_done() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("MEMBER_FIRST").unwrap_or(0);

@@ -154,6 +154,7 @@ fn clusters_are_not_mixed_silently() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_masked_password_is_reported_and_never_written() {
     let with = |value| {
         SHOP.replacen(

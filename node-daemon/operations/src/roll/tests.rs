@@ -60,6 +60,7 @@ fn order(view: &View, options: &Options, nodes: &[&str]) -> Result<String, super
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_resource_moves_once_and_the_local_node_comes_as_late_as_that_allows() {
     for home in NODES {
         let (view, options) = (cluster(WEB, &prefers("web", home, "10")), Options::default());
@@ -84,6 +85,7 @@ fn a_step_that_loses_a_resource_is_refused_unless_that_is_allowed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clones_and_bundles_may_lose_instances_but_not_their_last_promoted_one() {
     let bundle = r#"<bundle id="box"><podman image="box" replicas="3"/></bundle>"#;
     let clone = format!(

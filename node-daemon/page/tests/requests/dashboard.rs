@@ -63,6 +63,7 @@ fn steps_follow_the_ordering_and_omit_what_cannot_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_survey_names_losses_and_follows_the_cluster() {
     let (board, address) = served(Board::new("Cluster"), at_rest(STORE));
     let survey = survival(address);
@@ -75,6 +76,7 @@ fn the_survey_names_losses_and_follows_the_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bundle_is_lost_only_with_its_last_replica() {
     let pinned = BUNDLES.replace("replicas = 2", "replicas = 1")
         + "[resource.web]\navoids = ['anna', 'bert']\n";

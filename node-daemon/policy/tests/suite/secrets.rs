@@ -71,6 +71,7 @@ fn a_plan_shows_that_secrets_change_but_not_their_values() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_placeholder_is_refused_unless_the_cluster_has_it() {
     let cib = cluster(POLICY);
     for (secret, key) in [

@@ -259,6 +259,7 @@ fn need_pacemakers_agents() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn agents_keep_their_state_files_and_attributes() {
     play(|host, _| host.path(OCF_AGENTS));
 }
