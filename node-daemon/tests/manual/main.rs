@@ -108,7 +108,10 @@ fn check_output(shown: &[String], output: &str) -> Result<(), String> {
 fn check_command(terminal: &Terminal, command: &Command) -> Result<(), String> {
     let line = command
         .line
-        .replace("cargo run --", "node-daemon")
+        // In the tutorial, `cargo run` is the reader's own daemon.
+        .replace("cargo run -- demo", "node-daemon demo")
+        .replace("cargo run -- verify", "node-daemon verify")
+        .replace("cargo run -- simulate", "node-daemon simulate")
         .replace("cargo run -p policy-engine --example plan --", "example-plan")
         .replace("~/.cargo/bin/", "");
     // The same rules apply to all three names.
