@@ -76,7 +76,7 @@ fn execute(command: &str, matches: &ArgMatches, out: &mut Output) -> Result<u8, 
         }
         "remove" => {
             let name = text(matches, "remove").unwrap_or_default();
-            controller.tell("rm_node_cache", &Request { attributes: &[("uname", name)], ..ask })?;
+            removal::purge_peer_caches(&mut controller, name)?;
             Ok(remove(name, out))
         }
         _ => {

@@ -2,7 +2,7 @@
 //!
 //! 1. The node's `corosync.conf` is renamed, and the node shuts down cleanly, which moves its resources.
 //! 2. The remaining nodes drop it from their node list, all or none.
-//! 3. It is removed from the CIB.
+//! 3. It is removed from the controllers' peer caches and from the CIB.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -12,6 +12,7 @@ use cib_model::operation::Operation;
 use cluster_client::attributes::{self, Attributes};
 use cluster_client::cib::Cib;
 use cluster_client::control::{Claims, Control};
+use cluster_client::controller::{Controller, Request};
 use cluster_client::{ClientError, Cluster, NodeState, Place, Status, edit};
 use cluster_configuration::edit::{Edit, Node};
 use cluster_configuration::program;
@@ -91,6 +92,12 @@ pub(crate) fn quorate_status(ring: &Ring, cluster: &Cluster) -> Result<Status, C
     ring.report.quorate.then_some(status).ok_or(Cause::NoQuorum)
 }
 
+/// Asks all controllers to remove a node from their peer caches.
+pub fn purge_peer_caches(controller: &mut Controller, name: &str) -> Result<(), ClientError> {
+    let request = Request { attributes: &[("uname", name)], system: "crmd", ..Request::default() };
+    controller.tell("rm_node_cache", &request)
+}
+
 /// Deletes a node's transient attributes.
 pub fn purge_attributes(place: &Place, name: &str) -> Result<(), ClientError> {
     let fields =
@@ -107,6 +114,11 @@ pub fn deletions(name: &str) -> [edit::Edit; 2] {
 }
 
 fn remove_from_cib(place: &Place, name: &str) -> Result<(), cluster_client::Error> {
+    // After each join, the DC writes the nodes of its peer cache to the CIB.
+    let mut controller = Controller::connect(place, "crm_node")?;
+    purge_peer_caches(&mut controller, name)?;
+    // Once the controller answers, it has sent the purge, which the ring then orders before the deletions.
+    controller.dc()?;
     purge_attributes(place, name)?;
     let mut cib = Cib::connect(place, "crm_node")?;
     Ok(deletions(name).into_iter().try_for_each(|edit| cib.apply(&[edit]))?)

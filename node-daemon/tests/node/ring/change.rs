@@ -296,6 +296,9 @@ fn nodes_are_removed_down_to_one_without_losing_quorum() {
     assert_eq!(bed.start(3).wait(), 78, "it cannot start again");
     assert!(bed.log(3).contains("this node was removed from its cluster"));
     bed.until("two votes", || (1..=2).all(|n| bed.is(n, 2, 2)));
+    bed.until("no controller knows node3", || {
+        (1..=2).all(|n| !succeeds(&bed, n, "crm_node --list").contains("node3"))
+    });
 
     let output = succeeds(&bed, 1, "ring remove-node 2");
     assert!(output.contains("- quorum.two_node: 1\n"), "{output}");
