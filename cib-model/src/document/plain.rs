@@ -278,6 +278,7 @@ mod tests {
     use super::*;
     use crate::document::{Document, parse};
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     const PLAIN: &str = "<?xml version=\"1.0\"?>\n<!-- top -->\n<cib epoch=\"1\" x-y.z=\"\">\n  \
         <nodes>\n    <node id=\"1\" uname=\"ä > &quot;b&lt;\"/>\n    <node id=\"2\" uname='c'/><!---->\n  \
@@ -368,6 +369,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
+
         #[test]
         fn what_is_read_is_what_the_general_reader_reads(
             edits in prop::collection::vec((any::<prop::sample::Index>(), 0usize..6, piece()), 0..4),

@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::cib_version::CibVersion;
@@ -277,6 +278,8 @@ fn write(tree: &Tree, text: &mut String) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
+
     #[test]
     fn a_patch_leads_from_any_tree_to_any_other(old in tree(), new in tree()) {
         let document = |tree: &Tree| {

@@ -3,6 +3,7 @@
 use cib_model::document::{Document, Element, NodeId};
 use proptest::prelude::*;
 use proptest::sample::Index;
+use proptest::test_runner::RngSeed;
 
 /// What a document is compared with.
 #[derive(Debug, Clone, PartialEq)]
@@ -312,6 +313,8 @@ impl Pair {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
+
     #[test]
     fn what_is_read_is_what_was_written(tree in tree()) {
         let mut text = String::new();

@@ -7,6 +7,7 @@ use cib_model::scalar::{
     Score, Version, natural_cmp, parse_interval_ms, parse_timeout_ms, sanitize_id,
 };
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 fn score() -> impl Strategy<Value = Score> {
     prop_oneof![
@@ -27,6 +28,8 @@ fn offset() -> impl Strategy<Value = i32> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
+
     #[test]
     fn score_sums_saturate_and_minus_infinity_wins(a in score(), b in score(), c in score()) {
         prop_assert_eq!(a + b, b + a);

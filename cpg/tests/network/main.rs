@@ -70,6 +70,7 @@ fn a_one_way_path_does_not_make_the_ring_form_again_and_again() {
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
     network.drop_one_way(1, 3, true);
+    // The fault's duration. The pause between attempts to merge grows with it.
     std::thread::sleep(Duration::from_secs(8));
     let before = cluster.rings_formed();
     std::thread::sleep(Duration::from_secs(6));
@@ -86,7 +87,7 @@ fn the_second_link_takes_over_without_a_change_of_the_ring() {
     let network = Network::new(2);
     let cluster = Cluster::start(&network, TOKEN);
     cluster.expect_ring(&[1, 2, 3], SOON);
-    std::thread::sleep(Duration::from_secs(2));
+    cluster.expect_all_links();
     let before = cluster.rings_formed();
     network.host(2).set_link(0, false);
     std::thread::sleep(Duration::from_secs(4));

@@ -76,6 +76,7 @@ pub fn run_node() {
         driver.act(|node, _| node.connect(ProcessId(std::process::id()))).unwrap().unwrap();
     let group = GroupName::new("test").unwrap();
     let mut joined = false;
+    let mut has_all_links = false;
     let mut sent = 0u64;
     let mut next = Instant::now();
     let mut out = std::io::stdout().lock();
@@ -95,6 +96,11 @@ pub fn run_node() {
             };
             writeln!(out, "{line}").unwrap();
         }
+        let peers = driver.endpoint().link_states().into_iter().filter(|(peer, _)| *peer != node);
+        if !has_all_links && peers.flat_map(|(_, links)| links).all(|link| link.connected) {
+            has_all_links = true;
+            writeln!(out, "{} connected", wall().as_micros()).unwrap();
+        }
         out.flush().unwrap();
         if driver.endpoint().node().is_ready() && !joined {
             joined = driver.act(|node, now| node.join(client, group.clone(), now)).unwrap().is_ok();
@@ -113,6 +119,7 @@ pub fn run_node() {
 struct Seen {
     rings: Vec<(Duration, Vec<u32>)>,
     messages: Vec<String>,
+    has_all_links: bool,
 }
 
 struct Running {
@@ -200,6 +207,12 @@ impl Cluster {
         }
     }
 
+    pub fn expect_all_links(&self) {
+        cluster_lab::wait_until("all links are connected", || {
+            self.running.values().all(|running| running.seen.lock().unwrap().has_all_links)
+        });
+    }
+
     pub fn rings_formed(&self) -> usize {
         self.running.values().map(|running| running.seen.lock().unwrap().rings.len()).sum()
     }
@@ -265,6 +278,7 @@ fn note(seen: &mut Seen, line: &str) {
             seen.rings.push((Duration::from_micros(at), members));
         }
         Some("message") => seen.messages.extend(words.next().map(str::to_owned)),
+        Some("connected") => seen.has_all_links = true,
         _ => {}
     }
 }

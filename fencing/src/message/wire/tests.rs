@@ -2,6 +2,7 @@
 
 use super::*;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 fn node() -> impl Strategy<Value = NodeName> {
     "[a-zA-Z0-9 ._é-]{1,20}".prop_map(|text| NodeName::new(&text).unwrap())
@@ -151,6 +152,8 @@ fn message() -> impl Strategy<Value = Message> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7), ..Default::default() })]
+
     #[test]
     fn what_is_written_is_read(message in message()) {
         prop_assert_eq!(Message::parse(&message.encode()), Ok(message));
