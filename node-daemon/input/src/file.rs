@@ -70,20 +70,29 @@ impl<R: Read, F: FnMut(io::Result<usize>) -> io::Result<usize>> Read for Checked
 }
 
 pub(crate) fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let (mut from, mut chunk) = (from.take(LARGEST as u64 + 1), vec![0; 32 << 10]);
-    // `read_to_end` would first fill up to twice the file's size with zeros.
+    bounded_with_capacity(from, 0)
+}
+
+/// Up to `capacity` bytes are read without a copy. `read_to_end` would first fill up to twice as many with zeros.
+pub(crate) fn bounded_with_capacity(from: impl Read, capacity: u64) -> io::Result<Vec<u8>> {
+    const CHUNK: usize = 32 << 10;
+    // `vec!` gets its zeros from the kernel, but aborts if memory is short.
+    const MAX_CAPACITY: u64 = 16 << 20;
+    let mut bytes = vec![0; capacity.min(MAX_CAPACITY) as usize + 1];
+    let (mut from, mut filled) = (from.take(LARGEST as u64 + 1), 0);
     loop {
-        match from.read(&mut chunk) {
+        if filled == bytes.len() {
+            bytes.try_reserve(CHUNK)?;
+            bytes.extend_from_slice(&[0; CHUNK]);
+        }
+        match from.read(&mut bytes[filled..]) {
             Ok(0) => break,
-            Ok(length) => {
-                bytes.try_reserve(length)?;
-                bytes.extend_from_slice(&chunk[..length]);
-            }
+            Ok(length) => filled += length,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }
     }
+    bytes.truncate(filled);
     if bytes.len() > LARGEST {
         let text = format!("the input is larger than {} MiB", LARGEST >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
@@ -96,6 +105,14 @@ mod tests {
     use std::io::Write;
 
     use super::*;
+
+    #[test]
+    fn the_capacity_does_not_change_the_content() {
+        let content = Vec::from_iter((1..=250).cycle().take(100_000));
+        for capacity in [0, 99_999, 100_000, 100_001, u64::MAX] {
+            assert_eq!(bounded_with_capacity(&content[..], capacity).unwrap(), content);
+        }
+    }
 
     #[test]
     fn a_compressed_file_is_read_whatever_its_name() {

@@ -51,16 +51,20 @@ pub fn open(path: &Path) -> Result<Input, Error> {
         members.add_folder(path, Path::new(""))?;
         return Ok(Input::Report(Report::new(members)?));
     }
-    from_reader(path, file::open(path)?)
+    from_stream(path, file::open(path)?, path.metadata().map_or(0, |file| file.len()))
 }
 
 /// `name` only decides which parser gets a text of no known form, such as an empty one.
 pub fn from_reader(name: &Path, from: impl Read) -> Result<Input, Error> {
+    from_stream(name, from, 0)
+}
+
+fn from_stream(name: &Path, from: impl Read, expected_size: u64) -> Result<Input, Error> {
     let budget = Budget::new();
     let (start, content) = file::peek(compression::decoder(budget.packed(from))?)?;
     if !archive::is_tar(&start) {
         text::refuse_zip(&start)?;
-        return text::recognise(name, file::bounded(content)?);
+        return text::recognise(name, file::bounded_with_capacity(content, expected_size)?);
     }
     let mut members = Members::new(&budget);
     members.add_archive(Path::new(""), &mut { content })?;

@@ -41,6 +41,10 @@ pub(crate) fn refuse_zip(start: &[u8]) -> Result<(), Error> {
 }
 
 pub(crate) fn recognise(name: &Path, bytes: Vec<u8>) -> Result<Input, Error> {
+    // The usual case, without the cost of decoding.
+    if bytes.starts_with(b"<cib ") {
+        return Ok(Input::Xml(bytes));
+    }
     let head = corosync_conf::decode(&bytes[..bytes.len().min(HEAD)]);
     if head.trim_start().starts_with('<') {
         let mut tags = head.split('<').filter(|tag| tag.starts_with(char::is_alphabetic));
