@@ -13,8 +13,8 @@ const NOTABLE: f64 = 1.05;
 
 /// Compares two builds in instructions and CPU time
 ///
-/// The builds take turns. Each row has their medians, and the median and range of the ratios of all pairs. Needs
-/// valgrind, and root for `cib` and `start`. The script benches/compare makes the builds.
+/// The builds take turns in short samples. Each row has their medians, and the median and quartiles of the ratios of
+/// all pairs. Needs valgrind, and root for `cib` and `start`. The script benches/compare makes the builds.
 #[derive(Parser)]
 #[command(name = "compare", subcommand_negates_reqs = true, disable_help_subcommand = true)]
 struct Arguments {
@@ -24,9 +24,9 @@ struct Arguments {
     /// What to measure
     #[arg(long, value_delimiter = ',', default_value = "simulate,cli,cib,messaging,start")]
     only: Vec<Work>,
-    /// Runs of each build
+    /// Rounds of 1 to 20 pairs of samples; each starts its clusters again
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
-    pairs: u16,
+    rounds: u16,
     #[command(subcommand)]
     hidden: Option<Hidden>,
 }
@@ -67,13 +67,13 @@ fn main() -> ExitCode {
     }
 }
 
-fn measure(work: Work, build: &Build) -> Result<Vec<Cost>, Failure> {
+fn prepare(work: Work, build: &Build) -> Result<Vec<Cost<'_>>, Failure> {
     match work {
         Work::Simulate => build.simulate(),
         Work::Cli => build.cli(),
         Work::Cib => build.cib_change(),
-        Work::Messaging => build.messaging(),
-        Work::Start => build.start(),
+        Work::Messaging => Ok(build.messaging()),
+        Work::Start => Ok(build.start()),
     }
 }
 
@@ -82,10 +82,16 @@ fn compare(arguments: &Arguments) -> Result<(), Failure> {
     println!("{:<48} {:>9} {:>9}  ratio", "", "old", "new");
     for work in &arguments.only {
         let mut rows = BTreeMap::<String, [Vec<f64>; 2]>::new();
-        for pair in 0..arguments.pairs {
-            for side in if pair % 2 == 0 { [0, 1] } else { [1, 0] } {
-                for (name, value) in measure(*work, &builds[side])? {
-                    rows.entry(name).or_default()[side].push(value);
+        for _ in 0..arguments.rounds {
+            for (old, new) in
+                std::iter::zip(prepare(*work, &builds[0])?, prepare(*work, &builds[1])?)
+            {
+                let values = rows.entry(old.name.clone()).or_default();
+                for _ in 0..old.samples {
+                    let first = values[0].len() % 2;
+                    for side in [first, 1 - first] {
+                        values[side].push(([&old, &new][side].sample)()?);
+                    }
                 }
             }
         }
@@ -97,8 +103,9 @@ fn compare(arguments: &Arguments) -> Result<(), Failure> {
 fn print_row(name: &str, old: &[f64], new: &[f64]) {
     let mut ratios: Vec<f64> = new.iter().zip(old).map(|(new, old)| new / old).collect();
     ratios.sort_by(f64::total_cmp);
-    let (lowest, ratio, highest) = (ratios[0], median(&ratios), ratios[ratios.len() - 1]);
+    let (ratio, quarter) = (median(&ratios), ratios.len() / 4);
+    let (lower, upper) = (ratios[quarter], ratios[ratios.len() - 1 - quarter]);
     let (old, new) = (median(old), median(new));
     let remark = if ratio > NOTABLE { "  slower" } else { "" };
-    println!("{name:<48} {old:>9.2} {new:>9.2}  {ratio:.2} ({lowest:.2} to {highest:.2}){remark}");
+    println!("{name:<48} {old:>9.2} {new:>9.2}  {ratio:.2} ({lower:.2} to {upper:.2}){remark}");
 }
