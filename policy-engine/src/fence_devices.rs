@@ -43,7 +43,8 @@ pub struct FenceDevices {
 }
 
 /// Returns the fence devices that the named node may use: those that are not disabled, and whose score on the node from
-/// location constraints and node health is not negative.
+/// location constraints is not negative. A node's health (`#health...` attributes) takes no device away: a drained
+/// node must still be able to fence.
 ///
 /// Like [`plan`](crate::plan()), this function is pure and skips invalid configuration. It reads only the
 /// configuration, so `document` may be a whole CIB or its `configuration` element, and it does not matter whether or
@@ -63,8 +64,9 @@ pub struct FenceDevices {
 /// # Ok::<(), cib_model::ParseError>(())
 /// ```
 pub fn fence_devices(document: &Document, node: &str, now: DateTime) -> FenceDevices {
-    let generated = input::generate(document);
-    usable(&Cluster::read_locations(document, &generated, now), node)
+    let mut devices = FenceDevices::default();
+    of_nodes(document, &[node], now, |_, usable| devices = usable);
+    devices
 }
 
 /// The same for each of several nodes.
@@ -77,7 +79,37 @@ pub fn of_nodes(
 ) {
     let generated = input::generate(document);
     let cluster = Cluster::read_locations(document, &generated, now);
-    nodes.iter().for_each(|node| each(node, usable(&cluster, node)));
+    let healthy = with_healthy_nodes(document);
+    let healthy =
+        healthy.as_ref().map(|document| Cluster::read_locations(document, &generated, now));
+    for node in nodes {
+        let mut own = usable(&cluster, node);
+        for device in healthy.iter().flat_map(|cluster| usable(cluster, node).devices) {
+            if own.devices.iter().all(|known| known.id != device.id) {
+                own.devices.push(device);
+            }
+        }
+        each(node, own);
+    }
+}
+
+/// A copy in which every permanent health attribute is `green` or 0; `None` if they already are.
+fn with_healthy_nodes(document: &Document) -> Option<Document> {
+    let root = document.root();
+    let nodes = root.child("configuration").unwrap_or(root).child("nodes")?;
+    let mut copy = None;
+    for pair in nodes.descendants() {
+        let Some((name, value)) = pair.attribute("name").zip(pair.attribute("value")) else {
+            continue;
+        };
+        let is_colour =
+            ["red", "yellow", "green"].iter().any(|colour| colour.eq_ignore_ascii_case(value));
+        let healthy = if is_colour { "green" } else { "0" };
+        if name.starts_with("#health") && value != healthy {
+            copy.get_or_insert_with(|| document.clone()).set_attribute(pair.id(), "value", healthy);
+        }
+    }
+    copy
 }
 
 fn usable(cluster: &Cluster<'_>, node: &str) -> FenceDevices {
@@ -189,6 +221,23 @@ mod tests {
             <rsc_colocation id='c' rsc='d' with-rsc='missing' score='INFINITY'/>";
         assert_eq!(ids(&configuration("", DEVICE, other), "n2"), "d", "no other constraint counts");
         assert_eq!(ids(&configuration("", DEVICE, ""), "n3"), "", "not a node");
+    }
+
+    #[test]
+    fn an_unhealthy_node_keeps_its_devices_unless_they_are_banned() {
+        let rule = "<rsc_location id='l' rsc='d'><rule id='r' score-attribute='#health-x'>\
+            <expression id='e' attribute='#uname' operation='defined'/></rule></rsc_location>";
+        let ban = "<rsc_location id='l' rsc='d' node='n2' score='-1'/>";
+        for (strategy, health, constraint, expected) in [
+            ("custom", "-1000000", rule, "d"),
+            ("migrate-on-red", "red", "", "d"),
+            ("migrate-on-red", "red", ban, ""),
+        ] {
+            let option = format!("<nvpair id='s' name='node-health-strategy' value='{strategy}'/>");
+            let text = configuration(&option, DEVICE, constraint).root().to_xml_compact();
+            let text = text.replace("rack", "#health-x").replace("west", health);
+            assert_eq!(ids(&Document::parse(&text).unwrap(), "n2"), expected, "{strategy}");
+        }
     }
 
     #[test]
