@@ -1,10 +1,10 @@
 //! The qnetd client state machine: connects to the arbiter (`corosync-qnetd`), performs the handshake, reports rings
 //! and sends heartbeats.
 //!
-//! The arbiter's vote is a lease. The client sends an echo request twice per heartbeat interval, and stops counting the
-//! quorum device's votes when the newest answered request is one interval old. The arbiter declares a node dead only
-//! 1.5 intervals after receiving its last request, so it never grants the votes to another partition while this node
-//! still counts them.
+//! The arbiter's vote is a lease. The client sends an echo request eight times per heartbeat interval, and stops counting
+//! the quorum device's votes when the newest answered request is 1.25 intervals old, which is `device.timeout`. The
+//! arbiter declares a node dead only 1.5 intervals after receiving its last request, so it never grants the votes to
+//! another partition while this node still counts them.
 //!
 //! A NACK is acknowledged only after the quorum service has been notified, because the acknowledgement lets the arbiter
 //! grant the votes to another partition.
@@ -29,6 +29,14 @@ pub const DEVICE_NAME: &str = "Qdevice";
 const MAX_UNCONFIRMED: usize = 16;
 /// Shortest wait before the next attempt to connect; up to twice as much, by node and attempt.
 const RECONNECT: Duration = Duration::from_secs(1);
+
+/// Echo requests per heartbeat interval. A fault can begin just before one, which shortens the lease by that gap.
+const ECHOES: u32 = 8;
+
+/// How long an answered echo request keeps the vote valid.
+fn lease(heartbeat: Duration) -> Duration {
+    heartbeat * 5 / 4
+}
 
 /// An input event for the qnetd client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -494,10 +502,10 @@ impl Client {
                 }
             }
             Phase::Online(session) => {
-                if session.heard + heartbeat <= now {
-                    self.lose(now, Problem::Silent(heartbeat));
+                if session.heard + lease(heartbeat) <= now {
+                    self.lose(now, Problem::Silent(lease(heartbeat)));
                 } else if session.next_echo <= now {
-                    session.next_echo = now + heartbeat / 2;
+                    session.next_echo = now + heartbeat / ECHOES;
                     self.sequence = self.sequence.wrapping_add(1);
                     let sequence = self.sequence;
                     session.echoes.push_back((sequence, now));
@@ -589,7 +597,7 @@ impl QuorumDevice for Client {
             Phase::Apart { until } => Some(*until),
             Phase::Underway { deadline, .. } => Some(*deadline),
             Phase::Online(session) => {
-                let lease = session.heard + self.settings.heartbeat();
+                let lease = session.heard + lease(self.settings.heartbeat());
                 let timers =
                     [Some(session.next_echo), Some(lease), session.remind, self.check_due()];
                 timers.into_iter().flatten().min()

@@ -294,19 +294,19 @@ fn an_arbiter_that_falls_silent_loses_its_say_before_it_gives_the_node_up() {
     let mut bench = Bench::casting();
     bench.pass(Duration::from_secs(30), true);
     bench.take_polls();
-    // The newest answered sign of life is at most 4 s old, so the word holds for 4 to 8 s more; the
+    // The newest answered sign of life is at most 1 s old, so the word holds for 9 to 10 s more; the
     // arbiter has heard it and would wait 12 s from there.
     let silent = bench.now;
-    bench.pass(Duration::from_millis(3_999), false);
+    bench.pass(Duration::from_millis(8_999), false);
     assert!(bench.take_polls().iter().all(|(cast, _)| *cast));
     let before = bench.disconnects;
-    bench.pass(Duration::from_millis(4_001), false);
+    bench.pass(Duration::from_millis(1_001), false);
     assert_eq!(bench.take_polls().last(), Some(&(false, 4)));
     assert_eq!(bench.disconnects, before + 1);
-    assert!(bench.now - silent <= Duration::from_secs(8));
+    assert!(bench.now - silent <= Duration::from_secs(10));
     assert_eq!(
         bench.notices.last(),
-        Some(&NetNotice::Apart(Problem::Silent(Duration::from_secs(8))))
+        Some(&NetNotice::Apart(Problem::Silent(Duration::from_secs(10))))
     );
 }
 
@@ -319,8 +319,8 @@ fn the_lease_runs_from_the_question_not_from_a_late_answer() {
     let [Message::Echo { sequence }] = sent[..] else { panic!("{sent:?}") };
     bench.now += Duration::from_millis(3_900);
     bench.says(&Message::EchoReply { sequence });
-    bench.pass(Duration::from_millis(4_099), false);
-    assert_eq!(bench.disconnects, 0, "asked 8 s ago, nearly");
+    bench.pass(Duration::from_millis(6_099), false);
+    assert_eq!(bench.disconnects, 0, "asked 10 s ago, nearly");
     bench.pass(Duration::from_millis(1), false);
     assert_eq!((bench.disconnects, bench.take_polls().last()), (1, Some(&(false, 4))));
 }

@@ -63,7 +63,7 @@ impl Client {
 
     fn accepted(&mut self, now: Duration, asked: Duration, limit: u32) -> Result<(), Problem> {
         let echoes = VecDeque::new();
-        let next_echo = now + self.settings.heartbeat() / 2;
+        let next_echo = now + self.settings.heartbeat() / super::ECHOES;
         let remind = Some(now + self.settings.heartbeat());
         self.phase = Phase::Online(Session { limit, heard: asked, echoes, next_echo, remind });
         self.told = None;

@@ -85,7 +85,7 @@ struct Session {
 impl Session {
     /// How long after its last message the client may count the vote, with a margin.
     ///
-    /// Understudy's client stops after one heartbeat interval. `corosync-qdevice` stops after two; if it is killed,
+    /// Understudy's client stops after 1.25 heartbeat intervals. `corosync-qdevice` stops after two; if it is killed,
     /// corosync counts the vote for another `device.timeout`, which ends after at most 2.25.
     fn lease(&self, heartbeat: Duration) -> Duration {
         heartbeat * if self.native { 3 } else { 5 } / 2
