@@ -253,6 +253,14 @@ fn a_rename_is_reverted_without_overlap_whenever_the_dc_dies() {
                 check(world);
                 !world.reality.lock().unwrap().places("web").is_empty()
             });
+            // If the DC had the promoted instance, the promotion of the dead one can precede its monitor.
+            let by_promotion = cause.replace("monitor", "promote");
+            let cause = match it.outcome() {
+                Outcome::Reverted(text) if fatal.is_none() && text.starts_with(&by_promotion) => {
+                    by_promotion
+                }
+                _ => cause,
+            };
             it.assert_restored(&cause);
             assert_eq!(it.scene.fenced(), [format!("node{dc}")], "{fatal:?}");
         }
