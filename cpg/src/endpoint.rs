@@ -2,7 +2,9 @@
 //! I/O.
 
 use crate::identity::{Incarnation, NodeId};
-use crate::link::{LinkConfiguration, LinkEvent, LinkState, LinkStatistics, Links, Peer, Refused};
+use crate::link::{
+    Contact, LinkConfiguration, LinkEvent, LinkState, LinkStatistics, Links, Peer, Refused,
+};
 use crate::node::{Node, NodeEvent};
 use crate::protocol::{Boot, Output, Road};
 use crate::ring::{Reconfiguration, RingConfiguration, Timing};
@@ -57,6 +59,21 @@ pub enum EndpointOutput {
     },
 }
 
+/// The times from which a lease on the membership can be derived.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Evidence {
+    /// Every member of the installed ring has had the token since then.
+    pub confirmed: Time,
+    /// No node that has left this node's ring has a later `confirmed` for it.
+    pub departed: Time,
+    /// [`LinkConfiguration::silence`].
+    pub tolerance: Duration,
+    /// The longest time between two rounds of pings.
+    pub ping_interval: Duration,
+}
+
 /// A complete cluster node (links, ring protocol and process groups) as a state machine without I/O. After every call
 /// that takes `now`, drain [`Endpoint::poll_output`] and [`Endpoint::poll_event`].
 #[derive(Debug)]
@@ -81,7 +98,8 @@ impl Endpoint {
         let mut seed = [0; 32];
         rng.fill_bytes(&mut seed);
         let links = Links::new(configuration.links, configuration.keyring, seed, now);
-        let node = Node::new(configuration.ring, boot, now);
+        let mut node = Node::new(configuration.ring, boot, now);
+        node.set_tolerance(links.configuration().silence);
         let mut endpoint =
             Endpoint { links, node, outputs: VecDeque::new(), events: VecDeque::new() };
         endpoint.pump(now);
@@ -122,6 +140,24 @@ impl Endpoint {
     #[doc(hidden)]
     pub fn take_unlisted(&mut self) -> Option<(NodeId, SocketAddr)> {
         self.links.unlisted.take()
+    }
+
+    /// See [`Evidence`].
+    #[doc(hidden)]
+    pub fn evidence(&self) -> Evidence {
+        let env = &self.node.protocol().env;
+        Evidence {
+            confirmed: env.tokens[0],
+            departed: env.departed,
+            tolerance: env.tolerance,
+            ping_interval: self.links.configuration().pulse(),
+        }
+    }
+
+    /// The other members of the last installed ring. An answer that is older than `validity` confirms nothing.
+    #[doc(hidden)]
+    pub fn contacts(&self, validity: Duration, now: Time) -> impl Iterator<Item = Contact> {
+        self.links.contacts(validity, now)
     }
 
     /// The link counters since the last [`Endpoint::clear_statistics`].
@@ -202,6 +238,7 @@ impl Endpoint {
     pub fn reconfigure(&mut self, ring: Reconfiguration, links: LinkConfiguration, now: Time) {
         self.node.reconfigure(ring);
         self.links.reconfigure(links, now);
+        self.node.set_tolerance(self.links.configuration().silence);
         self.pump(now);
     }
 
@@ -278,6 +315,7 @@ impl Endpoint {
                 self.apply_key_step(&event);
                 if let NodeEvent::Configuration(change) = &event {
                     self.links.check(&change.left, now);
+                    self.links.set_members(&change.members);
                 }
                 self.events.push_back(event);
             }

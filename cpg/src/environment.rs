@@ -14,6 +14,7 @@ use crate::wire::{Data, Join, Packet};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) struct Environment {
@@ -52,6 +53,12 @@ pub(crate) struct Environment {
     /// Nodes that announced their leave since the last ring was installed.
     pub left_cleanly: BTreeSet<NodeId>,
     pub mutation: Option<Mutation>,
+    /// How long the transport waits for a silent node, if that is known. No member is excluded sooner.
+    pub tolerance: Duration,
+    /// When the last two tokens of an installed ring were read, the earlier first.
+    pub tokens: [Time; 2],
+    /// See [`crate::endpoint::Evidence::departed`].
+    pub departed: Time,
 }
 
 impl Environment {
@@ -84,6 +91,9 @@ impl Environment {
             hushed_until: Time::ZERO,
             left_cleanly: Default::default(),
             mutation: None,
+            tolerance: Duration::ZERO,
+            tokens: [Time::ZERO; 2],
+            departed: Time::ZERO,
         }
     }
 

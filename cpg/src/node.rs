@@ -98,6 +98,10 @@ impl Node {
         self.protocol.configuration().node
     }
 
+    pub(crate) fn set_tolerance(&mut self, tolerance: std::time::Duration) {
+        self.protocol.env.tolerance = tolerance;
+    }
+
     /// Read-only access to the underlying ring protocol, for status and statistics.
     pub fn protocol(&self) -> &Protocol {
         &self.protocol

@@ -175,6 +175,7 @@ impl Operational {
             }
         }
         env.statistics.orf_token_rx += 1;
+        env.tokens = [env.tokens[1], now];
         // When all members of a large ring send in one rotation, it can outlast the token time-out.
         let is_late = is_large(self.rotation.members.len())
             && self.custody.since_received(now) > env.configuration.timing.token / 3;
@@ -236,7 +237,7 @@ impl Operational {
     /// nothing may not notice it.
     fn evict(&self, env: &Environment, stuck: &Option<(NodeId, u32, Duration)>) -> Option<Leave> {
         let (owner, visits, passed) = (*stuck)?;
-        let patience = env.configuration.timing.token / 2;
+        let patience = env.tolerance.max(env.configuration.timing.token / 2);
         if visits <= env.configuration.fail_recv_const || passed < patience {
             return None;
         }

@@ -44,7 +44,7 @@ enum Phase {
 /// The ring protocol at one node. See [`crate::node::Node`] for process groups on top.
 #[derive(Debug)]
 pub struct Protocol {
-    env: Environment,
+    pub(crate) env: Environment,
     phase: Phase,
     expected: Option<Time>,
     deaf_until: Time,
@@ -138,11 +138,7 @@ impl Protocol {
         if silent && changed {
             match &mut self.phase {
                 Phase::Operational(operational) => operational.on_silence(&self.env, node),
-                Phase::Gather(gather) => {
-                    let step = gather.on_silence(node);
-                    self.gather_step(step, now);
-                }
-                Phase::Commit(_) | Phase::Recovery(_) | Phase::Left => {}
+                _ => self.form_without(node, now),
             }
         }
         self.finish(now);
@@ -152,13 +148,21 @@ impl Protocol {
     /// token timeout, and the other members are asked to agree.
     pub fn handle_dead(&mut self, node: NodeId, now: Time) {
         self.wake(now);
-        let news = self.env.silent.insert(node);
+        self.env.silent.insert(node);
         match &mut self.phase {
             Phase::Operational(operational) => {
                 let leave = operational.on_death(node);
                 self.leave_ring(leave, now);
             }
-            Phase::Gather(gather) if news => {
+            _ => self.form_without(node, now),
+        }
+        self.finish(now);
+    }
+
+    /// Excludes a silent node from the ring that is being formed.
+    fn form_without(&mut self, node: NodeId, now: Time) {
+        match &mut self.phase {
+            Phase::Gather(gather) => {
                 let step = gather.on_silence(node);
                 self.gather_step(step, now);
             }
@@ -170,9 +174,8 @@ impl Protocol {
                 let candidates = recovery.candidates.clone();
                 self.gather(candidates, Reason::TokenLostInRecovery, now);
             }
-            Phase::Gather(_) | Phase::Commit(_) | Phase::Recovery(_) | Phase::Left => {}
+            Phase::Operational(_) | Phase::Commit(_) | Phase::Recovery(_) | Phase::Left => {}
         }
-        self.finish(now);
     }
 
     /// Queues a message for totally ordered delivery. The caller must check [`Protocol::has_room`] first.

@@ -12,11 +12,12 @@ pub struct CorosyncConf {
 }
 
 impl CorosyncConf {
-    /// The cluster `lab` with votequorum and no nodes.
+    /// The cluster `lab` with votequorum, fast exclusion and no nodes.
     pub fn base() -> CorosyncConf {
         CorosyncConf::default()
             .set("totem.version", 2)
             .set("totem.cluster_name", "lab")
+            .set("totem.fast_exclusion", "yes")
             .set("quorum.provider", "corosync_votequorum")
     }
 

@@ -117,7 +117,7 @@ impl ClusterConfiguration {
         let on_link_0 = nodes.iter().filter(|node| node.addresses.contains_key(&0)).count();
         let timing_of_links = TotemTiming::resolve(map, on_link_0);
         let token = timing_of_links.as_ref().map_or(3000, |timing| timing.token);
-        let interfaces = interfaces(map, &nodes[local], transport, token, names)?;
+        let interfaces = interfaces(map, &nodes[local], transport, token, nodes.len(), names)?;
         warn_of_rare_pings(map, &interfaces, &mut warnings);
         if map.number("totem.version") != Some(2) {
             return invalid("This totem parser can only parse version 2 configurations.")
@@ -200,6 +200,8 @@ impl ClusterConfiguration {
             .collect();
         let token = Duration::from_millis(self.timing.token);
         let mut links = LinkConfiguration::new(self.local_node().id, peers, token);
+        links.silence = self.timing.tolerance();
+        links.probing.interval = ping_interval(&links.probing, self.nodes.len());
         links.mode = self.link_mode;
         let highest = self.interfaces.keys().max().copied().unwrap_or(0);
         for link in 0..=highest {
@@ -345,6 +347,7 @@ fn interfaces(
     local: &ConfiguredNode,
     transport: Transport,
     token: u64,
+    nodes: usize,
     names: &dyn Names,
 ) -> Result<BTreeMap<u8, Interface>, ConfigurationError> {
     let mut interfaces = BTreeMap::new();
@@ -379,7 +382,7 @@ fn interfaces(
             priority: number("knet_link_priority").map_or(1, |priority| priority as u8),
             ttl: number("ttl").map_or(1, |ttl| ttl as u8),
             multicast,
-            probing: probing(map, *link, token),
+            probing: probing(map, *link, token, nodes),
         };
         interfaces.insert(*link, interface);
     }
@@ -406,7 +409,7 @@ fn multicast_group(
 }
 
 /// How a link is watched; a zero stands for the default.
-fn probing(map: &ConfigurationMap, link: u8, token: u64) -> Probing {
+fn probing(map: &ConfigurationMap, link: u8, token: u64, nodes: usize) -> Probing {
     let given = |name: &str| {
         map.number(&format!("totem.interface.{link}.{name}")).filter(|given| *given > 0)
     };
@@ -416,10 +419,17 @@ fn probing(map: &ConfigurationMap, link: u8, token: u64) -> Probing {
     let probing = Probing::with_timeout(Duration::from_millis(timeout), pong_count);
     let interval = given("knet_ping_interval").map(Duration::from_millis);
     Probing {
-        interval: interval.unwrap_or(probing.interval).max(Duration::from_millis(1)),
+        interval: interval.unwrap_or(ping_interval(&probing, nodes)).max(Duration::from_millis(1)),
         precision: count("knet_ping_precision").unwrap_or(Probing::PRECISION),
         ..probing
     }
+}
+
+/// The default. A failed node is excluded up to one interval late, so a small cluster pings often even if its timeouts
+/// are long.
+fn ping_interval(probing: &Probing, nodes: usize) -> Duration {
+    const LONGEST: Duration = Duration::from_millis(250);
+    if crate::scale::is_large(nodes) { probing.interval } else { probing.interval.min(LONGEST) }
 }
 
 /// A link that is not pinged within its time-out goes up and down all the time.

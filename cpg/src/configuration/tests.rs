@@ -203,6 +203,22 @@ fn logging_errors_have_their_own_status() {
 
 /// The default interval between pings is shorter than corosync's, see [`crate::link::Probing`].
 #[test]
+fn the_tolerance_includes_consensus_unless_fast_exclusion_replaces_its_default() {
+    for (options, tolerance, agreement) in [
+        ("", 8030, 4380),
+        ("consensus: 0", 8030, 4380),
+        ("fast_exclusion: yes", 3650, 4380),
+        ("fast_exclusion: yes\nconsensus: 9000", 12650, 9000),
+    ] {
+        let cluster = with_options(options).unwrap();
+        let times = [cluster.links().silence, cluster.ring().timing.consensus];
+        assert_eq!(times.map(|time| time.as_millis()), [tolerance, agreement], "{options}");
+    }
+    let error = with_options("fast_exclusion: on").unwrap_err().to_string();
+    assert!(error.contains("must be yes or no"), "{error}");
+}
+
+#[test]
 fn every_link_has_ping_settings_of_its_own() {
     let two_links = BASIC
         .replace("name: a.example", "ring1_addr: 10.1.0.1\n        name: a.example")
@@ -215,7 +231,7 @@ fn every_link_has_ping_settings_of_its_own() {
     };
     let plain = with("");
     let links = plain.links();
-    assert_eq!(ms(links.probing_of(0)), (456, 1825, 2, 2048), "from the token in force, 3650 ms");
+    assert_eq!(ms(links.probing_of(0)), (250, 1825, 2, 2048), "from the token in force, 3650 ms");
     assert_eq!(links.probing_of(0), links.probing_of(1));
     let set = with(
         "interface {\n linknumber: 1\n knet_ping_interval: 100\n knet_ping_timeout: 700\n \

@@ -4,6 +4,7 @@ use super::{Blame, ConfigurationError, ConfigurationMap};
 use crate::ring::Timing;
 use std::time::Duration;
 
+const FAST_EXCLUSION: &str = "totem.fast_exclusion";
 const SMALLEST: u64 = 30;
 const SMALLEST_HOLD: u64 = 14;
 
@@ -18,6 +19,7 @@ pub struct TotemTiming {
     pub hold: u64,
     pub join: u64,
     pub send_join: u64,
+    /// 0 where `totem.fast_exclusion` applies.
     pub consensus: u64,
     pub merge: u64,
     pub downcheck: u64,
@@ -55,7 +57,7 @@ impl TotemTiming {
             hold: value("hold", hold),
             join: value("join", 50),
             send_join: zero_ok("send_join", 0),
-            consensus: value("consensus", token * 12 / 10),
+            consensus: value("consensus", default_consensus(token)),
             merge: value("merge", 200),
             downcheck: value("downcheck", 1000),
             fail_recv_const: value("fail_recv_const", 2500),
@@ -67,7 +69,21 @@ impl TotemTiming {
             miss_count_const: value("miss_count_const", 5),
         };
         timing.check(map, explicit.is_some())?;
-        Ok(timing)
+        let is_fast = match map.text(FAST_EXCLUSION) {
+            None | Some("no") => false,
+            Some("yes") => value("consensus", 0) == 0,
+            Some(other) => {
+                let text = format!("{FAST_EXCLUSION} must be yes or no, not \"{other}\"");
+                return Err(ConfigurationError::Invalid(text)).blame(map, &[FAST_EXCLUSION]);
+            }
+        };
+        Ok(if is_fast { TotemTiming { consensus: 0, ..timing } } else { timing })
+    }
+
+    /// How long a node may be silent before it is excluded: `token` plus `consensus`, as in corosync.
+    /// `totem.fast_exclusion` changes the default of `consensus` to 0.
+    pub fn tolerance(&self) -> Duration {
+        Duration::from_millis(self.token.saturating_add(self.consensus))
     }
 
     fn check(
@@ -143,8 +159,16 @@ impl TotemTiming {
             token_retransmit: Duration::from_millis(self.token_retransmit),
             hold: Duration::from_millis(self.hold),
             join: Duration::from_millis(self.join),
-            consensus: Duration::from_millis(self.consensus),
+            // The nodes that do answer need time to agree.
+            consensus: Duration::from_millis(match self.consensus {
+                0 => default_consensus(self.token),
+                given => given,
+            }),
             merge: Duration::from_millis(self.merge),
         }
     }
+}
+
+fn default_consensus(token: u64) -> u64 {
+    token * 12 / 10
 }

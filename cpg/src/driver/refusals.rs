@@ -10,7 +10,7 @@ use std::os::fd::{AsFd, AsRawFd};
 /// Reports read at once; more are read at the next turn.
 const AT_ONCE: usize = 32;
 
-/// Asks the kernel to queue refusals. Without them failures are detected by silence only.
+/// Asks the kernel to queue refusals. Without them a blocked token port is detected by timeout only.
 pub(super) fn enable(socket: &impl AsFd, address: &SocketAddr) {
     let result = match address {
         SocketAddr::V4(_) => setsockopt(socket, sockopt::Ipv4RecvErr, &true),
@@ -18,7 +18,7 @@ pub(super) fn enable(socket: &impl AsFd, address: &SocketAddr) {
     };
     if let Err(error) = result {
         log::debug!(
-            "failed to enable the socket error queue: {error}; dead peers will be detected by timeout only"
+            "failed to enable the socket error queue: {error}; a blocked token port will be detected by timeout only"
         );
     }
 }

@@ -11,7 +11,7 @@ mod peers;
 mod statistics;
 
 pub use path::LinkState;
-pub use peers::{LinkEvent, Links, Transmit};
+pub use peers::{Contact, LinkEvent, Links, Transmit};
 pub use statistics::LinkStatistics;
 
 use crate::identity::NodeId;
@@ -138,9 +138,9 @@ pub struct LinkConfiguration {
     pub probing: Probing,
     /// Ping settings for individual links, by link number.
     pub link_probing: BTreeMap<u8, Probing>,
-    /// The longest time that a live node may stall, normally the token timeout. A node from which nothing is received
-    /// for longer is reported as silent, regardless of its links' ping timeouts. At least one link is pinged eight or
-    /// more times in this period.
+    /// The longest time that a live node may stall or be cut off; at least the token timeout as a rule. A node that
+    /// sends nothing or answers no ping for longer is reported as silent, regardless of its links' ping timeouts. At
+    /// least one link is pinged eight or more times in this period.
     pub silence: Duration,
 }
 
@@ -166,8 +166,14 @@ impl LinkConfiguration {
     }
 
     /// Between two signs of life of a node that runs there is no more time than this.
-    fn pulse(&self) -> Duration {
-        self.silence / 8
+    pub(crate) fn pulse(&self) -> Duration {
+        let intervals = self.link_probing.values().map(|probing| probing.interval);
+        intervals.fold(self.probing.interval, Duration::max).min(self.silence / 8)
+    }
+
+    /// The longest time between two answers of a node that runs; see `Path::is_calm`.
+    fn answer_gap(&self) -> Duration {
+        self.pulse() * 3
     }
 
     /// Nothing was heard for so long: however the last sign of life fell, the node did not run for

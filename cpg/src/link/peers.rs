@@ -1,9 +1,12 @@
 //! All peers of a node: sessions, choice of links, sending and receiving.
 
+mod contact;
 mod pinging;
 mod watching;
 mod window;
 
+pub use self::contact::Contact;
+use self::contact::Standing;
 use self::pinging::Company;
 use self::window::Window;
 use super::fragment::{self, Fragments};
@@ -15,7 +18,7 @@ use super::{
 use crate::identity::NodeId;
 use crate::report::Road;
 use crate::security::{DerivedKeys, Frame, Keyring, MAX_OVERHEAD, ReplayWindow, Sealer};
-use crate::time::{Time, due};
+use crate::time::Time;
 use bytes::{Buf, Bytes, BytesMut};
 use chacha20::ChaCha12Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
@@ -25,8 +28,6 @@ use std::time::Duration;
 
 const PACKET: u8 = 0;
 const FRAGMENT: u8 = 3;
-/// How long a peer whose datagrams are refused may take to answer.
-const DOUBT: Duration = Duration::from_millis(30);
 /// Of one refused datagram in so long a time is told.
 const REFUSALS_APART: Duration = Duration::from_secs(60);
 /// A datagram to send.
@@ -49,10 +50,10 @@ pub enum LinkEvent {
     Packet(Bytes),
     /// Two-way connectivity with the node was established (`true`) or lost (`false`).
     Reachable(NodeId, bool),
-    /// Nothing was received from the node for [`LinkConfiguration::silence`] (`true`), or traffic has resumed
-    /// (`false`).
+    /// The node has sent nothing, or answered no ping, for [`LinkConfiguration::silence`] (`true`), or traffic has
+    /// resumed (`false`).
     Silent(NodeId, bool),
-    /// The node's process has exited: its UDP port was reported unreachable, and it did not answer a follow-up probe.
+    /// The node's process has exited. [`Links`] never reports this, because nothing on the network proves it.
     Dead(NodeId),
     /// The state of one link to the node has changed.
     Link(NodeId, LinkState),
@@ -81,8 +82,13 @@ struct PeerState {
     distant: bool,
     /// It has left the ring, and nothing was heard of it since.
     has_left: bool,
-    /// The network refused a datagram to this peer; it is dead unless it is heard until then.
-    doubt: Option<Time>,
+    /// Its datagrams count as signs of life until then. Each answer to a ping extends that, so both ends of a one-way
+    /// link time out together.
+    trusted_until: Time,
+    /// Whether it is in this node's installed ring.
+    is_member: bool,
+    /// When it last answered a ping, and whether this node was in its ring then.
+    answer: Option<(Time, Standing)>,
     turn: usize,
     /// The link in use in passive mode, as far as it was told.
     best: Option<u8>,
@@ -224,7 +230,9 @@ impl Links {
             reachable: false,
             distant: false,
             has_left: false,
-            doubt: None,
+            trusted_until: now,
+            is_member: false,
+            answer: None,
             turn: 0,
             best: None,
         });
@@ -304,7 +312,7 @@ impl Links {
         self.statistics = LinkStatistics::default();
     }
 
-    /// The state of every link to every peer. All links to a silent or dead peer are reported as disconnected, even if
+    /// The state of every link to every peer. All links to a silent peer are reported as disconnected, even if
     /// their own ping timeouts have not expired yet.
     pub fn states(&self) -> Vec<(NodeId, Vec<LinkState>)> {
         let states = |peer: &PeerState| {
@@ -501,14 +509,13 @@ impl Links {
 
     fn heard(&mut self, at: usize, now: Time) {
         let peer = &mut self.peers[at];
-        peer.last_heard = Some(now);
-        peer.doubt = None;
+        peer.last_heard = Some(now.min(peer.trusted_until));
         peer.has_left = false;
         // This node is awake: pings that are nearly due need no awakening of their own.
         if self.next_ping <= now + self.configuration.pulse() / 8 {
             self.next = now;
         }
-        if peer.silent {
+        if peer.silent && now <= peer.trusted_until {
             peer.silent = false;
             self.events.push_back(LinkEvent::Silent(peer.node, false));
         }
@@ -562,12 +569,6 @@ impl Links {
             }
             self.events.push_back(LinkEvent::Reachable(peer.node, reachable));
         }
-        if due(peer.doubt, now) {
-            peer.doubt = None;
-            peer.silent = true;
-            self.events.push_back(LinkEvent::Dead(peer.node));
-            changed = Some(false);
-        }
         let patience = self.configuration.patience();
         if peer.awaited_since().is_some_and(|heard| now.since(heard) > patience) {
             peer.silent = true;
@@ -579,24 +580,11 @@ impl Links {
         }
     }
 
-    /// Reports an ICMP port unreachable error for an address. Such errors can be forged, so the peer is only suspected:
-    /// it is sent a challenge, and declared dead if nothing is received from it.
-    pub fn handle_refused(&mut self, to: SocketAddr, now: Time) {
-        for at in 0..self.peers.len() {
-            let peer = &mut self.peers[at];
-            for path in &mut peer.paths {
-                if path.token_address() == Some(to) {
-                    path.close_token_road();
-                }
-            }
-            let theirs = peer.paths.iter().any(|path| path.address == to);
-            if theirs && !peer.silent && peer.last_heard.is_some() && peer.doubt.is_none() {
-                let round_trip = peer.paths.iter().map(Path::round_trip).max();
-                peer.doubt = Some(now + DOUBT.max(round_trip.unwrap_or_default() * 3));
-                peer.paths.iter_mut().for_each(|path| path.hurry(now));
-                self.next = now;
-            }
-        }
+    /// Reports an ICMP port unreachable error for an address. If that is a peer's token socket, tokens go to its data
+    /// socket instead. The peer is not suspected: a firewall sends the same error, and anyone can forge it.
+    pub fn handle_refused(&mut self, to: SocketAddr, _now: Time) {
+        let paths = self.peers.iter_mut().flat_map(|peer| &mut peer.paths);
+        paths.filter(|path| path.token_address() == Some(to)).for_each(Path::close_token_road);
     }
 
     /// When to call [`Links::handle_timeout`] next.

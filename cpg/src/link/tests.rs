@@ -304,18 +304,15 @@ fn the_second_link_takes_over_and_active_mode_delivers_once() {
 }
 
 #[test]
-fn a_refused_datagram_kills_only_a_peer_that_does_not_answer() {
+fn a_refused_datagram_excludes_nobody() {
     let mut pair = Pair::new([links(1, 1, 7, 1), links(2, 1, 7, 2)]);
     pair.run(Duration::from_millis(500));
-    pair.ends[0].handle_refused(address(2, 0), pair.now);
-    pair.run(Duration::from_millis(100));
-    assert!(!pair.events[0].contains(&LinkEvent::Dead(id(2))), "a forged report");
     pair.broken = vec![0];
     pair.ends[0].handle_refused(address(2, 0), pair.now);
+    pair.run(Duration::from_millis(200));
+    let is_loss = |event: &LinkEvent| matches!(event, LinkEvent::Dead(_) | LinkEvent::Silent(..));
+    assert!(!pair.events[0].iter().any(is_loss));
     assert!(pair.ends[0].states()[0].1[0].connected);
-    pair.run(Duration::from_millis(60));
-    assert!(pair.events[0].contains(&LinkEvent::Dead(id(2))));
-    assert!(!pair.ends[0].states()[0].1[0].connected);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::scale::is_large;
 use crate::time::{Time, earliest};
 use crate::wire::{CommitToken, Join, Packet};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) struct Gather {
@@ -17,6 +18,8 @@ pub(crate) struct Gather {
     agreed: BTreeSet<NodeId>,
     resend: Time,
     consensus: Time,
+    /// Until then, the consensus timeout excludes no member of the old ring.
+    tolerated_until: Time,
     answered: Time,
     /// None for a small ring, where every join goes to everyone.
     audience: Option<Audience>,
@@ -64,6 +67,12 @@ impl Gather {
             agreed: [env.me].into(),
             resend: now + timing.join,
             consensus: now + timing.consensus,
+            // A transport that waits only for the token timeout leaves a shorter consensus timeout in force.
+            tolerated_until: if env.tolerance > timing.token {
+                now + env.tolerance + timing.join * 2
+            } else {
+                now
+            },
             answered: now,
             audience,
         };
@@ -199,7 +208,22 @@ impl Gather {
         }
     }
 
+    fn awaits_old_member(&self) -> bool {
+        let is_awaited =
+            |node| !self.agreed.contains(node) && !self.candidates.exclude.contains(node);
+        self.old.members.iter().any(is_awaited)
+    }
+
+    /// This process stalled, so that time does not count against the other nodes.
+    pub(crate) fn postpone(&mut self, stall: Duration) {
+        self.consensus = self.consensus + stall;
+        self.tolerated_until = self.tolerated_until + stall;
+    }
+
     pub(crate) fn on_timeout(&mut self, env: &mut Environment, now: Time) -> GatherStep {
+        if self.consensus <= now && self.awaits_old_member() {
+            self.consensus = self.tolerated_until;
+        }
         if self.consensus <= now {
             env.statistics.consensus_timeouts += 1;
             if self.is_agreed() {

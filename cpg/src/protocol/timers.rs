@@ -41,6 +41,9 @@ impl Protocol {
             self.env.statistics.pauses += 1;
             self.deaf_until = now + DEAF_AFTER_PAUSE;
             self.env.silent.clear();
+            if let Phase::Gather(gather) = &mut self.phase {
+                gather.postpone(late);
+            }
             log::info!(
                 "Process pause detected for {} ms, flushing membership messages.",
                 late.as_millis()

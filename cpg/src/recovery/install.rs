@@ -42,6 +42,11 @@ impl Recovery {
         configuration.left = Vec::new();
         configuration.joined = joined.clone();
         env.deliver_configuration(configuration);
+        if !left.is_empty() {
+            // The nodes that join may have shared a later ring with those that left.
+            env.departed = if joined.is_empty() { env.tokens[1] } else { now };
+        }
+        env.tokens = [env.tokens[1], now];
         env.outbox.restart();
         env.judge_stability(&self.old.members, &new, now);
         report(env, &self, &joined, &left);

@@ -121,8 +121,23 @@ impl Fencer {
         }
     }
 
+    /// Extends every wait for a watchdog until at least this time, on the clock of [`Moment::elapsed`].
+    #[doc(hidden)]
+    pub fn await_watchdogs_until(&mut self, time: std::time::Duration) {
+        self.watchdogs_expire = time;
+    }
+
     /// The time for a target's watchdog is over.
     pub(super) fn watchdog_expired(&mut self, now: Moment, id: OperationId) {
+        if now.elapsed < self.watchdogs_expire {
+            let rest = self.watchdogs_expire - now.elapsed;
+            self.log(
+                log::Level::Info,
+                format!("Waiting {rest:.1?} longer for self-fencing: the target may have fed its watchdog for as long as it may be silent | id={}", id.short()),
+            );
+            self.timers.cancel(&Timer::Total(id));
+            return self.timers.arm(Timer::Watchdog(id), self.watchdogs_expire);
+        }
         let has_quorum = self.has_quorum;
         self.conducted(now, id, |conduct, view| match has_quorum {
             true => conduct.watchdog_expired(view),

@@ -34,6 +34,10 @@ const KEYS: &[(&str, &str, Effect)] = &[
     ("totem", "netmtu knet_mtu", Depends(|_, mtu| {
         mtu.parse().is_ok_and(|mtu: u32| (1..576).contains(&mtu)).then_some("is too small: 576 is used")
     })),
+    ("totem", "fast_exclusion", Depends(|map, value| {
+        let is_overridden = value == "yes" && map.number("totem.consensus").is_some_and(|ms| ms > 0);
+        is_overridden.then_some("has no effect here: totem.consensus has precedence")
+    })),
     ("totem", "key", Depends(|map, _| {
         map.get("totem.keyfile").map(|_| "has no effect here: totem.keyfile has precedence")
     })),

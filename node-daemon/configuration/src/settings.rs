@@ -301,6 +301,15 @@ impl NodeSettings {
         SettingsError::Quorum { place, error: error.to_string() }
     }
 
+    /// How long a node may be silent by the file as it is now, which a reload may have changed. If the file is unusable,
+    /// that of these settings.
+    #[doc(hidden)]
+    pub fn tolerance_now(&self) -> std::time::Duration {
+        let file = std::fs::read(self.path()).ok();
+        let timing = file.and_then(|file| crate::edit::Document::parse(&file).ok()?.timing().ok());
+        timing.unwrap_or(self.cluster().timing).tolerance()
+    }
+
     /// The `logging` section as it is in the file now.
     ///
     /// # Errors

@@ -125,7 +125,18 @@ pub struct GroupReport {
     pub members: Vec<(u32, u32)>,
 }
 
+/// The cmap key of `TotemTiming::tolerance`, in milliseconds.
+const TOLERANCE: &str = "runtime.config.totem.tolerance";
+
 impl RingReport {
+    /// How long a node may be silent. Releases that do not report it wait for the token timeout.
+    #[doc(hidden)]
+    pub fn tolerance(&self) -> Option<std::time::Duration> {
+        let find = |name: &str| self.map.iter().find(|(key, ..)| key == name);
+        let (.., ms) = find(TOLERANCE).or_else(|| find("runtime.config.totem.token"))?;
+        ms.parse().ok().map(std::time::Duration::from_millis)
+    }
+
     /// Takes a snapshot; `date` is the current time in human-readable form.
     pub fn of(
         messaging: &dyn Source,
@@ -225,6 +236,8 @@ impl RingReport {
         let mtu = map.number("totem.knet_mtu").unwrap_or(0);
         number("runtime.config.totem.knet_mtu".to_owned(), "u32", mtu);
         number("runtime.config.totem.block_unlisted_ips".to_owned(), "u32", 1);
+        let tolerance = u64::try_from(cluster.timing.tolerance().as_millis());
+        number(TOLERANCE.to_owned(), "u64", tolerance.unwrap_or(u64::MAX));
         let limits = cluster.ring().limits;
         for (name, value) in cluster.timing.entries() {
             let value = match name {

@@ -74,7 +74,8 @@ impl Clients {
                     },
                     (None, None) => listing(cx, cx.me),
                 };
-                let quorate = cx.is_quorate();
+                // The last known state: while a membership forms, quorum is not lost.
+                let quorate = cx.membership.as_ref().is_some_and(|membership| membership.quorate);
                 cx.out.reply(from, ControllerAnswer::Node { token, node, quorate });
             }
             ControllerRequest::ListNodes { token } => {

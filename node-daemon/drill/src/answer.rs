@@ -30,7 +30,7 @@ pub struct Host {
     pub faults: Vec<String>,
     /// The votes, as this node sees them.
     pub votes: Option<Votes>,
-    /// The effective token timeout.
+    /// How long a node may be silent.
     pub token_ms: u64,
     /// The timeout of the watchdog that the node or sbd feeds.
     pub watchdog_ms: Option<u64>,

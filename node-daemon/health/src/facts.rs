@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use cib_model::{DateTime, Document};
 use cluster_incident::report::NearMiss;
@@ -48,6 +49,10 @@ pub struct Facts {
     pub fencing: Probe<Vec<FenceOperation>>,
     /// This node's watchdog.
     pub watchdog: Probe<Watchdog>,
+    /// The shortest `fencing-watchdog-timeout` that is safe with it.
+    pub least_watchdog_wait: Option<Duration>,
+    /// How long a node may be silent.
+    pub tolerance: Option<Duration>,
     /// The path of the node's binary, if it was replaced or removed since the node started.
     pub replaced_binary: Probe<Option<String>>,
     /// How `corosync.conf` differs from the settings in effect.
@@ -79,6 +84,8 @@ impl Facts {
             watchdog: Probe::Skipped,
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
+            least_watchdog_wait: None,
+            tolerance: None,
             drill_alarm: None,
             late_tokens: None,
             environment: Environment::default(),

@@ -21,3 +21,8 @@ pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
+
+/// The tolerance in the words that all commands use.
+pub fn describe_tolerance(tolerance: std::time::Duration) -> String {
+    format!("a node may be silent for {} s", tolerance.as_millis() as f64 / 1000.0)
+}

@@ -430,6 +430,11 @@ fn resources_and_settings() {
             <date_expression id="d" operation="lt" end="2020-01-01"/></rule></rsc_location>"#.into(), &[], &["has expired"]),
         ("invalid setting", |c| c.meta("web", "requires", "luck"), &[(Warning, ConfigurationError), (Warning, InvalidValue)], &["luck"]),
         ("late token", |c| c.facts.late_tokens = late(2, 1500), &[], &["Note LateToken", "1500 of 2000 ms"]),
+        ("short wait", |c| {
+            c.options.extend([("have-watchdog", "true"), ("stonith-watchdog-timeout", "7s")]);
+            c.facts.watchdog = Probe::Known(crate::Watchdog::Own("/dev/watchdog".into()));
+            c.facts.least_watchdog_wait = Some(std::time::Duration::from_secs(10));
+        }, &[(Warning, Code::Watchdog)], &["--update 10s"]),
         ("often late", |c| c.facts.late_tokens = late(3, 1001), &[(Warning, LateToken)], &["ring set-token 4s"]),
         ("very late", |c| c.facts.late_tokens = late(1, 1501), &[(Warning, LateToken)], &["ring set-token 5s"]),
         ("drilled", |c| c.facts.drill_alarm = Some(1_789_990_000), &[(Warning, DrillAlarm)], &[]),

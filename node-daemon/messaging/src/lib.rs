@@ -59,6 +59,7 @@ pub mod calls;
 mod device;
 pub mod driver;
 mod fragments;
+mod lease;
 mod names;
 mod orders;
 mod presence;
@@ -80,7 +81,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::internal::{Addressed, ToFencer};
+use cluster_mailbox::internal::{Addressed, ToController, ToFencer};
 use cluster_mailbox::{
     Address, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
 };
@@ -161,6 +162,7 @@ pub struct Messaging {
     fragments: Fragments,
     tenures: Tenures,
     recorder: Recorder,
+    lease: lease::Lease,
     calls: calls::Calls,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
     /// whether it was the last.
@@ -214,6 +216,7 @@ impl Messaging {
             fragments: Fragments::default(),
             tenures: Tenures::new(me),
             recorder: Recorder::default(),
+            lease: lease::Lease::default(),
             calls: calls::Calls::default(),
             unstable: VecDeque::new(),
             together: Vec::new(),
@@ -286,6 +289,10 @@ impl Messaging {
     /// Records that a local subsystem has started.
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
+        self.lease.subsystem_started(room);
+        if room == Room::Scheduler && self.attached.contains(&Room::Controller) {
+            self.notify(ToController::SchedulerStarted);
+        }
         self.announce_presence(room);
         self.tenures.gate.attach(room);
         self.drain_tenures();

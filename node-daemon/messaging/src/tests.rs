@@ -7,7 +7,7 @@ use quorum::options::{NodeVotes, Section, Settings};
 
 use super::*;
 
-struct Nowhere;
+pub(crate) struct Nowhere;
 
 impl VotesStore for Nowhere {
     fn save(&mut self, _: &Persistent) -> Result<(), String> {

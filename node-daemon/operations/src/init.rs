@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use cib_model::operation::Operation;
 use cluster_client::cib::{Cib, CibError};
@@ -13,7 +14,7 @@ use cluster_join::{Scope, Token};
 pub use crate::setup::Event;
 use crate::setup::files::{Journal, at};
 use crate::setup::host::{DEFAULT_DIRECTORY, Host};
-use crate::setup::{self, Node, addresses, runner};
+use crate::setup::{self, Node, addresses, platform, runner};
 use crate::{keygen, token};
 
 /// corosync's port for the first link.
@@ -116,6 +117,12 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
     finish(options, &host, journal, report)
 }
 
+/// How long a node of the new cluster may be silent, and advice if this host's platform can pause for longer.
+pub fn tolerance(options: &Options) -> Result<(Duration, Option<String>), Error> {
+    let tolerance = Host::new(&options.host)?.settings()?.cluster().timing.tolerance();
+    Ok((tolerance, platform::advice(Path::new("/"), tolerance)))
+}
+
 fn check_tokens(options: &Options) -> Result<(), Error> {
     options.preshared.iter().try_for_each(|token| match token.time_left() {
         _ if !token.is_preshared() => Err(Error::NotPreshared),
@@ -184,7 +191,8 @@ fn configuration(
                 Some(&options.token_timeout.unwrap_or(TOKEN_TIMEOUT).to_string()),
             )?
             // A longer ring loses its token more often. The default of 650 ms per node is far more than that needs.
-            .with_key("totem.token_coefficient", Some("50"))?;
+            .with_key("totem.token_coefficient", Some("50"))?
+            .with_key("totem.fast_exclusion", Some("yes"))?;
     let ports = options.port.into_iter().flat_map(|first| first..=u16::MAX);
     for (link, port) in ports.take(addresses.len()).enumerate() {
         let key = format!("totem.interface.{link}.mcastport");

@@ -172,9 +172,8 @@ fn is_settled(ring: &RingReport) -> bool {
 
 /// The longest time that an undisturbed membership change takes.
 fn grace_period(ring: &RingReport) -> Duration {
-    let keys = ["runtime.config.totem.token", "runtime.config.totem.consensus"];
-    let timeouts = ring.map.iter().filter(|(key, ..)| keys.contains(&key.as_str()));
-    Duration::from_millis(timeouts.filter_map(|(.., value)| value.parse::<u64>().ok()).sum())
+    // The wait for a silent node, and as much again for the others to agree.
+    ring.tolerance().unwrap_or_default() * 2
 }
 
 /// A remote node has no ring. The controller of the cluster node that it is connected to answers for it.

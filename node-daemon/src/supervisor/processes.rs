@@ -109,7 +109,7 @@ fn stop_messaging(node: &NodeSettings, mailboxes: &Mailboxes) {
 fn dependants(room: Room) -> &'static [Room] {
     match room {
         Room::Cib => &[Room::Controller, Room::Attributes, Room::Fencer],
-        Room::Executor | Room::Scheduler | Room::Fencer => &[Room::Controller],
+        Room::Executor => &[Room::Controller],
         _ => &[],
     }
 }
@@ -170,7 +170,7 @@ fn start(
         // The watchdog is armed, so news must stay queued for `watch`.
         wait_for(&socket::marker(&node.state, Room::Controller), || false)?;
     }
-    pulse::watch(node.id, &node.state, sender.clone())?;
+    pulse::watch(node, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
     notify("READY=1");
     log::info!("supervisor: node {} ({}) started", node.name, node.id);
@@ -314,10 +314,13 @@ fn watch(
                 let _ = std::fs::remove_file(&there);
                 family.start(room)?;
                 // A subsystem also exits when it loses messaging, and that exit may be noticed first.
-                wait_for(&there, || {
+                let started = wait_for(&there, || {
                     deferred.extend(receiver.try_iter());
-                    deferred.iter().any(|news| matches!(news, News::Ended(Room::Messaging, _)))
-                })?;
+                    deferred.iter().any(|news| matches!(news, News::Ended(other, _) if [room, Room::Messaging].contains(other)))
+                });
+                if let Err(error) = started {
+                    log::warn!("supervisor: {room} is slow to start: {error}");
+                }
                 if stopping && room == Room::Controller {
                     // The former one was told to move everything away.
                     family.signal(room, Signal::TERM);

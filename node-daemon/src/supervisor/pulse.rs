@@ -1,20 +1,20 @@
 //! Health check of the messaging subsystem, which in turn checks the others: see [`crate::wiring`].
 
 use std::io;
-use std::path::Path;
 use std::sync::mpsc::Sender;
 use std::thread;
 use std::time::Duration;
 
-use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, NodeId, Room, Target, decode};
+use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target, decode};
 use cluster_transport::connection::Connection;
 use cluster_transport::incoming::Incoming;
 
 use super::{News, send_news};
+use crate::wiring::NodeSettings;
 
 /// Time between questions.
 const PACE: Duration = Duration::from_secs(2);
-/// Questions that may go unanswered. The other nodes take one whose ring stands still for dead long before.
+/// Questions that may go unanswered in addition to the tolerance, so the other nodes exclude this one first.
 const PATIENCE: u32 = 5;
 
 /// Whether an answer has come. The answers to all questions so far are taken.
@@ -35,15 +35,16 @@ fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
 ///
 /// # Errors
 /// As the system says.
-pub(super) fn watch(me: NodeId, state: &Path, news: Sender<News>) -> io::Result<()> {
-    let (mut incoming, outbox) = Connection::open(state, Room::Supervisor)?.split()?;
+pub(super) fn watch(node: &NodeSettings, news: Sender<News>) -> io::Result<()> {
+    let (mut incoming, outbox) = Connection::open(&node.state, Room::Supervisor)?.split()?;
+    let node = node.clone();
     thread::Builder::new().name("pulse".to_owned()).spawn(move || {
-        let from = Address { node: me, room: Room::Supervisor };
+        let from = Address { node: node.id, room: Room::Supervisor };
         let (mut round, mut open) = (0, 0);
         // Answers wait for the next question, so that this process is woken only once for both.
         while let Ok(answered) = has_answered(&mut incoming) {
             open = if answered { 0 } else { open };
-            if open >= PATIENCE {
+            if open > PATIENCE && PACE * (open - PATIENCE) >= node.tolerance_now() {
                 send_news(&news, News::Hangs(Room::Messaging));
                 open = 0;
             }

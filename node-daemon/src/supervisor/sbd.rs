@@ -68,15 +68,17 @@ pub(super) fn kill(sbd: &Sbd) {
 struct QuorumDeadline {
     timeout: Duration,
     is_inquorate: bool,
+    /// A quorum device may take longer to vote than the lease lasts.
+    has_device: bool,
     at: Option<Duration>,
 }
 
 impl QuorumDeadline {
-    /// The fencer is unfit if watchdog fencing applies and quorum is lost, and also while a membership forms.
+    /// The fencer is unfit if watchdog fencing applies and quorum is lost, or is unknown and the lease has expired.
     fn fencer_answered(&mut self, now: Duration, is_fit: bool) {
         if is_fit {
             self.at = None;
-        } else if self.is_inquorate {
+        } else if self.is_inquorate || !self.has_device {
             self.at.get_or_insert(now + self.timeout);
         }
     }
@@ -92,14 +94,19 @@ impl QuorumDeadline {
 /// If `connect` fails, or no thread can be started.
 pub(super) fn watch_quorum(
     sbd: &Sbd,
-    me: NodeId,
+    node: &NodeSettings,
     news: Sender<News>,
     connect: impl FnOnce(Mailbox) -> io::Result<Arc<dyn Outbox>>,
 ) -> io::Result<()> {
     let (mailbox, inbox) = Mailbox::new(None);
     let outbox = connect(mailbox)?;
-    let deadline =
-        QuorumDeadline { timeout: sbd.watchdog().timeout, is_inquorate: false, at: None };
+    let (me, has_device) = (node.id, node.map().text("quorum.device.model").is_some());
+    let deadline = QuorumDeadline {
+        timeout: sbd.watchdog().timeout,
+        is_inquorate: false,
+        has_device,
+        at: None,
+    };
     thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
         if expires(deadline, me, &inbox, &*outbox) {
             log::error!("supervisor: quorum is lost and watchdog fencing applies; self-fencing");
@@ -140,9 +147,10 @@ mod tests {
     #[test]
     fn the_deadline_runs_from_the_loss_of_quorum_until_the_fencer_is_fit() {
         let at = Duration::from_secs;
-        let mut deadline = QuorumDeadline { timeout: at(5), is_inquorate: false, at: None };
+        let mut deadline =
+            QuorumDeadline { timeout: at(5), is_inquorate: false, has_device: true, at: None };
         deadline.fencer_answered(at(0), false);
-        assert!(!deadline.is_due(at(60)), "a membership may take long to form");
+        assert!(!deadline.is_due(at(60)), "the device may take long to vote");
         deadline.is_inquorate = true;
         deadline.fencer_answered(at(60), true);
         assert!(!deadline.is_due(at(70)), "nobody relies on the watchdog");
@@ -152,5 +160,8 @@ mod tests {
         assert_eq!((deadline.is_due(at(74)), deadline.is_due(at(75))), (false, true));
         deadline.fencer_answered(at(74), true);
         assert!(!deadline.is_due(at(75)));
+        deadline.has_device = false;
+        deadline.fencer_answered(at(80), false);
+        assert!(deadline.is_due(at(85)), "the lease has expired");
     }
 }

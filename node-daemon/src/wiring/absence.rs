@@ -11,16 +11,16 @@ const SLEEP: Duration = Duration::from_secs(3);
 const LEAST: Duration = Duration::from_secs(2);
 
 /// Tells an absence from sleep.
-#[derive(Debug, Clone, Copy)]
 pub(super) struct Absence {
-    limit: Duration,
+    limit: Box<dyn Fn() -> Duration + Send + Sync>,
     due: Duration,
 }
 
 impl Absence {
-    /// Detects stalls longer than `limit`, the time after which other nodes declare this one dead.
-    pub fn longer_than(limit: Duration) -> Absence {
-        Absence { limit: limit.max(LEAST), due: Duration::MAX }
+    /// Detects stalls longer than `limit`, the time after which other nodes declare this one dead. It is called only
+    /// after a stall.
+    pub fn longer_than(limit: impl Fn() -> Duration + Send + Sync + 'static) -> Absence {
+        Absence { limit: Box::new(limit), due: Duration::MAX }
     }
 
     /// Records that the loop is about to sleep for at most `wanted`; returns the permitted sleep time.
@@ -31,8 +31,8 @@ impl Absence {
     }
 
     /// Called when the loop wakes; returns the length of the stall if it exceeded the limit.
-    pub fn woken(self, now: Duration) -> Option<Duration> {
-        Some(now.saturating_sub(self.due)).filter(|late| *late > self.limit)
+    pub fn woken(&self, now: Duration) -> Option<Duration> {
+        Some(now.saturating_sub(self.due)).filter(|late| *late > LEAST && *late > (self.limit)())
     }
 }
 
@@ -58,7 +58,7 @@ mod tests {
             (10, Some(0), 9, None),
             (10, Some(0), 11, Some(11)),
         ] {
-            let mut absence = Absence::longer_than(seconds(limit));
+            let mut absence = Absence::longer_than(move || seconds(limit));
             absence.sleep(seconds(100), wanted.map(seconds));
             let found = absence.woken(seconds(100 + woken));
             assert_eq!(found, absent.map(seconds), "{limit} {wanted:?} {woken}");

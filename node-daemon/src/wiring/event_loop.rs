@@ -10,9 +10,9 @@ use cluster_transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::Clock;
 use super::absence::{self, Absence};
 use super::ring::health;
+use super::{Clock, NodeSettings};
 
 /// Wakes the loop when mail arrives.
 const MAIL: Token = Token(0);
@@ -120,11 +120,11 @@ impl EventLoop {
         Ok(EventLoop { incoming: Some(incoming), ..self })
     }
 
-    /// Its subsystem fails, so as to begin anew, when it did not run for longer than this: what it was told and
+    /// Its subsystem fails, so as to begin anew, when it did not run for longer than the tolerance: what it was told and
     /// what it was about to do is outdated.
     #[must_use]
-    pub(super) fn minding_absence(self, limit: Duration) -> EventLoop {
-        EventLoop { absence: Some(Absence::longer_than(limit)), ..self }
+    pub(super) fn minding_absence(self, node: NodeSettings) -> EventLoop {
+        EventLoop { absence: Some(Absence::longer_than(move || node.tolerance_now())), ..self }
     }
 
     /// The mailbox for sending to this subsystem.
@@ -182,7 +182,8 @@ impl EventLoop {
                 Err(error) if error.kind() != io::ErrorKind::Interrupted => return Err(error),
                 _ => {}
             }
-            if let Some(absent) = absence.and_then(|absence| absence.woken(absence::now())) {
+            if let Some(absent) = absence.as_ref().and_then(|absence| absence.woken(absence::now()))
+            {
                 log::error!("{}: process stalled for {absent:.1?}; restarting", from.room);
                 return Ok(Ending::Failed);
             }

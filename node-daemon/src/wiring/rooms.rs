@@ -79,9 +79,7 @@ pub fn run(
     precedence::take(room, node);
     let inside = match room {
         // The others only answer.
-        Room::Controller | Room::Executor | Room::Fencer => {
-            inside.minding_absence(node.cluster().ring().timing.token)
-        }
+        Room::Controller | Room::Executor | Room::Fencer => inside.minding_absence(node.clone()),
         _ => inside,
     };
     match room {

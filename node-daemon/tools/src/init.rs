@@ -8,7 +8,7 @@ use anstream::println;
 use clap::Args;
 use cluster_configuration::settings::default_state;
 use cluster_configuration::{command_name, program};
-use cluster_operations::init::{Options, Outcome, init};
+use cluster_operations::init::{Options, Outcome, init, tolerance};
 use cluster_operations::setup::{self, DEFAULT_DIRECTORY, Event, Node, name};
 use cluster_operations::token::DEFAULT_LIFETIME;
 use serde_json::json;
@@ -104,12 +104,17 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         };
         let Outcome { node, issued } =
             init(&options, &mut |event| show(event, arguments.host.json))?;
+        let (tolerance, advice) = tolerance(&options)?;
         if arguments.host.json {
             let mut result = json!(node);
+            result["tolerance_seconds"] = json!(tolerance.as_secs_f64());
+            result["tolerance_advice"] = json!(advice);
             result["tokens"] = json!(issued.unwrap_or_default().tokens);
             println!("{result:#}");
         } else if node.changed {
             println!("Cluster {} is running, with node {}.", options.name, describe(&node));
+            println!("Before it is excluded, {}.", cluster_health::describe_tolerance(tolerance));
+            advice.inspect(|advice| println!("{advice}"));
             println!("\n{}\n", fencing_advice());
             issued.inspect(|issued| token::invite(issued, DEFAULT_LIFETIME, false));
         } else {

@@ -5,7 +5,7 @@
 //! then send any pings that are due soon. An idle node therefore sends each peer one datagram per round, and wakes once
 //! or twice. On a link that is new, suspect or unanswered for two rounds, a ping requests an immediate reply.
 
-use super::{LinkEvent, Links, PeerState, Session, Transmit};
+use super::{LinkEvent, Links, PeerState, Session, Standing, Transmit};
 use crate::link::fragment::Fragments;
 use crate::link::path::{Answer, Path};
 use crate::report::Road;
@@ -23,7 +23,7 @@ const PONG: u8 = 2;
 const CALM_PING: u8 = 4;
 /// Silence is longer than the time-out, not as long.
 const TICK: Duration = Duration::from_millis(1);
-/// Kind, nonce, link, the sender's port for tokens on it.
+/// Kind, nonce, link, the sender's port for tokens on it. Both lengths exclude the final [`Standing`].
 const PONG_LENGTH: usize = 1 + 8 + 1 + 2;
 /// The same, the nonce of a calm ping that is answered, or 0, and for how many microseconds it waited for that.
 const PING_LENGTH: usize = PONG_LENGTH + 8 + 4;
@@ -76,7 +76,8 @@ impl Links {
                     self.announced(at, named, port);
                     if answer != 0 {
                         let waited = Duration::from_micros(waited.into());
-                        self.answered(at, frame, Answer { nonce: answer, waited }, named, now);
+                        let answer = (Answer { nonce: answer, waited }, Standing::decode(&content));
+                        self.answered(at, frame, answer, named, now);
                     }
                 }
                 let peer = &mut self.peers[at];
@@ -88,7 +89,7 @@ impl Links {
             }
             PONG if content.len() + 1 >= PONG_LENGTH => {
                 let (nonce, named, port) = (content.get_u64(), content.get_u8(), content.get_u16());
-                let answer = Answer { nonce, waited: Duration::ZERO };
+                let answer = (Answer { nonce, waited: Duration::ZERO }, Standing::decode(&content));
                 if self.answered(at, frame, answer, named, now) {
                     self.announced(at, named, port);
                 }
@@ -110,12 +111,20 @@ impl Links {
     fn pong(&mut self, at: usize, nonce: u64, link: u8) {
         let path = self.peers[at].paths.iter().find(|path| path.link == link);
         let Some((link, to)) = path.map(|path| (path.link, path.address)) else { return };
-        let body = ping_body(PONG, nonce, link, self.own_token_port(link), PONG_LENGTH);
+        let mut body = ping_body(PONG, nonce, link, self.own_token_port(link), PONG_LENGTH + 1);
+        body[PONG_LENGTH] = self.peers[at].standing() as u8;
         let datagram = self.sealer.seal([&body, &[]]).freeze();
         self.push(Transmit { link, to, datagram, road: Road::Common });
     }
 
-    fn answered(&mut self, at: usize, frame: &Frame, answer: Answer, link: u8, now: Time) -> bool {
+    fn answered(
+        &mut self,
+        at: usize,
+        frame: &Frame,
+        (answer, standing): (Answer, Standing),
+        link: u8,
+        now: Time,
+    ) -> bool {
         let probing = self.configuration.probing_of(link);
         let peer = &mut self.peers[at];
         let path = peer.paths.iter_mut().find(|path| path.link == link);
@@ -123,6 +132,8 @@ impl Links {
             return false; // not an answer to a challenge of this boot
         }
         self.statistics.pongs_rx += 1;
+        peer.answer = Some((now, standing));
+        peer.trusted_until = now + self.configuration.answer_gap();
         let round_trip =
             peer.paths.iter().find(|path| path.link == link).map_or(self.lag, Path::round_trip);
         self.lag = (self.lag * 3 + round_trip.min(self.configuration.silence)) / 4;
@@ -209,7 +220,7 @@ impl Links {
                 down.map(|at| at + grace + TICK)
             });
             let silent = peer.awaited_since().map(|at| at + patience + TICK);
-            paths.chain([peer.next_ping(&self.window), peer.doubt, silent]).flatten().min()
+            paths.chain([peer.next_ping(&self.window), silent]).flatten().min()
         };
         self.peers.iter().filter_map(of_peer).min()
     }
@@ -224,6 +235,7 @@ impl Links {
     fn forgive(&mut self, now: Time) {
         for peer in self.peers.iter_mut().filter(|peer| peer.is_awaited(now)) {
             peer.last_heard = peer.last_heard.map(|_| now);
+            peer.trusted_until = peer.trusted_until.max(now);
             peer.paths.iter_mut().for_each(|path| path.forgive(now));
         }
     }
@@ -234,14 +246,14 @@ impl Links {
         let before = self.peers.iter().take_while(|peer| peer.node < self.configuration.node);
         let leads = !before.into_iter().any(|peer| peer.reachable);
         let is_congested = self.is_congested_by_start(now);
-        let doubted = self.peers[at].doubt.is_some();
+        let standing = self.peers[at].standing();
         let peer = &mut self.peers[at];
         let (distant, is_expected) = (peer.distant, peer.last_heard.is_some() && !peer.has_left);
         let path = &mut peer.paths[index];
         if path.end_rest(now) {
-            peer.last_heard = Some(now);
+            (peer.last_heard, peer.trusted_until) = (Some(now), now);
         }
-        let calm = !doubted && !distant && path.is_calm(interval, now);
+        let calm = !distant && path.is_calm(interval, now);
         let kind = if calm { CALM_PING } else { PING };
         // One node begins each round, and wakes the others.
         path.ping(nonce, if leads { interval * 31 / 32 } else { interval }, now);
@@ -261,8 +273,9 @@ impl Links {
             .chain(probes.into_iter().map(|(nonce, size)| (PING, nonce, None, to, size)))
             .chain(token_road.map(|to| (PING, token_nonce, None, to, 0)));
         for (kind, nonce, owed, to, size) in pings {
-            let length = PING_LENGTH.max(size.saturating_sub(MAX_OVERHEAD));
+            let length = (PING_LENGTH + 1).max(size.saturating_sub(MAX_OVERHEAD));
             let mut body = ping_body(kind, nonce, link, own_port, length);
+            body[PING_LENGTH] = standing as u8;
             if let Some(Answer { nonce, waited }) = owed {
                 let waited = u32::try_from(waited.as_micros()).unwrap_or(u32::MAX);
                 let mut rest = &mut body[PONG_LENGTH..];

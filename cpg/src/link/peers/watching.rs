@@ -32,9 +32,7 @@ impl PeerState {
 
     /// Whether there is anything to judge or to send.
     pub(super) fn is_awaited(&self, now: Time) -> bool {
-        self.doubt.is_some()
-            || !self.reachable
-            || self.paths.iter().any(|path| !path.rests() || path.ping_due(now))
+        !self.reachable || self.paths.iter().any(|path| !path.rests() || path.ping_due(now))
     }
 
     /// From when its silence counts, if it does.
@@ -49,7 +47,7 @@ impl PeerState {
     }
 
     fn can_wait(&self) -> bool {
-        self.distant && self.doubt.is_none() && self.awaited_since().is_none()
+        self.distant && self.awaited_since().is_none()
     }
 
     pub(super) fn check(&mut self, now: Time) {
@@ -87,8 +85,7 @@ impl Links {
         let grace = self.grace();
         let peer = &mut self.peers[at];
         let path = &mut peer.paths[path];
-        let is_unanswered =
-            (peer.distant || !path.up) && peer.doubt.is_none() && path.awaits_answer(grace, now);
+        let is_unanswered = (peer.distant || !path.up) && path.awaits_answer(grace, now);
         is_unanswered || peer.can_wait() && !self.window.admits(peer.node, grace, now)
     }
 

@@ -80,6 +80,8 @@ pub enum Edit {
     RemoveDevice,
     /// Only raises `config_version`, for a change of the key or of certificates.
     Version,
+    /// Turns `totem.fast_exclusion` on, which removes `totem.consensus`, or off.
+    SetFastExclusion(bool),
 }
 
 /// A quorum device that is reached with TLS.
@@ -162,6 +164,11 @@ impl Document {
             Edit::SetDevice(device) => new.set_device(device)?,
             Edit::RemoveDevice => new.remove_device()?,
             Edit::Version => {}
+            Edit::SetFastExclusion(true) => {
+                new.set("totem.fast_exclusion", "yes")?;
+                new.remove("totem.consensus")?;
+            }
+            Edit::SetFastExclusion(false) => new.remove("totem.fast_exclusion")?,
         }
         if !matches!(
             edit,
@@ -169,6 +176,7 @@ impl Document {
                 | Edit::SetAddresses(..)
                 | Edit::RemoveLink(_)
                 | Edit::SetToken(_)
+                | Edit::SetFastExclusion(_)
                 | Edit::Version
         ) {
             new.adjust_votes()?;
@@ -178,7 +186,7 @@ impl Document {
         Ok(new)
     }
 
-    fn timing(&self) -> Result<TotemTiming, EditError> {
+    pub(crate) fn timing(&self) -> Result<TotemTiming, EditError> {
         let on_link_0 = self.nodes().iter().filter(|node| node.addresses.contains_key(&0)).count();
         TotemTiming::resolve(self.map(), on_link_0).map_err(EditError::of)
     }
@@ -196,9 +204,11 @@ impl Document {
             )));
         }
         // corosync.conf(5) demands 1.2 times the token timeout, which is also the default.
-        match timing.consensus < timing.token * 12 / 10 {
-            true => self.remove("totem.consensus"),
-            false => Ok(()),
+        if (1..timing.token * 12 / 10).contains(&timing.consensus) {
+            self.remove("totem.consensus")?;
+            // That key overrode this one, which must not take effect now.
+            self.remove("totem.fast_exclusion")?;
         }
+        Ok(())
     }
 }

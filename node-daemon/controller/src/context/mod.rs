@@ -45,6 +45,8 @@ pub(crate) struct Context {
     /// controllers.
     pub uuid: String,
     pub has_watchdog: bool,
+    /// How long a node may be silent; zero until messaging has reported it.
+    pub tolerance: Duration,
     /// The CRM feature set of this release.
     pub feature_set: String,
     /// The feature set that the CLI tools on this node support; the cluster advertises no higher one.
@@ -97,6 +99,7 @@ impl Context {
             name: name.to_owned(),
             uuid,
             has_watchdog: false,
+            tolerance: Duration::ZERO,
             feature_set: FEATURE_SET.to_owned(),
             understood: FEATURE_SET.to_owned(),
             cluster_name: None,

@@ -110,6 +110,16 @@ impl Controller {
                     self.cx.handover.received(state);
                 }
             }
+            ToController::Tolerance(time) => self.cx.tolerance = time,
+            ToController::SchedulerStarted => {
+                self.as_leader(|leader, cx| leader.scheduler_started(cx))
+            }
+            ToController::FencerReady => {
+                self.as_leader(|leader, cx| leader.fencer_restarted(cx));
+                if self.cx.dc.is_some() {
+                    self.share_fencing_history();
+                }
+            }
             ToController::ProbeDeleted(resource) => {
                 self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
             }

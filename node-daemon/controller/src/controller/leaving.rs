@@ -9,7 +9,7 @@ use super::{Controller, Timer};
 use crate::attributes;
 use crate::role::Role;
 
-/// How long the ring may take to confirm the close of this node's tenure. It may have to form anew first.
+/// How long the ring may take to confirm the close of this node's tenure, in addition to the tolerance.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// When a shutdown first logs what it is waiting for, and how often after that.
 const FIRST_REPORT: Duration = Duration::from_secs(15);
@@ -93,7 +93,9 @@ impl Controller {
         self.cx.ask_tenures(TenureRequest::Close { only_if_idle: self.gives_up });
         self.closing = self.cx.sync_tenures();
         match self.closing {
-            Some(_) => self.timers.arm(Timer::Close, self.cx.now.elapsed + CLOSE_TIMEOUT),
+            Some(_) => self
+                .timers
+                .arm(Timer::Close, self.cx.now.elapsed + self.cx.tolerance + CLOSE_TIMEOUT),
             None => self.exit(),
         }
     }

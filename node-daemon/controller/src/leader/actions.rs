@@ -156,7 +156,8 @@ impl Run {
             let delay = self.network_delay;
             let timeout = meta("CRM_meta_timeout") + meta("CRM_meta_start_delay");
             let wait = if timeout.is_zero() { 2 * delay } else { timeout + delay };
-            self.deadlines.arm(head.id, cx.now.elapsed + wait);
+            // No result arrives while the ring waits for a silent node.
+            self.deadlines.arm(head.id, cx.now.elapsed + wait + cx.tolerance);
         }
     }
 

@@ -63,7 +63,7 @@ impl Leader {
             let step = Synapse { id: 0, priority: 0, action, inputs: Vec::new() };
             let mut run = Run::new(Transition::new(Vec::new(), vec![step]), None);
             run.executor.pass(&mut AlreadyStarted);
-            let wait = timeout.unwrap_or(ASSUMED_TIMEOUT) + run.network_delay;
+            let wait = timeout.unwrap_or(ASSUMED_TIMEOUT) + run.network_delay + cx.tolerance;
             run.deadlines.arm(number, cx.now.elapsed + wait);
             run.before_loss.insert(number);
             (run.id, run.adopted) = (key.transition, Some(key));

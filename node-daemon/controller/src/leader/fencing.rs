@@ -39,6 +39,17 @@ impl Leader {
         }
     }
 
+    /// The previous fencer's operations will not be answered, so the next transition requests them again.
+    pub fn fencer_restarted(&mut self, cx: &mut Context) {
+        self.refusals.fencing.clear();
+        let lost = self.run.as_mut().map(|run| std::mem::take(&mut run.fences));
+        for (number, _) in lost.unwrap_or_default().into_values() {
+            self.confirm_action(number, true);
+        }
+        cx.fence_failures.clear();
+        self.restart_transition(cx, "Fencer restarted");
+    }
+
     /// The tenures show the successes that the fencer had reported when messaging was asked with this token.
     pub(super) fn fencing_recorded(&mut self, cx: &mut Context, token: u64) {
         let Some(run) = &mut self.run else { return };

@@ -12,7 +12,7 @@ use cluster_mailbox::{
 use super::run::Run;
 use super::stage::{Integration, Planning, Stage};
 use super::{Leader, Next, Timer};
-use crate::context::{Call, Context, Expected, Peer, Phase};
+use crate::context::{Call, Context, Peer, Phase};
 use crate::joiner::compatible;
 use crate::remote::removal_of_unheard_of;
 use crate::resources::Confirmation;
@@ -334,13 +334,7 @@ impl Leader {
         self.cancel_transition();
         self.timers.cancel(&Timer::TransitionDelay);
         // The former DC, if this one leads because the other's controller has failed.
-        let has_lost_its_controller = |(_, peer): &(NodeId, &Peer)| {
-            peer.member && !peer.online && peer.expected == Some(Expected::Member)
-        };
-        let waits_for = cx.peers.iter().find(has_lost_its_controller).map(|(node, _)| node);
-        if let Some(node) = waits_for {
-            self.await_return(cx, node);
-        }
+        self.await_controllers(cx);
         self.want_calculation();
     }
 }

@@ -87,6 +87,8 @@ enum Timer {
     Overtake,
     /// An overtaken transition may have finished with a resource.
     Released,
+    /// The controller of a member may be restarting.
+    ControllerReturn,
 }
 
 /// What a controller has while it leads.
@@ -216,7 +218,9 @@ impl Leader {
         match self.timers.pop_due(now) {
             Some(Timer::Stage) => return self.stage_timed_out(cx),
             Some(Timer::QuorumGained) => self.restart_transition(cx, "Quorum gained"),
-            Some(Timer::TransitionDelay) => self.want_calculation(),
+            // Its return cannot be seen while a membership forms.
+            Some(Timer::ControllerReturn) if !cx.is_ring_settled() => self.await_controllers(cx),
+            Some(Timer::TransitionDelay | Timer::ControllerReturn) => self.want_calculation(),
             Some(Timer::Recovery) => self.recover_from_refusals(cx),
             Some(Timer::Overtake) => self.overtake(cx),
             Some(Timer::Released) => self.schedule_released(cx),

@@ -58,8 +58,9 @@ struct Series {
 }
 
 impl Series {
-    fn is_overdue(&self) -> bool {
-        self.attempt >= ATTEMPTS_UNTIL_OVERDUE && self.last >= self.first + TIME_UNTIL_OVERDUE
+    fn is_overdue(&self, tolerance: Duration) -> bool {
+        self.attempt >= ATTEMPTS_UNTIL_OVERDUE
+            && self.last >= self.first + TIME_UNTIL_OVERDUE.max(tolerance)
     }
 }
 
@@ -176,7 +177,7 @@ impl Leader {
             },
             _ => Presence::Pending,
         };
-        refusal.remedy(terms.requires, presence, series.is_overdue())
+        refusal.remedy(terms.requires, presence, series.is_overdue(cx.tolerance))
     }
 
     /// The name in the node list or the CIB.
@@ -303,7 +304,7 @@ mod tests {
         let is_overdue = |refusals: &mut Refusals, transition, seconds| {
             refusals
                 .count("db", Some("anna".into()), transition, Duration::from_secs(seconds))
-                .is_overdue()
+                .is_overdue(Duration::ZERO)
         };
         let (mut instances, mut aborts) = Default::default();
         assert!(!(0..10).any(|seconds| is_overdue(&mut instances, 1, seconds)));

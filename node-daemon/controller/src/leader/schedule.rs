@@ -32,6 +32,8 @@ pub(super) const QUORUM_GAINED: Duration = Duration::from_secs(5);
 const PACE: Duration = Duration::from_millis(20);
 /// How long the attribute manager may take to tell what has just changed.
 pub(super) const TOLD_WITHIN: Duration = Duration::from_millis(100);
+/// The same input may crash the scheduler again.
+const PAUSE_AFTER_CRASH: Duration = Duration::from_secs(1);
 /// So many may be made without a pause.
 const BURST: u32 = 6;
 /// How long cleanups may delay the scheduler, since a client may hang or die.
@@ -63,6 +65,14 @@ impl Leader {
         !matches!(std::mem::replace(planning, Planning::Waiting), Planning::Waiting)
     }
 
+    /// Repeats the request that a crashed scheduler has lost.
+    pub fn scheduler_started(&mut self, cx: &Context) {
+        if matches!(self.stage, Stage::Planning(Planning::Calculating { .. })) {
+            self.want_calculation();
+            self.timers.arm(Timer::Pace, cx.now.elapsed + PAUSE_AFTER_CRASH);
+        }
+    }
+
     /// Pauses scheduling during a cleanup. With the history erased but the fail count still set, the scheduler would
     /// start the resource on another node.
     pub fn cleanup(&mut self, cx: &Context, client: (NodeId, u64), is_complete: bool) {
@@ -74,7 +84,7 @@ impl Leader {
         }
         if !self.timers.is_armed(&Timer::Cleanup) {
             self.cleanups.clear();
-            self.timers.arm(Timer::Cleanup, cx.now.elapsed + CLEANUP_TIMEOUT);
+            self.timers.arm(Timer::Cleanup, cx.now.elapsed + CLEANUP_TIMEOUT.max(cx.tolerance));
         }
         self.cleanups.insert(client);
         self.wanted |= self.call_off_calculation();
@@ -84,8 +94,14 @@ impl Leader {
     pub(super) fn calculate_if_wanted(&mut self, cx: &mut Context) {
         let may = cx.is_ring_settled() && self.stage.is_joined() && self.join.has_cib;
         let busy = cx.calls.any_awaited() || self.run.as_ref().is_some_and(|run| !run.is_over());
-        let pauses =
-            [Timer::TransitionDelay, Timer::Count, Timer::Pace, Timer::Written, Timer::Cleanup];
+        let pauses = [
+            Timer::TransitionDelay,
+            Timer::Count,
+            Timer::Pace,
+            Timer::Written,
+            Timer::Cleanup,
+            Timer::ControllerReturn,
+        ];
         if !self.wanted || !may || busy || pauses.iter().any(|pause| self.timers.is_armed(pause)) {
             return;
         }
@@ -260,7 +276,10 @@ impl Leader {
             Some(_) if quorate => {
                 self.timers.arm(Timer::QuorumGained, cx.now.elapsed + QUORUM_GAINED)
             }
-            Some(_) => self.restart_transition(cx, "Quorum lost"),
+            Some(_) => {
+                self.timers.cancel(&Timer::ControllerReturn);
+                self.restart_transition(cx, "Quorum lost")
+            }
             None => {}
         }
     }

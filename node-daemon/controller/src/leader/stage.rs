@@ -109,7 +109,8 @@ impl Finalization {
         let members = || cx.peers.iter().filter(|(_, peer)| peer.member);
         let heard = members().filter(|(_, peer)| peer.phase >= Phase::Integrated).count();
         let too_few = cx.is_quorate() && 2 * heard < configured && heard < members().count();
-        Some(self.began + UNHEARD).filter(|until| too_few && cx.now.elapsed < *until)
+        Some(self.began + UNHEARD.max(cx.tolerance))
+            .filter(|until| too_few && cx.now.elapsed < *until)
     }
 
     pub fn synchronise(&mut self, cx: &mut Context) {

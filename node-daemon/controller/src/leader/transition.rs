@@ -14,11 +14,11 @@ use super::run::{Budget, Collector, Run};
 use super::schedule::QUORUM_GAINED;
 use super::stage::Stage;
 use super::{Leader, Next, Timer};
-use crate::context::{Call, Context};
+use crate::context::{Call, Context, Expected};
 use crate::status;
 use crate::task::Task;
 
-/// How long a controller may be away from a node that is here.
+/// How long a controller may take to restart if the tolerance is shorter.
 const CONTROLLER_RETURNS: Duration = Duration::from_secs(1);
 
 /// Each pass looks at all steps that wait for a limit. With more than so many, as when a large cluster is probed, results
@@ -234,6 +234,9 @@ impl Leader {
     /// Handles a change in whether a node may be running resources, and so in its expected state.
     pub fn expectation_changed(&mut self, cx: &mut Context, node: NodeId) {
         status::write_node_state(cx, node);
+        if !lacks_controller(cx) {
+            self.timers.cancel(&Timer::ControllerReturn);
+        }
         let run = self.run.as_ref().filter(|run| !run.is_over());
         let is_arriving = cx.peers.get(node).is_some_and(|peer| peer.member) || !cx.is_quorate();
         if matches!(self.stage, Stage::Idle)
@@ -262,15 +265,31 @@ impl Leader {
         self.runs().filter(|run| !run.over).for_each(|run| run.fail_node(name, xml_id));
     }
 
-    /// A controller that is gone while its node is here is perhaps being started again: planning waits for
-    /// it a little, for what is planned without it is that its node is fenced.
-    pub(super) fn await_return(&mut self, cx: &mut Context, node: NodeId) {
-        if cx.peers.get(node).is_some_and(|peer| peer.member) {
-            self.timers.arm(Timer::TransitionDelay, cx.now.elapsed + CONTROLLER_RETURNS);
-        } else {
+    fn await_return(&mut self, cx: &Context, node: NodeId) {
+        let is_member = cx.peers.get(node).is_some_and(|peer| peer.member);
+        if !is_member {
             self.timers.cancel(&Timer::TransitionDelay);
         }
+        // The loss of a node neither extends nor ends the wait for another node's controller.
+        if is_member || !lacks_controller(cx) {
+            self.await_controllers(cx);
+        }
     }
+
+    /// The scheduler would fence a member that has lost its controller, so scheduling waits for the restart.
+    pub(super) fn await_controllers(&mut self, cx: &Context) {
+        if lacks_controller(cx) {
+            let timeout = cx.tolerance.max(CONTROLLER_RETURNS);
+            self.timers.arm(Timer::ControllerReturn, cx.now.elapsed + timeout);
+        } else {
+            self.timers.cancel(&Timer::ControllerReturn);
+        }
+    }
+}
+
+fn lacks_controller(cx: &Context) -> bool {
+    let mut peers = cx.peers.iter().map(|(_, peer)| peer);
+    peers.any(|peer| peer.member && !peer.online && peer.expected == Some(Expected::Member))
 }
 
 impl Run {

@@ -66,13 +66,30 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
             "Watchdog fencing is configured, but the DC has no watchdog",
             format!("fencing-watchdog-timeout is {timeout}, and have-watchdog is false."),
         ),
-        _ => return None,
+        _ => return short_watchdog_wait(cluster, timeout),
     };
     let finding = Finding::new(severity, Code::Watchdog, "watchdog", title, reason);
     let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
     let advice =
         "Enable sbd or set SBD_WATCHDOG_DEV, and restart the node. Or turn watchdog fencing off";
     Some(finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"]))
+}
+
+fn short_watchdog_wait(cluster: &Cluster<'_>, timeout: &str) -> Option<Finding> {
+    let least = cluster.facts.least_watchdog_wait?;
+    // A negative value stands for the shortest safe one.
+    if timeout.starts_with('-') || u128::from(parse_interval_ms(timeout).ok()?) >= least.as_millis()
+    {
+        return None;
+    }
+    let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
+    let least = format!("{}s", least.as_secs());
+    let title = format!("{name} is too short for this node's watchdog");
+    let reason = format!(
+        "It is {timeout}, but a reset can take {least}. This node waits that long, and will not start again after a reboot."
+    );
+    let finding = Finding::new(Warning, Code::Watchdog, "watchdog", title, reason);
+    Some(finding.fix("Raise it", &["crm_attribute", "--name", name, "--update", &least]))
 }
 
 /// A `fence_watchdog` device can limit watchdog fencing to some nodes.

@@ -84,7 +84,10 @@ const JOURNAL: [&str; 4] = ["journalctl", "-e", "-u", "understudy*"];
 fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Vec<Summary> {
     let lines = [
         ("cluster", nodes::summary(facts, cluster)),
-        ("quorum", facts.membership.known().map(quorum::summary)),
+        (
+            "quorum",
+            facts.membership.known().map(|membership| quorum::summary(membership, facts.tolerance)),
+        ),
         ("fencing", cluster.map(fencing::summary)),
         ("resources", cluster.map(resources::summary)),
     ];

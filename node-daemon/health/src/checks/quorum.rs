@@ -180,7 +180,7 @@ fn link_down(membership: &Membership, number: u8) -> Option<Finding> {
     Some(finding.fix("Check the network and the firewall", &["ping", "-c", "3", address]))
 }
 
-pub(super) fn summary(membership: &Membership) -> String {
+pub(super) fn summary(membership: &Membership, tolerance: Option<std::time::Duration>) -> String {
     let Membership { votes, needed, expected, .. } = *membership;
     let state = if membership.quorate { "yes" } else { "no" };
     let mut text = format!("{state}, {votes} of {expected} votes, {needed} needed");
@@ -192,6 +192,9 @@ pub(super) fn summary(membership: &Membership) -> String {
     if !membership.links.is_empty() {
         let up = membership.links.iter().filter(|link| link.connected).count();
         text += &format!("; {up} of {} up", counted(membership.links.len(), "link"));
+    }
+    if let Some(tolerance) = tolerance {
+        text += &format!("; {}", crate::describe_tolerance(tolerance));
     }
     text
 }

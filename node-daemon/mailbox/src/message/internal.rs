@@ -6,6 +6,7 @@
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use cluster_incident::event::Event;
 use cluster_incident::exchange;
@@ -98,6 +99,12 @@ pub enum ToController {
     Cleanup { session: u64, is_complete: bool },
     /// From the DC to all: sent on each change, and after a join.
     DcState(DcState),
+    /// How long a node may be silent. Sent when the controller starts, and on each change.
+    Tolerance(Duration),
+    /// The local scheduler has started, and knows of no earlier request.
+    SchedulerStarted,
+    /// The local fencer has started and has its devices. It knows of no earlier request.
+    FencerReady,
 }
 
 #[derive(Debug, Clone)]
@@ -117,6 +124,19 @@ pub enum ToFencer {
     SharedQuorum(bool),
     /// Sent when the fencer starts, and on each change.
     Tenures(Summary),
+    /// Sent when the fencer starts, and on each change.
+    Lease(LeaseState),
+}
+
+/// The lease under which a node feeds its watchdog while its quorum state is unknown.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseState {
+    pub is_held: bool,
+    /// The time until the lease of every node outside the membership has expired.
+    pub others_expire_in: Duration,
+    /// How long this node has been cut off from a membership that has a node of release 0.3.0 or earlier. Those
+    /// releases wait for no lease.
+    pub cut_off_for: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]
@@ -165,9 +185,12 @@ pub struct DcState {
 impl ToController {
     pub(super) fn may_come_from(&self, sender: Room) -> bool {
         match self {
-            Self::Tenures(_) | Self::Synced(_) | Self::ClaimsRevoked(_) => {
-                sender == Room::Messaging
-            }
+            Self::Tenures(_)
+            | Self::Synced(_)
+            | Self::ClaimsRevoked(_)
+            | Self::Tolerance(_)
+            | Self::SchedulerStarted => sender == Room::Messaging,
+            Self::FencerReady => sender == Room::Fencer,
             Self::OperationRefused { .. } => sender == Room::Executor,
             Self::Invoke { terms, .. } => terms.is_none() || sender == Room::Controller,
             Self::ActionRefused { .. }

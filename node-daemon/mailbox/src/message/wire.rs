@@ -3,13 +3,15 @@
 //! A message that `Body` lacks is wrapped in its only opaque variant, [`Body::FencerPeer`], as a marker, a format
 //! version and the encoded value. No real fencer message has that marker.
 
+use std::time::Duration;
+
 use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
 use serde::{Deserialize, Serialize};
 
 use super::internal::{
-    DcState, Definition, Message, ToAttributes, ToClients, ToController, ToExecutor, ToFencer,
-    ToMessaging, ToObserver,
+    DcState, Definition, LeaseState, Message, ToAttributes, ToClients, ToController, ToExecutor,
+    ToFencer, ToMessaging, ToObserver,
 };
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{
@@ -44,6 +46,10 @@ enum Wire {
     ListedNodes(Vec<NodeName>),
     SharedQuorum(bool),
     DcState(DcState),
+    Tolerance(Duration),
+    SchedulerStarted,
+    FencerReady,
+    Lease(LeaseState),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -103,6 +109,10 @@ impl Message {
                 Wire::Cleanup { session, is_complete }
             }
             Message::Controller(ToController::DcState(state)) => Wire::DcState(state),
+            Message::Controller(ToController::Tolerance(time)) => Wire::Tolerance(time),
+            Message::Controller(ToController::SchedulerStarted) => Wire::SchedulerStarted,
+            Message::Controller(ToController::FencerReady) => Wire::FencerReady,
+            Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
             Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
             Message::Messaging(ToMessaging::ListedNodes(nodes)) => Wire::ListedNodes(nodes),
             Message::Executor(ToExecutor::Progress(stamp)) => Wire::Gate(Gate::Progress(stamp)),
@@ -192,6 +202,10 @@ impl Wire {
                 ToController::Cleanup { session, is_complete }.into()
             }
             Wire::DcState(state) => ToController::DcState(state).into(),
+            Wire::Tolerance(time) => ToController::Tolerance(time).into(),
+            Wire::SchedulerStarted => ToController::SchedulerStarted.into(),
+            Wire::FencerReady => ToController::FencerReady.into(),
+            Wire::Lease(state) => ToFencer::Lease(state).into(),
             Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),
             Wire::Gate(Gate::Progress(stamp)) => ToExecutor::Progress(stamp).into(),
             Wire::Gate(Gate::Decided { key, refusal }) => {

@@ -51,6 +51,8 @@ struct Tracked {
 /// See the [module](self).
 #[derive(Debug, Default)]
 pub(super) struct HealthChecks {
+    /// No subsystem is killed before it has been silent for this long, just as no node is excluded.
+    pub tolerance: Duration,
     round: u64,
     next: Duration,
     subsystems: BTreeMap<Room, Tracked>,
@@ -103,7 +105,8 @@ impl HealthChecks {
                 tracked.silent += 1;
                 tracked.idle = if works(*subsystem) { 0 } else { tracked.idle + 1 };
                 let most = if tracked.has_answered { IDLE } else { STARTING };
-                if tracked.idle >= most || tracked.silent >= SILENT {
+                let is_hung = tracked.idle >= most || tracked.silent >= SILENT;
+                if is_hung && INTERVAL * tracked.silent >= self.tolerance {
                     check.hang.push(*subsystem);
                 }
             } else if *subsystem == Room::Controller
@@ -209,6 +212,15 @@ mod tests {
         for second in 0..100 {
             assert_eq!(health.check(Duration::from_secs(second), |_| false).hang, []);
         }
+    }
+
+    #[test]
+    fn a_subsystem_may_be_silent_for_as_long_as_a_node() {
+        let mut health = HealthChecks { tolerance: Duration::from_secs(66), ..Default::default() };
+        health.connected(Room::Controller);
+        let hangs =
+            |second: &u64| !health.check(Duration::from_secs(*second), |_| false).hang.is_empty();
+        assert_eq!((0..100).find(hangs), Some(66));
     }
 
     #[test]

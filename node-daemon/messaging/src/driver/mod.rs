@@ -219,6 +219,7 @@ impl RingLoop {
             let wait = if behind { Some(Duration::ZERO) } else { timer };
             let ready = self.driver.turn(wait)?;
             self.links.turned(&self.driver, &mut self.messaging);
+            self.messaging.check_lease(self.driver.endpoint(), self.driver.now());
             if ready.is_empty() && !behind && self.is_idle() {
                 continue; // the ring has only turned
             }
@@ -289,7 +290,8 @@ impl RingLoop {
         let (node, now) = (self.driver.endpoint().node(), self.now());
         let due = self.health.next() <= now.elapsed;
         let clients = self.clients.as_ref().is_none_or(|clients| clients.is_idle(now.elapsed));
-        !due && clients && !self.driver.has_events() && self.messaging.rests(now, node)
+        let has_mail = self.driver.has_events() || !self.messaging.parcels.is_empty();
+        !due && clients && !has_mail && self.messaging.rests(now, node)
     }
 
     fn report(&self, date: &str) -> RingReport {
@@ -309,6 +311,7 @@ impl RingLoop {
         }
         // A failure was logged when the device was activated.
         let _ = self.device.listen();
+        self.health.tolerance = self.running.node.cluster().timing.tolerance();
         let subsystem_socket = &self.subsystem_socket;
         let check = self
             .health

@@ -174,6 +174,10 @@ fn migrate(
         nodes: hosts.len(),
         resources: before.running.len(),
     });
+    if to.name == UNDERSTUDY.name {
+        let text = cluster_health::describe_tolerance(node.cluster().timing.tolerance());
+        on_event(Event::Warning { nodes: vec![here.name.clone()], text });
+    }
     let has_device = node.map().text("quorum.device.model").is_some();
     let units = for_all(&hosts, |one| Ok((one.name.clone(), from.units_on(one, has_device)?)))?;
     let cib = cib(here)?;

@@ -191,14 +191,14 @@ fn check_own(node: &NodeSettings, own: &WatchdogSettings, host: &Sbd, findings: 
     {
         findings.error(format!("cannot use the watchdog {}: {error}", own.device.display()));
     }
-    let consensus = node.cluster().ring().timing.consensus;
-    if node.cluster().nodes.len() > 1 && consensus >= plan.device {
+    // The device is fed at intervals, so a stall finds part of its time used.
+    let token = node.cluster().ring().timing.token;
+    if node.cluster().nodes.len() > 1 && token * 12 / 10 >= plan.device {
         findings.warning(format!(
-            "the watchdog ({} s) may expire while a new membership forms (consensus, {} ms): with \
-             watchdog fencing, the loss of another node can reset this one. Raise \
-             SBD_WATCHDOG_TIMEOUT",
+            "the watchdog ({} s) may expire before the token timeout ({} ms): it resets a stalled \
+             node for which the others would still wait. Raise SBD_WATCHDOG_TIMEOUT",
             plan.device.as_secs(),
-            consensus.as_millis()
+            token.as_millis()
         ));
     }
 }

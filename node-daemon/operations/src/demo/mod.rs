@@ -123,7 +123,7 @@ impl Cluster {
     fn corosync_conf(&self, options: &Options, port: u16) -> String {
         let mut text = format!(
             "totem {{\n  version: 2\n  cluster_name: demo\n  token: {}\n  token_coefficient: 0\n  \
-             crypto_cipher: aes256\n  crypto_hash: sha256\n  keyfile: {}\n  \
+             fast_exclusion: yes\n  crypto_cipher: aes256\n  crypto_hash: sha256\n  keyfile: {}\n  \
              interface {{\n    linknumber: 0\n    mcastport: {port}\n  }}\n}}\n\
              quorum {{\n  provider: corosync_votequorum\n{}}}\nnodelist {{\n",
             options.token,

@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod files;
 pub(crate) mod host;
+pub(crate) mod platform;
 pub(crate) mod runner;
 
 use std::net::IpAddr;

@@ -3,8 +3,11 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use cluster_configuration::sbd::{Sbd, parse_timeout};
 use cluster_health::Watchdog;
+use cluster_ipc::Place;
 
 /// The kernel appends this to the target of a link in `/proc` once the file is unlinked.
 const DELETED: &str = " (deleted)";
@@ -65,6 +68,23 @@ pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
         }
     }
     Ok(Watchdog::Unused)
+}
+
+/// The timeout with which that watchdog was configured.
+pub(crate) fn watchdog_timeout(supervisor: u32, watchdog: &Watchdog) -> Option<Duration> {
+    match watchdog {
+        Watchdog::Unused => None,
+        Watchdog::Sbd(_) => Some(Sbd::in_use(&Place::from_environment())?.watchdog().timeout),
+        Watchdog::Own(_) => {
+            let value = |file, name| {
+                let text = fs::read_to_string(in_proc(supervisor, file)).ok()?;
+                text.split(['\0', '=']).skip_while(|word| *word != name).nth(1).map(str::to_owned)
+            };
+            let given = value("cmdline", "--watchdog-timeout")
+                .or_else(|| value("environ", "SBD_WATCHDOG_TIMEOUT"));
+            parse_timeout(&given.unwrap_or_default()).ok()
+        }
+    }
 }
 
 fn open_watchdog(pid: u32) -> io::Result<Option<String>> {

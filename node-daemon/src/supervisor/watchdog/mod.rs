@@ -90,7 +90,7 @@ pub(super) fn guard(
     connect: impl FnOnce(Mailbox) -> io::Result<Arc<dyn Outbox>>,
 ) -> io::Result<Option<Guard>> {
     if let Some(sbd) = sbd {
-        return super::sbd::watch_quorum(sbd, node.id, news, connect).map(|()| None);
+        return super::sbd::watch_quorum(sbd, node, news, connect).map(|()| None);
     }
     let Some(settings) = node.watchdog.clone() else { return Ok(None) };
     let (mailbox, inbox) = Mailbox::new(None);

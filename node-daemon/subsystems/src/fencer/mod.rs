@@ -5,6 +5,7 @@ mod boot_mark;
 #[doc(hidden)]
 pub mod configuration;
 mod events;
+mod lease;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -29,9 +30,10 @@ use fencing::outcome::Outcome;
 use fencing::process::Finished;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
+use self::lease::{Lease, Timeouts};
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
-use cluster_mailbox::internal::{Message, ToFencer};
+use cluster_mailbox::internal::{Message, ToController, ToFencer};
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
@@ -77,6 +79,7 @@ pub struct FencerRoom<A> {
     /// After this the watchdog of this machine resets it.
     own_watchdog: Option<Duration>,
     quorum: Quorum,
+    lease: Lease,
     /// Whether services were started here, also by an earlier process.
     mark: Option<BootMark>,
     /// Quorum here does not mean that nodes out of reach have lost it.
@@ -84,6 +87,8 @@ pub struct FencerRoom<A> {
     race_delay: RaceDelay,
     /// The configuration has been read.
     is_configured: bool,
+    /// The controller has been notified that this fencer can fence.
+    is_announced: bool,
     /// What was last said of a watchdog time that does not fit.
     complaint: Option<String>,
 }
@@ -95,7 +100,9 @@ enum Quorum {
     Never,
     /// This node is among those that may act.
     Held,
-    /// It was, and now is not, or nobody knows yet: the others may already count on its end.
+    /// It was, and a new membership is forming.
+    Unknown,
+    /// It was, and now is not: the others may already count on its end.
     Lost,
 }
 
@@ -147,6 +154,8 @@ impl<A: FenceAgents> FencerRoom<A> {
             quorum_is_shared: false,
             race_delay: RaceDelay::default(),
             is_configured: false,
+            is_announced: false,
+            lease: Lease::default(),
             complaint: None,
         })
     }
@@ -159,11 +168,11 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     /// Sets the marker file that records whether resources were started on this node since it booted. If they were, the
-    /// fencer treats quorum as lost until it sees quorum again, because it cannot know what happened while it was down.
+    /// fencer treats quorum as unknown until it sees quorum again, because it cannot know what happened while it was down.
     #[must_use]
     pub fn with_boot_mark(mut self, mark: BootMark) -> Self {
         if mark.is_set() {
-            self.quorum = Quorum::Lost;
+            self.quorum = Quorum::Unknown;
         }
         self.mark = Some(mark);
         self
@@ -187,7 +196,9 @@ impl<A: FenceAgents> FencerRoom<A> {
     /// reach it assume that it will.
     pub fn may_live(&self) -> bool {
         let has_lost = match self.quorum {
+            _ if self.lease.is_overdue => true,
             Quorum::Held => false,
+            Quorum::Unknown => !self.lease.is_held,
             Quorum::Lost => true,
             // Without quorum services run where `no-quorum-policy` is `ignore`.
             Quorum::Never => self.may_run_services(),
@@ -254,8 +265,25 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.quorum = match self.quorum {
             _ if membership.quorate && membership.settled => Quorum::Held,
             Quorum::Never => Quorum::Never,
-            Quorum::Held | Quorum::Lost => Quorum::Lost,
+            Quorum::Held | Quorum::Unknown if membership.quorate => Quorum::Unknown,
+            Quorum::Held | Quorum::Unknown | Quorum::Lost => Quorum::Lost,
         };
+    }
+
+    fn watchdog_timeouts(&self) -> Option<Timeouts> {
+        let wait = self.fencer.executor().watchdog.timeout?;
+        Some(Timeouts { own: self.own_watchdog.unwrap_or(wait / 2), wait })
+    }
+
+    fn lease_deadline(&self) -> Option<Duration> {
+        self.lease.deadline(self.watchdog_timeouts()?)
+    }
+
+    fn apply_lease(&mut self, now: Now) {
+        self.lease.is_overdue = self.lease_deadline().is_some_and(|at| at <= now.elapsed);
+        if let Some(timeouts) = self.watchdog_timeouts() {
+            self.fencer.await_watchdogs_until(self.lease.others_reset(timeouts));
+        }
     }
 
     /// The backend that runs fence agents.
@@ -397,6 +425,11 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     fn drain(&mut self, now: Now, out: &mut Outputs) {
+        self.apply_lease(now);
+        if !self.is_announced && self.is_configured && !self.members.is_empty() {
+            self.is_announced = true;
+            out.send(ToController::FencerReady);
+        }
         loop {
             while let Some(output) = self.fencer.poll_output() {
                 let events = self.recorder.output(&output);
@@ -505,6 +538,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             Some(Message::Fencer(message)) => {
                 let summary = match message {
                     ToFencer::SharedQuorum(is_shared) => return self.quorum_is_shared = is_shared,
+                    ToFencer::Lease(state) => {
+                        self.lease = Lease::new(now.elapsed, state);
+                        return self.apply_lease(now);
+                    }
                     ToFencer::Tenures(summary) => summary,
                 };
                 if self.tickets.tenures.replace(summary).is_none() {
@@ -577,7 +614,8 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
 
     fn poll_timeout(&self) -> Option<Duration> {
         let next = [self.fencer.poll_timeout(), self.agents.poll_timeout(), self.next_reading()];
-        next.into_iter().flatten().min()
+        let lease = self.lease_deadline().filter(|_| !self.lease.is_overdue);
+        next.into_iter().flatten().chain(lease).min()
     }
 }
 

@@ -1,3 +1,4 @@
+use cluster_mailbox::internal::LeaseState;
 use cluster_mailbox::{
     CibAnswer, FenceVerb, FencingTask, NodeName as Named, SharedDocument, Target,
 };
@@ -178,8 +179,8 @@ fn a_time_that_does_not_fit_the_watchdog_ends_no_node_that_runs() {
     }
 }
 
-/// Asks to fence a node that nobody has seen, and lets time pass.
-fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> bool {
+/// The second in which an unreachable node counts as fenced; `None` if that fails.
+fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> Option<u64> {
     let me = Address { node: NodeId::new(1).unwrap(), room: Room::Controller };
     let task = FencingTask::Fence {
         target: "n2".to_owned(),
@@ -198,7 +199,9 @@ fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> bool {
         let now = Now { elapsed: Duration::from_secs(second), ..Now::default() };
         while let Some((to, body)) = out.envelopes.pop_front() {
             match body {
-                Body::FenceAnswer(FenceAnswer::Ended { result, .. }) => return result.ok,
+                Body::FenceAnswer(FenceAnswer::Ended { result, .. }) => {
+                    return result.ok.then_some(second);
+                }
                 // What is told to all comes back.
                 Body::FencerPeer(_) => {
                     let from = Address { room: Room::Fencer, ..me };
@@ -220,6 +223,46 @@ fn only_a_quorum_of_its_own_lets_a_node_rely_on_the_watchdogs_of_others() {
         let mut fencer = room(Some(5)).with_shared_quorum(is_shared);
         configure(&mut fencer, "10s", "");
         quorum(&mut fencer, quorate, true);
-        assert_eq!(fence_one_out_of_reach(&mut fencer), is_fenced, "{quorate} {is_shared}");
+        assert_eq!(
+            fence_one_out_of_reach(&mut fencer).is_some(),
+            is_fenced,
+            "{quorate} {is_shared}"
+        );
     }
+}
+
+fn with_lease(state: LeaseState) -> FencerRoom<Nobody> {
+    let mut fencer = room(Some(5));
+    configure(&mut fencer, "10s", "");
+    quorum(&mut fencer, true, true);
+    hear(&mut fencer, Message::from(ToFencer::Lease(state)).into_body().unwrap());
+    fencer
+}
+
+#[test]
+fn a_lease_covers_unknown_quorum_but_not_its_loss() {
+    let mut fencer = with_lease(LeaseState { is_held: true, ..Default::default() });
+    for (quorate, settled, may_live) in
+        [(true, false, true), (false, true, false), (false, false, false)]
+    {
+        quorum(&mut fencer, quorate, settled);
+        assert_eq!(fencer.may_live(), may_live, "{quorate} {settled}");
+    }
+}
+
+#[test]
+fn the_wait_for_a_watchdog_counts_from_the_end_of_the_lease() {
+    let others_expire_in = Duration::from_secs(30);
+    let mut fencer = with_lease(LeaseState { others_expire_in, ..Default::default() });
+    assert_eq!(fence_one_out_of_reach(&mut fencer), Some(41));
+}
+
+#[test]
+fn beside_an_older_release_feeding_stops_early_enough_for_its_wait() {
+    let cut_off_for = Some(Duration::ZERO);
+    let mut fencer = with_lease(LeaseState { is_held: true, cut_off_for, ..Default::default() });
+    let elapsed = Duration::from_secs(4);
+    assert_eq!((fencer.may_live(), fencer.poll_timeout()), (true, Some(elapsed)));
+    fencer.handle_timeout(Now { elapsed, ..Now::default() }, &mut Outputs::default());
+    assert!(!fencer.may_live());
 }

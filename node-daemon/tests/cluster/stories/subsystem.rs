@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cluster_mailbox::internal::{Message, ToController};
 use node_daemon::subsystem::{NodeId, Room};
 
 use crate::agents::{Deed, FenceMode};
@@ -66,6 +67,41 @@ fn a_dc_whose_controller_is_started_again_soon_is_not_fenced() {
             assert_eq!(scene.fenced(), [] as [&str; 0], "back after {millis} ms");
             assert_ne!(scene.dc(), dc);
             scene.finish();
+        }
+    });
+}
+
+#[test]
+fn a_controller_may_be_away_for_the_tolerance_even_if_another_node_dies() {
+    each_seed(|seed| {
+        let mut scene = Bed::of(5).settled(seed);
+        let tolerance = Message::from(ToController::Tolerance(Duration::from_secs(10)));
+        let (dc, node) = (scene.dc(), scene.other_than(&[]));
+        let dead = scene.other_than(&[node]);
+        scene.world.deliver_from(
+            Room::Messaging,
+            dc,
+            Room::Controller,
+            tolerance.into_body().unwrap(),
+        );
+        crash(&mut scene, node, Room::Controller, 8000);
+        scene.run(0.5);
+        scene.world.fault(Fault::Kill(dead));
+        scene.run(20.0);
+        assert_eq!(scene.fenced(), [name(dead)]);
+    });
+}
+
+#[test]
+fn a_failover_continues_when_the_scheduler_or_fencer_of_the_dc_is_back() {
+    each_seed(|seed| {
+        for room in [Room::Scheduler, Room::Fencer] {
+            let mut scene = Bed::three().settled(seed);
+            let (dc, dead) = (scene.dc(), scene.other_than(&[]));
+            crash(&mut scene, dc, room, 8000);
+            scene.world.fault(Fault::Kill(dead));
+            scene.run(11.0);
+            assert_eq!((scene.dc(), scene.fenced()), (dc, vec![name(dead)]), "{room}");
         }
     });
 }

@@ -696,8 +696,8 @@ type Records = BTreeMap<String, Vec<u8>>;
 fn with(room: Room) -> &'static [Room] {
     match room {
         Room::Cib => &[Room::Cib, Room::Controller, Room::Attributes, Room::Fencer],
-        Room::Scheduler => &[Room::Scheduler, Room::Controller],
-        Room::Fencer => &[Room::Fencer, Room::Controller],
+        Room::Scheduler => &[Room::Scheduler],
+        Room::Fencer => &[Room::Fencer],
         Room::Executor => &[Room::Executor, Room::Controller],
         Room::Attributes => &[Room::Attributes],
         _ => &[Room::Controller],

@@ -13,7 +13,11 @@ use super::{World, name};
 impl World {
     /// Sends a body to a subsystem as a local client.
     pub fn deliver(&mut self, node: NodeId, room: Room, body: Body) {
-        let from = Address { node, room: Room::Clients };
+        self.deliver_from(Room::Clients, node, room, body);
+    }
+
+    pub fn deliver_from(&mut self, sender: Room, node: NodeId, room: Room, body: Body) {
+        let from = Address { node, room: sender };
         if let Some(sim) = self.nodes.get_mut(&node) {
             let envelope = Envelope { from, to: Target::Here(room), body };
             sim.put(room, envelope);

@@ -275,6 +275,8 @@ fn a_member_that_is_lost_during_the_vote_leaves_all_unchanged() {
     bed.until("nothing is left of it", || [1, 2].map(|n| files(&bed, n)) == before);
     bed.until("one ring", || (1..=3).all(|n| bed.is(n, 3, 3)));
     succeeds(&bed, 1, "ring set-token 5000");
+    assert!(succeeds(&bed, 1, "ring set-fast-exclusion no").contains("- totem.fast_exclusion"));
+    assert!(succeeds(&bed, 1, "ring set-fast-exclusion yes").contains("+ totem.fast_exclusion"));
 }
 
 #[test]

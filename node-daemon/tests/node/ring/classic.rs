@@ -16,7 +16,7 @@ fn members(bed: &Bed, n: u32) -> Vec<u64> {
 fn the_classic_tools_look_at_a_running_node_and_change_it() {
     let bed = Bed::new();
     for n in 1..=2 {
-        bed.configure(n, 2, 1, "  token: 4000\n");
+        bed.configure(n, 2, 1, "  token: 4000\n  fast_exclusion: no\n");
     }
     let [first, _second] = [bed.start(1), bed.start(2)];
     bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
@@ -46,6 +46,7 @@ fn the_classic_tools_look_at_a_running_node_and_change_it() {
     for (key, value) in [
         ("totem.token", "(u32) = 4000"),
         ("runtime.config.totem.consensus", "(u32) = 4800"),
+        ("runtime.config.totem.tolerance", "(u64) = 8800"),
         ("nodelist.node.1.ring0_addr", "(str) = 127.0.0.2"),
         ("runtime.members.2.status", "(str) = joined"),
         ("runtime.votequorum.ev_barrier", "(u32) = 2"),

@@ -45,7 +45,7 @@ fn a_file_that_cannot_be_used_changes_nothing_and_is_refused_with_its_place() {
     bed.until("a ring", || bed.is(1, 1, 1));
     let file = bed.home(1).join("corosync.conf");
     for (totem, expected) in [
-        ("  token: soon\n", ":5: Value of key \"totem.token\" is expected to be integer"),
+        ("  token: soon\n", ":6: Value of key \"totem.token\" is expected to be integer"),
         ("  token: 20\n", "The token timeout parameter (20 ms) may not be less than (30 ms)."),
         ("  keyfile: /nowhere/authkey\n", "Could not open /nowhere/authkey"),
     ] {

@@ -60,6 +60,14 @@ pub(super) enum Command {
         #[command(flatten)]
         options: Options,
     },
+    /// Choose whether a silent node is excluded after the token timeout alone, on all nodes
+    SetFastExclusion {
+        /// With no, the nodes also wait for totem.consensus, as corosync does; yes removes that key
+        #[arg(value_parser = ["yes", "no"])]
+        value: String,
+        #[command(flatten)]
+        options: Options,
+    },
     /// Remove the quorum device on all nodes
     RemoveDevice {
         #[command(flatten)]
@@ -100,6 +108,9 @@ fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
         Command::RotateKey { options } => (Request::RotateKey, options),
         Command::SetToken { milliseconds, force, options } => {
             (Request::SetToken { milliseconds, force }, options)
+        }
+        Command::SetFastExclusion { value, options } => {
+            (Request::Edit(Edit::SetFastExclusion(value == "yes")), options)
         }
         Command::RemoveDevice { options } => (Request::Edit(Edit::RemoveDevice), options),
     };

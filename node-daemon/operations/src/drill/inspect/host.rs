@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cluster_client::control::{self, Control, RingReport};
-use cluster_configuration::sbd::{Sbd, parse_timeout};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::{NodeSettings, drift};
 use cluster_drill::answer::{Fencing, Host, Votes};
-use cluster_health::Watchdog;
 use cluster_incident::event::{Entry, Event};
 use cluster_incident::exchange::Record;
 use cluster_incident::files;
-use cluster_ipc::Place;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
@@ -39,9 +36,7 @@ pub(super) fn inspect(here: &Here, terms: &Terms) -> Result<Host, control::Error
         variable("PCMK_node_action_limit").and_then(|it| it.parse().ok()).filter(|it| *it > 0);
     let mut host = Host {
         remote_key: read(remote_key).map(|key| terms.fingerprint(key)),
-        token_ms: setting(&ring, "runtime.config.totem.token")
-            .and_then(|it| it.parse().ok())
-            .unwrap_or(0),
+        token_ms: ring.tolerance().map_or(0, cluster_incident::millis),
         action_limit: action_limit.unwrap_or(2 * cores),
         listeners: sockets::of_node(),
         ..Host::default()
@@ -170,15 +165,8 @@ fn daemons(here: &Here, host: &mut Host) {
     if let Ok(Some(path)) = processes::replaced_binary([supervisor].into_iter()) {
         host.faults.push(format!("{path} was replaced or removed since the node started"));
     }
-    let sbd = Sbd::in_use(&Place::from_environment()).filter(|sbd| sbd.pid().is_some());
-    let own = || {
-        parse_timeout(Environment::of_unit().get("SBD_WATCHDOG_TIMEOUT").unwrap_or_default()).ok()
-    };
-    let timeout = match (processes::watchdog(supervisor), sbd) {
-        (Ok(Watchdog::Sbd(_)), Some(sbd)) => Some(sbd.watchdog().timeout),
-        (Ok(Watchdog::Own(_)), _) => own(),
-        _ => None,
-    };
+    let watchdog = processes::watchdog(supervisor).ok();
+    let timeout = watchdog.and_then(|watchdog| processes::watchdog_timeout(supervisor, &watchdog));
     host.watchdog_ms = timeout.map(cluster_incident::millis);
     host.settings
         .extend(host.watchdog_ms.map(|ms| ("the watchdog timeout".to_owned(), ms.to_string())));
