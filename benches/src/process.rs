@@ -1,9 +1,12 @@
 //! Whole processes compared: time and memory as the operating system accounts them.
 
+use cluster_lab::Machine;
+use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
 use std::os::fd::AsFd;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 use wait4::Wait4;
 
 /// What a finished process used.
@@ -50,6 +53,15 @@ pub fn wall(runs: usize, command: &mut dyn FnMut() -> Command) -> std::io::Resul
     }
     all.sort_by(f64::total_cmp);
     Ok(all[all.len() / 2])
+}
+
+/// Pauses a node. Unlike [`Machine::set_paused`], this does not search for processes while the time runs.
+pub fn pause(node: &Machine, time: Duration) {
+    let pids = Vec::from_iter(node.processes().iter().filter_map(|it| Pid::from_raw(it.pid)));
+    let signal = |signal| pids.iter().for_each(|pid| _ = kill_process(*pid, signal));
+    signal(Signal::STOP);
+    std::thread::sleep(time);
+    signal(Signal::CONT);
 }
 
 /// Moves this thread to the network namespace of a process.

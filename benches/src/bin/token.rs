@@ -7,11 +7,11 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use benches::live::Failure;
+use benches::process::pause;
 use clap::{Parser, ValueEnum};
 use cluster_incident::event::Event;
 use cluster_incident::{files, format};
-use cluster_lab::{Cluster, Machine, Setup, Signal, Stack, cib, node_name};
-use rustix::process::{Pid, kill_process};
+use cluster_lab::{Cluster, Machine, Setup, Stack, cib, node_name};
 
 const MIB: u64 = 1 << 20;
 
@@ -24,7 +24,7 @@ const MIB: u64 = 1 << 20;
 struct Arguments {
     /// Faults to apply together
     faults: Vec<Fault>,
-    /// Effective token timeouts in milliseconds
+    /// Effective token timeouts in milliseconds, with `totem.fast_exclusion`
     #[arg(long, value_delimiter = ',', default_value = "500,1000,1250,1500,2000,2500")]
     tokens: Vec<u64>,
     /// Nodes of each cluster
@@ -123,6 +123,7 @@ fn start(stack: &Stack, nodes: usize, token: u64) -> Result<Cluster, Failure> {
     let names = Vec::from_iter((1..=nodes).map(node_name));
     let mut setup = Setup::new(stack.clone(), nodes)
         .corosync("totem.token", token)
+        .corosync("totem.fast_exclusion", "yes")
         .corosync("totem.interface", "")
         .corosync("quorum.two_node", u8::from(nodes == 2));
     setup.resources = cib::fence_device("power", &names.join(" "), &[]);
@@ -149,15 +150,6 @@ fn events(node: &Machine) -> Vec<Event> {
     events
 }
 
-/// Unlike [`Machine::set_paused`], this does not search for processes while the time runs.
-fn pause(node: &Machine) {
-    let pids = Vec::from_iter(node.processes().iter().filter_map(|it| Pid::from_raw(it.pid)));
-    let signal = |signal| pids.iter().for_each(|pid| _ = kill_process(*pid, signal));
-    signal(Signal::STOP);
-    sleep(Duration::from_secs(1));
-    signal(Signal::CONT);
-}
-
 /// Returns the cluster's row. Rings and near misses are those of the node that has recorded the most.
 fn measure(cluster: &Cluster, token: u64, faults: &[Fault], end: Instant) -> String {
     lrm::driver::run_first().expect("pauses must end on time");
@@ -169,7 +161,7 @@ fn measure(cluster: &Cluster, token: u64, faults: &[Fault], end: Instant) -> Str
     let (began, mut pauses) = (Instant::now(), 0);
     while Instant::now() < end && cluster.fence_device().targets().is_empty() {
         if faults.contains(&Fault::Pause) {
-            pause(&nodes[pauses % nodes.len()]);
+            pause(&nodes[pauses % nodes.len()], Duration::from_secs(1));
             pauses += 1;
         }
         // Varies the phase against the ring's timers.
