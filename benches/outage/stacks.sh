@@ -1,7 +1,9 @@
 #!/bin/bash
-# stacks.sh STACK SERVICE STEP [NODE]: what differs between the stacks of the `outage` benchmark.
+# stacks.sh STACK SERVICE STEP [NODE | MS]: what differs between the stacks of the `outage` benchmark.
 #   install    on every node of a peer, after the recipe's first listing
 #   configure  then on anna; prints the versions
+#   tolerance  prints the milliseconds for which the serving node may be silent before another can take over
+#   like-PEER  gives Understudy the tolerance MS
 #   ready      on the serving node: succeeds if the stack is prepared for a failure
 #   leader     prints the DC, or etcd's leader
 #   lead       makes NODE etcd's leader
@@ -9,17 +11,22 @@
 #   repair     on a former primary that does not rejoin by itself
 set -eu
 mountpoint -q /share || { echo "this script runs only on a lab machine" >&2; exit 1; }
-stack=$1 service=$2 step=$3 node=${4:-}
+stack=$1 service=$2 step=$3 node=${4:-} ms=${4:-}
 own=$(hostname -I | cut -d' ' -f1) floating=10.78.0.10
 bin=/usr/lib/postgresql/15/bin data=/var/lib/postgresql/15/main config=/etc/postgresql/15/main
 etcd=10.78.0.1:2379,10.78.0.2:2379,10.78.0.3:2379
+# Patroni's timers, in seconds.
+ttl=20 loop_wait=1
 
 install_peer() {
     printf '#!/bin/sh\nexit 101\n' | install /dev/stdin /usr/sbin/policy-rc.d
     dpkg --install --no-triggers "/usr/local/lib/understudy-tests/outage/$1"/*.deb
 }
 versions() { dpkg-query --show --showformat '${Package} ${Version}; ' "$@"; }
-token() { corosync-cmapctl -g runtime.config.totem.token; }
+cmap() { corosync-cmapctl -g "$1" | grep -oP '= \K\d+'; }
+timer() { cmap "runtime.config.totem.$1"; }
+timers() { echo "token $(timer token) ms, consensus $(timer consensus) ms"; }
+set_effective_token() { understudy ring set-token $(($1 - $(cmap totem.token_coefficient))); }
 sql() { runuser -u postgres -- "$bin/psql" -XqAtc "set synchronous_commit = local; $1"; }
 # Leaves anna's server running.
 create_database() {
@@ -38,7 +45,18 @@ await() { timeout 120 sh -c "until $1; do sleep 0.5; done" >&2; }
 sync_standby() { etcdctl --endpoints "$etcd" get --print-value-only /service/lab/sync | grep -oP 'sync_standby":"\K\w+'; }
 
 case $stack/$service/$step in
-understudy/*/configure) echo "$(understudy --version); $(token)" ;;
+understudy/*/configure) echo "$(understudy --version); $(timers)" ;;
+# Nominal: corosync counts from the last token, and can exclude a node after a shorter silence.
+understudy/*/tolerance | pacemaker/*/tolerance) echo $(($(timer token) + $(timer consensus))) ;;
+understudy/*/like-keepalived)
+    understudy ring set-fast-exclusion yes
+    set_effective_token "$ms"
+    ;;
+# The same two timers as corosync: consensus is 1.2 times the token timeout.
+understudy/*/like-pacemaker)
+    understudy ring set-fast-exclusion no
+    set_effective_token $((ms * 10 / 22))
+    ;;
 understudy/web/move) understudy resource move web-ip "$node" ;;
 understudy/postgresql/move) understudy resource move db "$node" ;;
 understudy/web/ready | pacemaker/web/ready) ;;
@@ -64,8 +82,8 @@ etcd3: {hosts: "$etcd"}
 watchdog: {mode: "off"}
 bootstrap:
   dcs:
-    ttl: 20
-    loop_wait: 1
+    ttl: $ttl
+    loop_wait: $loop_wait
     retry_timeout: 3
     synchronous_mode: true
     postgresql: {use_pg_rewind: true, parameters: {wal_keep_size: 1GB}}
@@ -94,6 +112,8 @@ END
     systemctl enable --now patroni
     ;;
 patroni/*/configure) versions patroni etcd-server ;;
+# The leader key may be one loop old. A primary that runs but cannot reach etcd demotes itself earlier.
+patroni/*/tolerance) echo $(((ttl - loop_wait) * 1000)) ;;
 patroni/*/ready)
     [ "$(etcdctl --endpoints "$etcd" get --prefix /service/lab/members | grep -c '"state":"running"')" = 3 ]
     sync_standby | grep -x "$(sql "select application_name from pg_stat_replication where sync_state = 'sync'")"
@@ -125,6 +145,8 @@ END
     systemctl enable --now nginx keepalived
     ;;
 keepalived/*/configure) versions keepalived ;;
+# VRRP waits for three intervals of 1 s plus bert's skew time, and the last advertisement may be one interval old.
+keepalived/*/tolerance) echo $(((3 - 1) * 1000 + (256 - 100) * 1000 / 256)) ;;
 keepalived/*/ready) [ "$HOSTNAME" = anna ] ;;
 
 pacemaker/*/install)
@@ -168,7 +190,7 @@ order after-promote Mandatory: db-clone:promote ip:start symmetrical=false
 order after-demote Mandatory: db-clone:demote ip:stop symmetrical=false"
         fi
     } | crm --force configure load update - >&2
-    echo "$(versions pacemaker corosync)$(token)"
+    echo "$(versions pacemaker corosync)$(timers)"
     ;;
 pacemaker/*/move)
     if [ "$service" = web ]; then resource=(--resource ip); else resource=(--resource db-clone --promoted); fi

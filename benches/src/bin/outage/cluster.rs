@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster_lab::recipe::{Site, listings};
-use cluster_lab::{CorosyncConf, Machine, run_on_all, wait_for};
+use cluster_lab::{CorosyncConf, Machine, run_on_all, wait_for, wait_until};
 
 use crate::database;
 
@@ -36,7 +36,7 @@ impl Cluster {
         let (site, recipe) = (&cluster.site, format!("{service:?}").to_lowercase());
         site.lab.fence_device().set_boot_delay(None);
         if stack == Stack::Pacemaker {
-            let file = CorosyncConf::of(&site.nodes).to_string();
+            let file = CorosyncConf::of(&site.nodes).unset("totem.fast_exclusion").to_string();
             site.nodes.iter().for_each(|node| node.write("/etc/corosync/corosync.conf", &file));
         }
         if stack == Stack::Understudy {
@@ -57,6 +57,19 @@ impl Cluster {
     pub fn step(&self, step: &str) -> String {
         let names = format!("{:?} {:?}", self.stack, self.service).to_lowercase();
         format!("'{}/outage/stacks.sh' {names} {step}", env!("CARGO_MANIFEST_DIR"))
+    }
+
+    /// How long the serving node may be silent before another can take over.
+    pub fn tolerance(&self) -> Duration {
+        let printed = self.site.any_node().run(&self.step("tolerance"));
+        Duration::from_millis(printed.trim().parse().unwrap())
+    }
+
+    /// Gives Understudy the tolerance of a peer.
+    pub fn set_tolerance(&self, peer: Stack, tolerance: Duration) {
+        let step = format!("like-{peer:?} {}", tolerance.as_millis()).to_lowercase();
+        self.ready().run(&self.step(&step));
+        wait_until("the tolerances are equal", || self.tolerance() == tolerance);
     }
 
     /// Waits until the cluster is idle and has full redundancy. Returns the serving node.

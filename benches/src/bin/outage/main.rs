@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use clap::{Parser, ValueEnum};
 
 use crate::cluster::{Cluster, Service, Stack};
-use crate::table::Table;
+use crate::table::{ADDRESS, EQUAL_TOLERANCE, SLOW_START, Table};
 
 /// Measures the outage that a client sees under Understudy, Patroni, keepalived and Pacemaker
 ///
@@ -45,22 +45,28 @@ enum Trial {
     Address,
     /// The same while an unrelated resource takes 60 s to start
     SlowStart,
+    /// `address` again, with the tolerance of each peer that this run has measured in that row
+    EqualTolerance,
 }
 
 fn main() -> ExitCode {
     let (arguments, table) = (Arguments::parse(), Table::default());
     let run = |stack, service, trials: &[Trial]| run(&arguments, &table, stack, service, trials);
-    let (database, web) =
-        ([Trial::Switchover, Trial::PowerLoss], [Trial::Address, Trial::SlowStart]);
+    let database = [Trial::Switchover, Trial::PowerLoss];
     run(Stack::Understudy, Service::Postgresql, &database);
     run(Stack::Patroni, Service::Postgresql, &database);
-    run(Stack::Understudy, Service::Web, &web);
     run(Stack::Keepalived, Service::Web, &[Trial::Address]);
     // Pacemaker's web cluster spends most of its time waiting for the slow starts.
     std::thread::scope(|scope| {
         scope.spawn(|| run(Stack::Pacemaker, Service::Web, &[Trial::SlowStart, Trial::Address]));
         run(Stack::Pacemaker, Service::Postgresql, &database);
     });
+    // After the peers, because it needs their tolerances.
+    run(
+        Stack::Understudy,
+        Service::Web,
+        &[Trial::Address, Trial::SlowStart, Trial::EqualTolerance],
+    );
     if table.print() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -76,12 +82,23 @@ fn run(arguments: &Arguments, table: &Table, stack: Stack, service: Service, tri
         let measure = || {
             let cluster =
                 healthy.unwrap_or_else(|| Cluster::set_up(stack, service, &arguments.binary));
-            for sample in 0..arguments.samples {
-                let leads = sample % 2 == 1;
-                match trial {
-                    Trial::Switchover => database::switchover(&cluster, table),
-                    Trial::PowerLoss => database::power_loss(&cluster, table, leads),
-                    _ => web::power_loss(&cluster, table, leads, *trial == Trial::SlowStart),
+            table.set_tolerance(stack, cluster.tolerance());
+            let leads = || (0..arguments.samples).map(|sample| sample % 2 == 1);
+            let web = |row| leads().for_each(|leads| web::power_loss(&cluster, table, leads, row));
+            match trial {
+                Trial::Switchover => leads().for_each(|_| database::switchover(&cluster, table)),
+                Trial::PowerLoss => {
+                    leads().for_each(|leads| database::power_loss(&cluster, table, leads))
+                }
+                Trial::Address => web(ADDRESS),
+                Trial::SlowStart => web(SLOW_START),
+                Trial::EqualTolerance => {
+                    for (row, peer) in EQUAL_TOLERANCE {
+                        if let Some(tolerance) = table.copy_address_cell(peer, row) {
+                            cluster.set_tolerance(peer, tolerance);
+                            web(row);
+                        }
+                    }
                 }
             }
             cluster

@@ -17,11 +17,16 @@ pub const SWITCHOVER: [&str; 2] =
 pub const REJOIN: &str = "the old primary replicates again";
 pub const ADDRESS: &str = "floating address, power loss";
 pub const SLOW_START: &str = "floating address, power loss during an unrelated 60 s start";
+pub const EQUAL_TOLERANCE: [(&str, Stack); 2] = [
+    ("floating address, power loss, at keepalived's tolerance", Stack::Keepalived),
+    ("floating address, power loss, at Pacemaker's tolerance", Stack::Pacemaker),
+];
 
 #[derive(Default)]
 pub struct Table {
     /// In seconds; infinite if the service did not recover by itself.
     samples: Mutex<BTreeMap<(&'static str, Stack), Vec<f64>>>,
+    tolerances: Mutex<BTreeMap<Stack, Duration>>,
     failures: Mutex<Vec<String>>,
 }
 
@@ -30,6 +35,18 @@ impl Table {
         let seconds = time.map_or(f64::INFINITY, |time| time.as_secs_f64());
         println!("{stack:?}: {row}: {} ({note})", text(seconds));
         self.samples.lock().unwrap().entry((row, stack)).or_default().push(seconds);
+    }
+
+    pub fn set_tolerance(&self, stack: Stack, tolerance: Duration) {
+        self.tolerances.lock().unwrap().insert(stack, tolerance);
+    }
+
+    /// Repeats a peer's samples of [`ADDRESS`] in another row, if it has any, and returns its tolerance.
+    pub fn copy_address_cell(&self, peer: Stack, row: &'static str) -> Option<Duration> {
+        let mut samples = self.samples.lock().unwrap();
+        let cell = samples.get(&(ADDRESS, peer))?.clone();
+        samples.insert((row, peer), cell);
+        self.tolerances.lock().unwrap().get(&peer).copied()
     }
 
     pub fn fail(&self, trial: String) {
@@ -43,7 +60,12 @@ impl Table {
         let names: Vec<_> = stacks.iter().map(|stack| format!("{stack:?}")).collect();
         println!("\n| seconds: median (range) | {} | ratio to the best peer |", names.join(" | "));
         println!("|---|--:|--:|--:|--:|--:|");
-        for row in POWER_LOSS.into_iter().chain(SWITCHOVER).chain([REJOIN, ADDRESS, SLOW_START]) {
+        let tolerances = self.tolerances.into_inner().unwrap();
+        let tolerance = |stack| tolerances.get(stack).map(|time| text(time.as_secs_f64()));
+        let columns: Vec<_> = stacks.iter().map(tolerance).map(Option::unwrap_or_default).collect();
+        println!("| tolerance: a node may be silent for | {} |  |", columns.join(" | "));
+        let rows = POWER_LOSS.into_iter().chain(SWITCHOVER).chain([REJOIN, ADDRESS, SLOW_START]);
+        for row in rows.chain(EQUAL_TOLERANCE.map(|(row, _)| row)) {
             let cells: Vec<_> = stacks.iter().map(|stack| samples.get(&(row, *stack))).collect();
             let medians = cells[1..].iter().flatten().map(|cell| median(cell));
             let best = medians.filter(|median| median.is_finite()).reduce(f64::min);

@@ -10,7 +10,7 @@ use cluster_lab::recipe::FLOATING_ADDRESS;
 use cluster_lab::{Background, Fault, Machine, TIMEOUT, wait_until};
 
 use crate::cluster::{Cluster, random_pause};
-use crate::table::{ADDRESS, SLOW_START, Table};
+use crate::table::{SLOW_START, Table};
 
 /// The time between two requests, and the timeout for connecting and for the response.
 const INTERVAL: Duration = Duration::from_millis(50);
@@ -26,7 +26,8 @@ fn is_served() -> io::Result<bool> {
     Ok(&status == b"HTTP/1.1 200")
 }
 
-pub fn power_loss(cluster: &Cluster, table: &Table, leads: bool, slow_start: bool) {
+pub fn power_loss(cluster: &Cluster, table: &Table, leads: bool, row: &'static str) {
+    let slow_start = row == SLOW_START;
     let (victim, note) = cluster.victim(leads);
     let (survivor, agents) = (cluster.next(victim), cluster.site.lab.agents());
     if slow_start {
@@ -57,7 +58,7 @@ pub fn power_loss(cluster: &Cluster, table: &Table, leads: bool, slow_start: boo
     agents.clear("slow.start");
     times.extend((0..20).map(|_| next()));
     let outage = times.windows(2).map(|pair| pair[1] - pair[0]).max();
-    table.add(if slow_start { SLOW_START } else { ADDRESS }, cluster.stack, outage, &note);
+    table.add(row, cluster.stack, outage, &note);
 
     if slow_start {
         survivor.run(r#"cibadmin --delete-all --force --xpath '//configuration//*[@id="slow" or @rsc="slow"]'"#);
