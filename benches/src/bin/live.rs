@@ -20,7 +20,7 @@ struct Arguments {
     /// Parts: a crash, b planned move, c update rates, d start, e many resources, memory and idle CPU
     #[arg(long, value_delimiter = ',', default_value = "a,b,c,d,e")]
     only: Vec<String>,
-    /// Token timeouts of the crashes, in milliseconds
+    /// Token timeouts of the crashes, in milliseconds; Understudy runs with `totem.fast_exclusion`
     #[arg(long, value_delimiter = ',', default_value = "1000,300")]
     tokens: Vec<u32>,
     /// Runs of each figure; the table has their medians

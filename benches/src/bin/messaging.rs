@@ -23,6 +23,8 @@ enum Part {
 }
 
 /// Group messaging side by side with corosync.
+///
+/// Understudy runs with `totem.fast_exclusion`, so it tolerates a shorter silence than corosync with the same token.
 #[derive(Debug, Parser)]
 struct Options {
     /// What to measure.

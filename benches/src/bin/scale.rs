@@ -24,7 +24,7 @@ struct Arguments {
     /// Trials after the start, in this order; `rack` has to be the last
     #[arg(long, value_delimiter = ',', num_args = 0.., default_value = "idle,updates,failover,tenth,rack")]
     only: Vec<Trial>,
-    /// Token timeout in milliseconds
+    /// Token timeout in milliseconds; Understudy runs with `totem.fast_exclusion`
     #[arg(long, default_value_t = 1000)]
     token: u32,
     /// One-way delay between nodes, in microseconds

@@ -385,6 +385,8 @@ pub(crate) fn configuration(token: u32, nodes: usize) -> CorosyncConf {
         .fold(CorosyncConf::of(&[]), |file, n| file.node(n, &format!("n{n}"), address(n)))
         .set("totem.token", token)
         .set("totem.token_coefficient", 0)
+        // corosync and older builds ignore this key.
+        .set("totem.fast_exclusion", "yes")
         .set("totem.interface.linknumber", 0)
         .set("totem.interface.knet_ping_interval", 250)
         .set("totem.interface.knet_ping_timeout", 500)

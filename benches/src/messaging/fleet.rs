@@ -297,6 +297,8 @@ fn write_key(path: &Path) -> Result<(), Failure> {
 fn configuration_file(lab: &Lab, state: &Path, token: Option<u64>) -> String {
     let mut file = CorosyncConf::of(&lab.machines())
         .unset("quorum")
+        // corosync ignores this key.
+        .set("totem.fast_exclusion", "yes")
         .set("totem.crypto_cipher", "aes256")
         .set("totem.crypto_hash", "sha256")
         .set("totem.keyfile", lab.folder().join("key").display())

@@ -163,7 +163,7 @@ pub fn detection(plan: &Plan) -> Result<Vec<Row>, Failure> {
     let cases = [(Some(1000), 1000.0), (Some(300), 300.0), (None, 3650.0)];
     let mut rows = vec![];
     for (setting, token) in cases {
-        let name = setting.map_or("defaults".to_owned(), |token| format!("token {token}"));
+        let name = setting.map_or("default token".to_owned(), |token| format!("token {token}"));
         for (how, unplugged) in [("kill -9", false), ("cable pulled", true)] {
             let wanted = Wanted::AtMost(1.2 * token);
             let mut row = Row::new(format!("{how} to new view, {name}"), "ms", wanted);
