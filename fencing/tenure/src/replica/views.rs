@@ -159,6 +159,10 @@ impl Replica {
                     entry.version = view.id.start;
                     if entry.tenure == Stamp::default() {
                         entry.tenure = view.id.start;
+                    }
+                    // A restarted node has the stamp of its first view, in which it may have been alone.
+                    let known = self.table.entries.get(&holder).map(|known| known.tenure);
+                    if entry.tenure.change == 0 && known != Some(entry.tenure) {
                         self.interrupted.extend(was_open.then_some((node, entry.tenure)));
                     }
                     self.table.entries.insert(holder, entry);

@@ -222,6 +222,16 @@ fn a_node_that_restarts_uncleanly_counts_as_open_until_its_fencing_is_reported()
 }
 
 #[test]
+fn an_unclean_restart_is_noticed_although_the_node_was_alone_at_first() {
+    let mut group = Group::new(2, 2);
+    let mut alone = Group(vec![Replica::new(id(1), &[id(1), id(2)], StoredClaims::default())]);
+    alone.install(2);
+    group.0[0] = alone.0.remove(0);
+    group.install(3);
+    assert_eq!(group.0[1].summary().state(id(1)), State::Open);
+}
+
+#[test]
 fn a_confirmation_counts_on_all_members_unless_one_has_forgotten_a_later_view() {
     for (forgotten, state, discarded) in
         [(5, State::Fenced, vec![]), (15, State::Unknown, vec![id(3)])]
