@@ -127,7 +127,7 @@ fn late_token(late: &NearMiss, program: &str) -> Finding {
     let severity = if count >= 3 || worst_ms > timeout_ms / 4 * 3 { Warning } else { Note };
     let reason = format!(
         "It was late {} in the last 24 hours, and took up to {worst_ms} of {timeout_ms} ms. A stall \
-         of the whole timeout interrupts the ring, and can get the node fenced.",
+         of the whole timeout interrupts the ring, and one beyond the tolerance gets the node fenced.",
         counted(count, "time")
     );
     let raised = format!("{}s", worst_ms.saturating_mul(3).div_ceil(1000));

@@ -26,15 +26,20 @@ pub(super) fn count(
 /// The last 24 hours' near misses in one node's record that call for a longer token timeout than `timeout_ms`.
 pub fn late_tokens(record: &[Entry], now_ms: u64, timeout_ms: u64) -> Option<NearMiss> {
     let (mut failed_links, mut is_alone) = (BTreeSet::new(), false);
+    let mut was_silent = false;
     let relevant = record.iter().filter(|entry| {
         match &entry.event {
             Event::Ring(ring) => is_alone = ring.members.len() == 1,
             Event::Link { peer, link, up: false, .. } => _ = failed_links.insert((peer, link)),
-            Event::Link { peer, link, up: true, .. } => _ = failed_links.remove(&(peer, link)),
+            Event::Link { peer, link, up: true, .. } => {
+                was_silent |= failed_links.remove(&(peer, link))
+            }
+            Event::Stalled { .. } => was_silent = true,
             Event::Steady { longest_gap_ms, token_ms } => {
+                let was_silent = std::mem::take(&mut was_silent);
                 // The switch to another link and the consensus timeout both grow with the token timeout.
                 return std::mem::take(&mut failed_links).is_empty()
-                    && longest_gap_ms / 6 < token_ms / 5
+                    && (was_silent || longest_gap_ms / 6 < token_ms / 5)
                     && !is_alone
                     && *token_ms >= timeout_ms
                     && now_ms.abs_diff(entry.wall_ms) < DAY_MS;
@@ -90,6 +95,7 @@ mod tests {
             ("raised", vec![gap(1500)], 0, 2001, None),
             ("stall", vec![link(false), link(true), gap(1500)], 0, 2000, Some((1, 1500))),
             ("failed link", vec![link(false), gap(1500), gap(1200)], 0, 2000, Some((1, 1200))),
+            ("long stall", vec![link(false), link(true), gap(4000)], 0, 2000, Some((1, 4000))),
             ("consensus", vec![gap(2400)], 0, 2000, None),
             ("alone", vec![Event::Ring(alone), gap(1500)], 0, 2000, None),
         ] {

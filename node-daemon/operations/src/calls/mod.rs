@@ -34,6 +34,9 @@ pub trait Call: Serialize + DeserializeOwned {
     fn answer(self, here: &Here) -> Result<Self::Answer, Self::Error>;
 }
 
+/// The same in all releases.
+const INVALID_REQUEST: &str = "invalid request: ";
+
 /// The last line of the answering process's output.
 #[derive(Serialize, Deserialize)]
 enum Reply {
@@ -61,6 +64,9 @@ pub fn ask<C: Call>(
     let invalid = |error| CallError::Failed(format!("invalid answer: {}", position(&error)));
     match serde_json::from_str(last_line).map_err(invalid)? {
         Reply::Answer(value) => serde_json::from_value(value).map_err(invalid),
+        Reply::Failed(reason) if reason.starts_with(INVALID_REQUEST) => Err(CallError::Failed(
+            format!("the node does not understand this request; upgrade it first ({reason})"),
+        )),
         Reply::Failed(reason) => Err(CallError::Failed(reason)),
         Reply::UnknownCall => Err(CallError::OlderRelease),
     }
@@ -74,7 +80,7 @@ fn position(error: &serde_json::Error) -> String {
 /// Answers a call of type `C`.
 fn run<C: Call>(here: &Here, json: &str) -> Reply {
     let call = serde_json::from_str::<C>(json);
-    let call = call.map_err(|error| format!("invalid request: {}", position(&error)));
+    let call = call.map_err(|error| format!("{INVALID_REQUEST}{}", position(&error)));
     let answer = call.and_then(|call| call.answer(here).map_err(|error| error.to_string()));
     let value = answer.and_then(|it| serde_json::to_value(it).map_err(|e| e.to_string()));
     value.map_or_else(Reply::Failed, Reply::Answer)

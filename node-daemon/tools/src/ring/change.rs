@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anstream::println;
 use clap::{Args, Subcommand};
+use cluster_client::control::Control;
 use cluster_configuration::edit::Edit;
 use cluster_configuration::program;
 
@@ -95,6 +96,8 @@ pub(super) fn run(state: &Path, command: &Command) -> u8 {
 
 fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
     let removes_device = matches!(command, Command::RemoveDevice { .. });
+    let changes_tolerance =
+        matches!(command, Command::SetToken { .. } | Command::SetFastExclusion { .. });
     let (request, Options { dry_run }) = match command {
         Command::RemoveNode { nodes, force, options: Options { dry_run } } => {
             let (state, place) = (state.to_owned(), cluster_client::Place::from_environment());
@@ -117,6 +120,13 @@ fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
     let options = ring::Options { state: state.to_owned(), request, dry_run };
     let outcome = ring::change(&options, &mut |event| println!("{event}."))?;
     print(&outcome);
+    if changes_tolerance
+        && !dry_run
+        && let Some(tolerance) =
+            Control::at(state).status().ok().and_then(|report| report.tolerance())
+    {
+        println!("Now {}.", cluster_health::describe_tolerance(tolerance));
+    }
     if removes_device && !dry_run {
         let (program, name) = (program::name(), outcome.cluster);
         println!("If the server is an arbiter, run `{program} arbiter forget {name}` there.");
