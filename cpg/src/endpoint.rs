@@ -70,6 +70,8 @@ pub struct Evidence {
     pub departed: Time,
     /// [`LinkConfiguration::silence`].
     pub tolerance: Duration,
+    /// The same, or less by [`Endpoint::limit_tolerance_beside_older`].
+    pub present_tolerance: Duration,
     /// The longest time between two rounds of pings.
     pub ping_interval: Duration,
 }
@@ -142,6 +144,12 @@ impl Endpoint {
         self.links.unlisted.take()
     }
 
+    /// Limits how long a node may be silent while a member runs release 0.3.0 or earlier.
+    #[doc(hidden)]
+    pub fn limit_tolerance_beside_older(&mut self, limit: Duration) {
+        self.links.silence_beside_older = Some(limit);
+    }
+
     /// See [`Evidence`].
     #[doc(hidden)]
     pub fn evidence(&self) -> Evidence {
@@ -150,6 +158,7 @@ impl Endpoint {
             confirmed: env.tokens[0],
             departed: env.departed,
             tolerance: env.tolerance,
+            present_tolerance: self.links.tolerance(),
             ping_interval: self.links.configuration().pulse(),
         }
     }
@@ -157,7 +166,11 @@ impl Endpoint {
     /// The other members of the last installed ring. An answer that is older than `validity` confirms nothing.
     #[doc(hidden)]
     pub fn contacts(&self, validity: Duration, now: Time) -> impl Iterator<Item = Contact> {
-        self.links.contacts(validity, now)
+        let accusers = &self.node.protocol().env.accusers;
+        self.links.contacts(validity, now).map(|contact| Contact {
+            confirms: contact.confirms && !accusers.contains(&contact.node),
+            ..contact
+        })
     }
 
     /// The link counters since the last [`Endpoint::clear_statistics`].

@@ -503,6 +503,9 @@ impl Protocol {
             return self.exclude_refused(now);
         }
         self.env.silent.remove(&join.originator);
+        if join.fail.contains(&self.env.me) && join.ring_sequence >= self.env.adopted {
+            self.env.accusers.insert(join.originator);
+        }
         if join.leave {
             self.env.left_cleanly.insert(join.originator);
         }

@@ -175,12 +175,6 @@ impl LinkConfiguration {
     fn answer_gap(&self) -> Duration {
         self.pulse() * 3
     }
-
-    /// Nothing was heard for so long: however the last sign of life fell, the node did not run for
-    /// [`LinkConfiguration::silence`].
-    fn patience(&self) -> Duration {
-        self.silence + self.pulse()
-    }
 }
 
 #[cfg(test)]

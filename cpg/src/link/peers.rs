@@ -147,6 +147,9 @@ pub struct Links {
     has_unasked: bool,
     /// The neighbour to which a link went down last, and when.
     last_down: Option<(NodeId, Time)>,
+    /// The limit of [`LinkConfiguration::silence`] while a member runs release 0.3.0 or earlier, and whether one does.
+    pub(crate) silence_beside_older: Option<Duration>,
+    has_older_member: bool,
 }
 
 impl Links {
@@ -184,6 +187,8 @@ impl Links {
             window: Window::default(),
             has_unasked: false,
             last_down: None,
+            silence_beside_older: None,
+            has_older_member: false,
             own: own_addresses(&configuration),
             configuration: LinkConfiguration { peers: Vec::new(), ..configuration.clone() },
         };
@@ -522,6 +527,7 @@ impl Links {
     }
 
     fn judge(&mut self, at: usize, now: Time) {
+        let patience = self.patience();
         let (grace, is_early) = (self.grace(), self.is_congested_by_start(now));
         let peer = &mut self.peers[at];
         let mut changed = None;
@@ -569,7 +575,6 @@ impl Links {
             }
             self.events.push_back(LinkEvent::Reachable(peer.node, reachable));
         }
-        let patience = self.configuration.patience();
         if peer.awaited_since().is_some_and(|heard| now.since(heard) > patience) {
             peer.silent = true;
             self.events.push_back(LinkEvent::Silent(peer.node, true));

@@ -47,6 +47,7 @@ impl Recovery {
             env.departed = if joined.is_empty() { env.tokens[1] } else { now };
         }
         env.tokens = [env.tokens[1], now];
+        env.accusers.clear();
         env.outbox.restart();
         env.judge_stability(&self.old.members, &new, now);
         report(env, &self, &joined, &left);

@@ -58,8 +58,8 @@ pub struct Fencer {
     node_ids: BTreeMap<u32, NodeName>,
     active: BTreeSet<NodeName>,
     has_quorum: bool,
-    /// No wait for a watchdog ends before this time.
-    watchdogs_expire: Duration,
+    /// No wait for the watchdog of this node, or of any for `None`, ends earlier.
+    watchdogs_expire: BTreeMap<Option<NodeName>, Duration>,
     history: History,
     conducts: BTreeMap<OperationId, Conduct>,
     calls: BTreeSet<CallId>,
@@ -85,7 +85,7 @@ impl Fencer {
             node_ids: BTreeMap::new(),
             active: BTreeSet::from([local.clone()]),
             has_quorum: true,
-            watchdogs_expire: Duration::ZERO,
+            watchdogs_expire: BTreeMap::new(),
             history: History::default(),
             conducts: BTreeMap::new(),
             calls: BTreeSet::new(),

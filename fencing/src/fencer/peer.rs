@@ -121,22 +121,26 @@ impl Fencer {
         }
     }
 
-    /// Extends every wait for a watchdog until at least this time, on the clock of [`Moment::elapsed`].
+    /// Extends the wait for the watchdog of `target`, or of any node, until at least this time on the clock of
+    /// [`Moment::elapsed`].
     #[doc(hidden)]
-    pub fn await_watchdogs_until(&mut self, time: std::time::Duration) {
-        self.watchdogs_expire = time;
+    pub fn await_watchdog_until(&mut self, target: Option<NodeName>, time: std::time::Duration) {
+        let known = self.watchdogs_expire.entry(target).or_default();
+        *known = time.max(*known);
     }
 
     /// The time for a target's watchdog is over.
     pub(super) fn watchdog_expired(&mut self, now: Moment, id: OperationId) {
-        if now.elapsed < self.watchdogs_expire {
-            let rest = self.watchdogs_expire - now.elapsed;
+        let target = self.history.get(id).map(|record| record.target.clone());
+        let until = self.watchdogs_expire.get(&target).max(self.watchdogs_expire.get(&None));
+        if let Some(&until) = until.filter(|until| now.elapsed < **until) {
+            let rest = until - now.elapsed;
             self.log(
                 log::Level::Info,
                 format!("Waiting {rest:.1?} longer for self-fencing: the target may have fed its watchdog for as long as it may be silent | id={}", id.short()),
             );
             self.timers.cancel(&Timer::Total(id));
-            return self.timers.arm(Timer::Watchdog(id), self.watchdogs_expire);
+            return self.timers.arm(Timer::Watchdog(id), until);
         }
         let has_quorum = self.has_quorum;
         self.conducted(now, id, |conduct, view| match has_quorum {

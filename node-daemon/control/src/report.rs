@@ -125,7 +125,7 @@ pub struct GroupReport {
     pub members: Vec<(u32, u32)>,
 }
 
-/// The cmap key of `TotemTiming::tolerance`, in milliseconds.
+/// The cmap key of the tolerance in force, in milliseconds.
 const TOLERANCE: &str = "runtime.config.totem.tolerance";
 
 impl RingReport {
@@ -155,6 +155,8 @@ impl RingReport {
                 mtu: link.mtu as u64,
             })
         });
+        let tolerance = endpoint.evidence().present_tolerance.as_millis().to_string();
+        let tolerance = (TOLERANCE.to_owned(), "u64".to_owned(), tolerance);
         let status = messaging.votes().status();
         let votes = quorum::status::Report {
             status: &status,
@@ -181,7 +183,7 @@ impl RingReport {
             votes,
             quorum: Some(status),
             date: date.to_owned(),
-            map: votes_map(messaging),
+            map: votes_map(messaging).into_iter().chain([tolerance]).collect(),
             transport: String::new(),
             nodes: Vec::new(),
             counters: counters(endpoint),
@@ -236,8 +238,6 @@ impl RingReport {
         let mtu = map.number("totem.knet_mtu").unwrap_or(0);
         number("runtime.config.totem.knet_mtu".to_owned(), "u32", mtu);
         number("runtime.config.totem.block_unlisted_ips".to_owned(), "u32", 1);
-        let tolerance = u64::try_from(cluster.timing.tolerance().as_millis());
-        number(TOLERANCE.to_owned(), "u64", tolerance.unwrap_or(u64::MAX));
         let limits = cluster.ring().limits;
         for (name, value) in cluster.timing.entries() {
             let value = match name {

@@ -30,6 +30,8 @@ pub(super) struct Device {
     verdict: Option<(bool, Vec<(NodeId, NodeState)>)>,
     /// Whether the votes know that it may decide against a majority.
     overrules: bool,
+    /// Its latest vote, of which the other nodes may not know yet.
+    pub casts: bool,
 }
 
 impl Device {
@@ -40,6 +42,7 @@ impl Device {
             ring: None,
             verdict: None,
             overrules: false,
+            casts: false,
         }
     }
 
@@ -124,6 +127,9 @@ impl Device {
             Registration::Done => (POLL, self.device.poll(now)?),
             _ => return None,
         };
+        if let DeviceRequest::Poll { cast, .. } = request {
+            self.casts = cast;
+        }
         Some(Input::Request { token, request: Request::Device(request) })
     }
 

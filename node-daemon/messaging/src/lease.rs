@@ -4,12 +4,14 @@
 //! keeps feeding for the tolerance after its last token, and beyond that while a quorum confirms it as a member. The
 //! other nodes know when it can last have had the token, and wait for its watchdog only from the end of its lease.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_mailbox::internal::{LeaseState, ToController, ToFencer};
 use cluster_mailbox::{NodeId, Room};
 use cpg::Time;
 use cpg::endpoint::Endpoint;
+use cpg::link::Contact;
 
 use super::Messaging;
 
@@ -23,18 +25,24 @@ pub(super) struct Lease {
     next_check: Time,
     /// From the token of the last quorate membership. `None` once quorum is known to be lost.
     until: Option<Time>,
-    /// When the leases of all nodes outside the membership have expired.
-    others_until: Time,
-    /// The `Evidence::departed` that `others_until` covers.
-    departed: Time,
+    /// The nodes that have left the membership since the last check.
+    pub departed: BTreeSet<cpg::NodeId>,
+    /// See [`LeaseState::others`].
+    others_until: BTreeMap<Option<NodeId>, Time>,
     cut_off_since: Option<Time>,
-    /// What the fencer knows: whether the lease is held, `others_until` and `cut_off_since`.
-    reported: Option<(bool, Time, Option<Time>)>,
+    /// Whether the lease is held and this node is cut off, as the fencer knows it. `None` if it needs a report.
+    reported: Option<(bool, bool)>,
     /// What the controller knows.
     reported_tolerance: Option<Duration>,
 }
 
 impl Lease {
+    fn bound(&mut self, node: Option<NodeId>, until: Time) {
+        let known = self.others_until.entry(node).or_default();
+        *known = until.max(*known);
+        self.reported = None;
+    }
+
     pub fn subsystem_started(&mut self, room: Room) {
         match room {
             Room::Fencer => self.reported = None,
@@ -52,57 +60,72 @@ impl Messaging {
             return;
         }
         self.lease.next_check = now + CHECK_INTERVAL;
-        let (evidence, protocol) = (endpoint.evidence(), endpoint.node().protocol());
-        let interval = evidence.ping_interval;
-        let validity = interval * ANSWER_VALIDITY;
-        // It counts from the second to last token, and an idle ring holds each.
-        let term = evidence.tolerance + protocol.configuration().timing.hold * 2 + interval;
-
-        let lease = &mut self.lease;
-        let is_settled = self.membership.settled
-            && protocol.ring().is_some_and(|(ring, _)| ring.sequence == self.membership.sequence);
-        let mut others_until = None;
-        if std::mem::replace(&mut lease.departed, evidence.departed) != evidence.departed {
-            others_until = Some((evidence.departed + term).max(now + validity));
-        }
-        if !self.membership.quorate {
-            lease.until = None;
-        } else if is_settled && lease.until.replace(evidence.confirmed + term).is_none() {
-            // Other nodes may have had quorum until now.
-            others_until = Some(now + term);
-        }
-        if let Some(until) = others_until {
-            // A node may notice the expiry only at its next ping.
-            lease.others_until = lease.others_until.max(until + interval);
-        }
+        let evidence = endpoint.evidence();
+        let validity = evidence.ping_interval * ANSWER_VALIDITY;
+        self.renew_lease(endpoint, now);
 
         let contacts = || endpoint.contacts(validity, now);
-        let votes_of = |node: NodeId| {
-            self.votes.nodes().get(node.into()).map_or(0, |record| u64::from(record.votes))
-        };
-        let has_quorum = || {
-            let confirming = contacts().filter(|contact| contact.confirms);
-            let votes: u64 = confirming.map(|contact| votes_of(contact.node.into())).sum();
-            votes + votes_of(self.me) >= self.votes.verdict().quorum.into()
-        };
-        let is_held = lease.until.is_some_and(|until| now < until || has_quorum());
+        let confirming = || contacts().filter(|contact| contact.confirms);
+        // An older release answers pings alike whether or not it has excluded this node.
+        let is_confirmed =
+            || self.have_quorum(confirming().filter(|contact| !contact.excludes_early), 0);
+        let is_held = self.lease.until.is_some_and(|until| now < until || is_confirmed());
         let is_cut_off = contacts().any(|contact| contact.excludes_early)
             && contacts().any(|contact| !contact.confirms)
-            && !has_quorum();
-        lease.cut_off_since = is_cut_off.then(|| lease.cut_off_since.unwrap_or(now));
+            && !self.have_quorum(confirming(), self.device_votes());
 
-        let state = (is_held, lease.others_until, lease.cut_off_since);
+        let lease = &mut self.lease;
+        lease.cut_off_since = is_cut_off.then(|| lease.cut_off_since.unwrap_or(now));
+        let state = (is_held, is_cut_off);
         if lease.reported.replace(state) != Some(state) && self.attached.contains(&Room::Fencer) {
-            let others_expire_in = lease.others_until.since(now);
-            let cut_off_for =
-                lease.cut_off_since.map(|since| now.since(since) + validity + interval);
-            self.notify(ToFencer::Lease(LeaseState { is_held, others_expire_in, cut_off_for }));
+            lease.others_until.retain(|_, until| now < *until);
+            let others =
+                lease.others_until.iter().map(|(node, until)| (*node, until.since(now))).collect();
+            let unnoticed = validity + evidence.ping_interval;
+            let cut_off_for = lease.cut_off_since.map(|since| now.since(since) + unnoticed);
+            self.notify(ToFencer::Lease(LeaseState { is_held, others, cut_off_for }));
         }
         if self.lease.reported_tolerance.replace(evidence.tolerance) != Some(evidence.tolerance)
             && self.attached.contains(&Room::Controller)
         {
             self.notify(ToController::Tolerance(evidence.tolerance));
         }
+    }
+
+    /// Updates the end of this node's lease, and the bounds of the other nodes'.
+    fn renew_lease(&mut self, endpoint: &Endpoint, now: Time) {
+        let (evidence, protocol) = (endpoint.evidence(), endpoint.node().protocol());
+        let (lease, interval) = (&mut self.lease, evidence.ping_interval);
+        // A lease counts from the second to last token, and an idle ring holds each.
+        let margin = protocol.configuration().timing.hold * 2 + interval;
+        // Its holder may notice the expiry only at its next ping.
+        let longest = evidence.tolerance + margin + interval;
+        for node in std::mem::take(&mut lease.departed) {
+            let by_answers = now + interval * (ANSWER_VALIDITY + 1);
+            lease.bound(Some(node.into()), by_answers.max(evidence.departed + longest));
+        }
+        let is_settled = self.membership.settled
+            && protocol.ring().is_some_and(|(ring, _)| ring.sequence == self.membership.sequence);
+        let own = evidence.confirmed + evidence.present_tolerance + margin;
+        if !self.membership.quorate {
+            lease.until = None;
+        } else if is_settled && lease.until.replace(own).is_none() {
+            // Other nodes may have had quorum until now.
+            lease.bound(None, now + longest);
+        }
+    }
+
+    /// Whether this node, these members and `extra` votes make a quorum.
+    fn have_quorum(&self, members: impl Iterator<Item = Contact>, extra: u32) -> bool {
+        let nodes = members.map(|contact| contact.node.into()).chain([self.me]);
+        let records = nodes.filter_map(|node| self.votes.nodes().get(node.into()));
+        records.map(|record| record.votes).fold(extra, u32::saturating_add)
+            >= self.votes.verdict().quorum
+    }
+
+    fn device_votes(&self) -> u32 {
+        let casts = self.device.as_ref().is_some_and(|device| device.casts);
+        self.votes.settings().device.as_ref().filter(|_| casts).map_or(0, |device| device.votes)
     }
 }
 

@@ -49,6 +49,7 @@ impl Messaging {
             nodes.iter().map(|node| NodeId::from(*node).into()).collect()
         };
         self.record_ring(&configuration);
+        self.lease.departed.extend(&configuration.left);
         self.tenure_ring_changed(&configuration);
         self.reload_ring_changed(now, &configuration);
         match configuration.kind {

@@ -26,6 +26,10 @@ impl Standing {
 }
 
 impl PeerState {
+    pub(super) fn is_older_member(&self) -> bool {
+        self.is_member && matches!(self.answer, Some((_, Standing::Unstated)))
+    }
+
     pub(super) fn standing(&self) -> Standing {
         if self.is_member { Standing::Member } else { Standing::Outsider }
     }
@@ -38,7 +42,7 @@ impl PeerState {
 pub struct Contact {
     /// That member.
     pub node: NodeId,
-    /// It answers pings, and has installed no ring without this node.
+    /// It answers pings, and is not known to have excluded this node.
     pub confirms: bool,
     /// It runs release 0.3.0 or earlier, which excludes a node on an ICMP error.
     pub excludes_early: bool,
@@ -54,6 +58,18 @@ impl Links {
         for peer in &mut self.peers {
             peer.is_member = members.binary_search(&peer.node).is_ok();
         }
+        self.has_older_member = self.peers.iter().any(PeerState::is_older_member);
+    }
+
+    /// How long a peer may be silent at present.
+    pub(crate) fn tolerance(&self) -> Duration {
+        let limit = self.silence_beside_older.filter(|_| self.has_older_member);
+        self.configuration.silence.min(limit.unwrap_or(Duration::MAX))
+    }
+
+    /// Nothing was received for so long: however the last sign of life fell, the peer was silent for the tolerance.
+    pub(super) fn patience(&self) -> Duration {
+        self.tolerance() + self.configuration.pulse()
     }
 
     /// An answer that is older than `validity` confirms nothing.
@@ -69,7 +85,7 @@ impl Links {
         members.map(move |peer| Contact {
             node: peer.node,
             confirms: confirms(peer) || peer.rests() && has_neighbour,
-            excludes_early: matches!(peer.answer, Some((_, Standing::Unstated))),
+            excludes_early: peer.is_older_member(),
         })
     }
 }

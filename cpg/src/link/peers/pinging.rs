@@ -133,6 +133,7 @@ impl Links {
         }
         self.statistics.pongs_rx += 1;
         peer.answer = Some((now, standing));
+        self.has_older_member |= peer.is_older_member();
         peer.trusted_until = now + self.configuration.answer_gap();
         let round_trip =
             peer.paths.iter().find(|path| path.link == link).map_or(self.lag, Path::round_trip);
@@ -212,7 +213,7 @@ impl Links {
 
     /// When something is to be sent or judged.
     fn next_call(&self) -> Option<Time> {
-        let patience = self.configuration.patience();
+        let patience = self.patience();
         let grace = self.grace();
         let of_peer = |peer: &PeerState| {
             let paths = peer.paths.iter().map(|path| {
@@ -246,7 +247,7 @@ impl Links {
         let before = self.peers.iter().take_while(|peer| peer.node < self.configuration.node);
         let leads = !before.into_iter().any(|peer| peer.reachable);
         let is_congested = self.is_congested_by_start(now);
-        let standing = self.peers[at].standing();
+        let (standing, patience) = (self.peers[at].standing(), self.patience());
         let peer = &mut self.peers[at];
         let (distant, is_expected) = (peer.distant, peer.last_heard.is_some() && !peer.has_left);
         let path = &mut peer.paths[index];
@@ -259,7 +260,7 @@ impl Links {
         path.ping(nonce, if leads { interval * 31 / 32 } else { interval }, now);
         let owed = path.pay(now);
         let (probes, token_road) = if distant {
-            let insist = if is_expected { self.configuration.patience() } else { Duration::ZERO };
+            let insist = if is_expected { patience } else { Duration::ZERO };
             path.back_off(interval, insist, now);
             (path.probes(probe, true, now), None)
         } else if is_congested {

@@ -129,11 +129,12 @@ pub enum ToFencer {
 }
 
 /// The lease under which a node feeds its watchdog while its quorum state is unknown.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseState {
     pub is_held: bool,
-    /// The time until the lease of every node outside the membership has expired.
-    pub others_expire_in: Duration,
+    /// The unexpired leases of other nodes that have left the membership, with their remaining time. `None` stands for
+    /// any node.
+    pub others: BTreeMap<Option<NodeId>, Duration>,
     /// How long this node has been cut off from a membership that has a node of release 0.3.0 or earlier. Those
     /// releases wait for no lease.
     pub cut_off_for: Option<Duration>,

@@ -1,7 +1,9 @@
 //! The fencer's view of the lease under which a node feeds its watchdog while a membership forms.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cluster_mailbox::NodeId;
 use cluster_mailbox::internal::LeaseState;
 use fencing::watchdog::{FeedingPlan, least_wait};
 
@@ -15,25 +17,25 @@ pub(super) struct Timeouts {
 #[derive(Debug, Default)]
 pub(super) struct Lease {
     pub is_held: bool,
-    others_expire: Duration,
+    /// `None` stands for any node.
+    others_expire: BTreeMap<Option<NodeId>, Duration>,
     cut_off_since: Option<Duration>,
     /// A node of an older release may already be waiting for the reset.
     pub is_overdue: bool,
 }
 
 impl Lease {
-    pub fn new(now: Duration, state: LeaseState) -> Lease {
-        Lease {
-            is_held: state.is_held,
-            others_expire: now.saturating_add(state.others_expire_in),
-            cut_off_since: state.cut_off_for.map(|time| now.saturating_sub(time)),
-            is_overdue: false,
-        }
+    pub fn update(&mut self, now: Duration, state: &LeaseState) {
+        self.is_held = state.is_held;
+        self.cut_off_since = state.cut_off_for.map(|time| now.saturating_sub(time));
+        self.others_expire
+            .extend(state.others.iter().map(|(node, rest)| (*node, now.saturating_add(*rest))));
     }
 
-    /// When every node outside the membership has been reset.
-    pub fn others_reset(&self, timeouts: Timeouts) -> Duration {
-        self.others_expire.saturating_add(least_wait(timeouts.own))
+    /// When nodes that have left the membership have been reset.
+    pub fn resets(&self, timeouts: Timeouts) -> impl Iterator<Item = (Option<NodeId>, Duration)> {
+        let wait = least_wait(timeouts.own);
+        self.others_expire.iter().map(move |(node, end)| (*node, end.saturating_add(wait)))
     }
 
     /// When the feeding must stop, for the reset to precede a wait that began as soon as this node was cut off.

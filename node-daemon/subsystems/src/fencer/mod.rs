@@ -281,8 +281,10 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     fn apply_lease(&mut self, now: Now) {
         self.lease.is_overdue = self.lease_deadline().is_some_and(|at| at <= now.elapsed);
-        if let Some(timeouts) = self.watchdog_timeouts() {
-            self.fencer.await_watchdogs_until(self.lease.others_reset(timeouts));
+        let Some(timeouts) = self.watchdog_timeouts() else { return };
+        for (node, reset) in self.lease.resets(timeouts).filter(|(_, reset)| now.elapsed < *reset) {
+            let name = node.and_then(|node| NodeName::new(self.names.get(&node)?).ok());
+            self.fencer.await_watchdog_until(name, reset);
         }
     }
 
@@ -539,7 +541,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 let summary = match message {
                     ToFencer::SharedQuorum(is_shared) => return self.quorum_is_shared = is_shared,
                     ToFencer::Lease(state) => {
-                        self.lease = Lease::new(now.elapsed, state);
+                        self.lease.update(now.elapsed, &state);
                         return self.apply_lease(now);
                     }
                     ToFencer::Tenures(summary) => summary,

@@ -252,9 +252,12 @@ fn a_lease_covers_unknown_quorum_but_not_its_loss() {
 
 #[test]
 fn the_wait_for_a_watchdog_counts_from_the_end_of_the_lease() {
-    let others_expire_in = Duration::from_secs(30);
-    let mut fencer = with_lease(LeaseState { others_expire_in, ..Default::default() });
-    assert_eq!(fence_one_out_of_reach(&mut fencer), Some(41));
+    // The target is n2, so the lease of n1 does not matter.
+    for (holder, is_extended) in [(None, true), (NodeId::new(1), false)] {
+        let others = [(holder, Duration::from_secs(30))].into();
+        let mut fencer = with_lease(LeaseState { others, ..Default::default() });
+        assert_eq!(fence_one_out_of_reach(&mut fencer).unwrap() >= 40, is_extended);
+    }
 }
 
 #[test]
