@@ -120,8 +120,7 @@ impl EventLoop {
         Ok(EventLoop { incoming: Some(incoming), ..self })
     }
 
-    /// Its subsystem fails, so as to begin anew, when it did not run for longer than the tolerance: what it was told and
-    /// what it was about to do is outdated.
+    /// Restarts the subsystem after a stall longer than the tolerance, because its state and pending actions are stale.
     #[must_use]
     pub(super) fn minding_absence(self, node: NodeSettings) -> EventLoop {
         EventLoop { absence: Some(Absence::longer_than(move || node.tolerance_now())), ..self }
