@@ -89,5 +89,8 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     anna.until("(understudy roll --dry-run -- true || true) 2>&1 | grep 'db.* failed'");
     configure("synchronous_standby_names = n1");
     anna.until("(understudy status || true) | grep synchronous_standby_names");
+    // Until it is stopped, a former primary whose start has failed is listed with its old role, as by Pacemaker.
+    anna.settle();
     assert_eq!(Status::of(anna).unwrap().promoted("db"), [primary.name()]);
+    anna.exits(0, "crm_attribute -n db-promotion -Gq", ":5:");
 }
