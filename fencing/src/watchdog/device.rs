@@ -64,6 +64,10 @@ pub struct HardwareWatchdog {
 
 /// `WDIOC_GETSUPPORT`: what the driver can do.
 const GET_SUPPORT: rustix::ioctl::Opcode = rustix::ioctl::opcode::read::<Support>(b'W', 0);
+/// `WDIOC_SETOPTIONS`: takes `WDIOS_` flags.
+const SET_OPTIONS: rustix::ioctl::Opcode = rustix::ioctl::opcode::read::<std::ffi::c_int>(b'W', 4);
+/// `WDIOS_DISABLECARD`.
+const DISABLE: std::ffi::c_int = 1;
 /// `WDIOC_SETTIMEOUT`: sets the time in seconds and writes back the time that was set.
 const SET_TIMEOUT: rustix::ioctl::Opcode =
     rustix::ioctl::opcode::read_write::<std::ffi::c_int>(b'W', 6);
@@ -149,7 +153,17 @@ impl Watchdog for HardwareWatchdog {
 
     fn disarm(mut self) -> Result<(), WatchdogError> {
         // The letter V before the close is what tells an orderly end from a crash.
-        self.file.write_all(b"V").map_err(WatchdogError::Disarm)
+        self.file.write_all(b"V").map_err(WatchdogError::Disarm)?;
+        // With `nowayout`, the write and the close succeed but stop nothing. Only this request reports that.
+        let mut flags = DISABLE;
+        // SAFETY: WDIOC_SETOPTIONS reads one C int, which the updater lends for the duration of the call.
+        let stopped =
+            unsafe { ioctl(&self.file, Updater::<SET_OPTIONS, std::ffi::c_int>::new(&mut flags)) };
+        if stopped == Err(rustix::io::Errno::BUSY) {
+            let cause = "its driver was loaded with nowayout";
+            return Err(WatchdogError::Disarm(io::Error::new(io::ErrorKind::ResourceBusy, cause)));
+        }
+        Ok(())
     }
 }
 

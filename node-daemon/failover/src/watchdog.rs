@@ -65,6 +65,8 @@ pub(crate) struct OwnWatchdog {
     read: Option<AssertUnwindSafe<Pending<()>>>,
     read_at: Duration,
     pub is_armed: bool,
+    /// When to feed a device that nobody relies on, and that could not be disarmed.
+    idle_feed: Option<Duration>,
 }
 
 impl OwnWatchdog {
@@ -80,7 +82,15 @@ impl OwnWatchdog {
         });
         let device = Mutex::new(device);
         let feeder = Feeder::resuming(Duration::ZERO, plan.device).trusting(plan.trust);
-        OwnWatchdog { device, plan, feeder, read: None, read_at: Duration::ZERO, is_armed: false }
+        OwnWatchdog {
+            device,
+            plan,
+            feeder,
+            read: None,
+            read_at: Duration::ZERO,
+            is_armed: false,
+            idle_feed: None,
+        }
     }
 
     /// Starts a read when one is due. Returns the start time of a read that has completed.
@@ -99,6 +109,12 @@ impl OwnWatchdog {
 
     /// Opening the device feeds it, so that too waits for confirmed health.
     pub fn feed(&mut self, now: Duration, healthy: Option<Duration>) -> Result<(), WatchdogError> {
+        if healthy.is_some() {
+            self.idle_feed = None;
+        } else if self.idle_feed.is_some_and(|due| due <= now) {
+            self.idle_feed = Some(now + self.plan.device / 3);
+            return self.device.get_mut().unwrap_or_else(PoisonError::into_inner)(true);
+        }
         let due = match healthy {
             Some(since) => self.feeder.confirm(now, since),
             None if self.is_armed => self.feeder.handle(now, FeederInput::Tick),
@@ -111,8 +127,59 @@ impl OwnWatchdog {
         Ok(())
     }
 
-    pub fn disarm(&mut self) -> Result<(), WatchdogError> {
+    /// Disarms a device that nobody relies on any more. If that fails, as with `nowayout`, it is fed whatever the
+    /// node's health.
+    pub fn release(&mut self, now: Duration) -> Result<(), WatchdogError> {
+        if self.idle_feed.is_none()
+            && let Err(error) = self.disarm()
+        {
+            log::warn!(
+                "failover: {error}; feeding it until this daemon exits, which will reset the host"
+            );
+            self.idle_feed = Some(now);
+        }
+        self.feed(now, None)
+    }
+
+    fn disarm(&mut self) -> Result<(), WatchdogError> {
         self.is_armed = false;
         self.device.get_mut().unwrap_or_else(PoisonError::into_inner)(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{Sender, channel};
+
+    use super::*;
+
+    struct NoWayOut(Sender<()>);
+
+    impl Watchdog for NoWayOut {
+        fn feed(&mut self) -> Result<(), WatchdogError> {
+            self.0.send(()).unwrap();
+            Ok(())
+        }
+
+        fn disarm(self) -> Result<(), WatchdogError> {
+            Err(WatchdogError::Disarm(std::io::ErrorKind::ResourceBusy.into()))
+        }
+    }
+
+    #[test]
+    fn a_device_that_cannot_be_disarmed_is_fed_until_it_is_relied_on_again() {
+        let (at, (sender, feeds)) = (Duration::from_secs, channel());
+        let mut own = OwnWatchdog::new(at(5), move |_| Ok(NoWayOut(sender.clone())));
+        let is_fed_without_health = |own: &mut OwnWatchdog, second| {
+            feeds.try_iter().for_each(drop);
+            own.feed(at(second), None).unwrap();
+            feeds.try_recv().is_ok()
+        };
+        own.feed(at(0), Some(at(0))).unwrap();
+        own.release(at(1)).unwrap();
+        assert!(!own.is_armed);
+        assert!([3, 5, 7].into_iter().all(|second| is_fed_without_health(&mut own, second)));
+        own.feed(at(8), Some(at(8))).unwrap();
+        assert!(own.is_armed && !is_fed_without_health(&mut own, 11));
     }
 }

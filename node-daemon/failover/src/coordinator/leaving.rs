@@ -7,7 +7,6 @@ use crate::isolation::Isolation;
 use crate::ledger::Change;
 use crate::location::{awaits_start, is_drained};
 use crate::shutdown::{self, Leaving};
-use crate::watchdog::OwnWatchdog;
 use crate::{Error, Shutdown, attributes};
 
 impl<L: Log> Coordinator<L> {
@@ -72,7 +71,7 @@ impl<L: Log> Coordinator<L> {
         drop(ledger);
         self.leaving = Some(leaving);
         if leaving.is_recorded || is_stopped {
-            return Ok(self.watchdog.iter_mut().try_for_each(OwnWatchdog::disarm)?);
+            return Ok(self.watchdog.iter_mut().try_for_each(|own| own.release(self.now))?);
         }
         self.set_flag(shutdown::ATTRIBUTE, true)?;
         self.set_flag("standby", true)

@@ -21,7 +21,7 @@ impl<L: Log> Coordinator<L> {
         if is_enabled || own.is_armed && is_relied_on {
             own.feed(self.now, Some(since))?;
         } else {
-            own.disarm()?;
+            own.release(self.now)?;
         }
         let is_armed = is_enabled && own.is_armed;
         self.set_flag(watchdog::ARMED, is_armed)
