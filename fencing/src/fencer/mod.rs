@@ -6,9 +6,12 @@ mod interface;
 mod owner;
 mod peer;
 mod result;
+mod self_fencing;
 
 pub use configuration::ConfigurationError;
 pub use interface::{Configuration, FenceOrder, Input, Notification, Output, Request, Response};
+#[doc(hidden)]
+pub use self_fencing::Host;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -31,6 +34,8 @@ pub const MAX_CALLS: usize = 4096;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
+    /// The reset of an absent target.
+    Reset(OperationId),
     /// Answers to the query.
     Query(OperationId),
     /// The whole operation.
@@ -57,9 +62,7 @@ pub struct Fencer {
     attributes: NodeAttributes,
     node_ids: BTreeMap<u32, NodeName>,
     active: BTreeSet<NodeName>,
-    has_quorum: bool,
-    /// No wait for the watchdog of this node, or of any for `None`, ends earlier.
-    watchdogs_expire: BTreeMap<Option<NodeName>, Duration>,
+    evidence: self_fencing::Evidence,
     history: History,
     conducts: BTreeMap<OperationId, Conduct>,
     calls: BTreeSet<CallId>,
@@ -84,8 +87,7 @@ impl Fencer {
             attributes: NodeAttributes::new(),
             node_ids: BTreeMap::new(),
             active: BTreeSet::from([local.clone()]),
-            has_quorum: true,
-            watchdogs_expire: BTreeMap::new(),
+            evidence: self_fencing::Evidence::default(),
             history: History::default(),
             conducts: BTreeMap::new(),
             calls: BTreeSet::new(),
@@ -184,8 +186,12 @@ impl Fencer {
             }
             Timer::Watchdog(id) => self.watchdog_expired(now, id),
             Timer::Total(id) if self.conducts.contains_key(&id) => {
-                self.conducted(now, id, |conduct, _| conduct.total_expired());
+                match self.reset_time(id).filter(|time| now.elapsed < *time) {
+                    Some(time) => self.timers.arm(timer, time + Duration::from_secs(1)),
+                    None => self.conducted(now, id, |conduct, _| conduct.total_expired()),
+                }
             }
+            Timer::Reset(id) => self.reset_due(now, id),
             Timer::Total(id) => self.waiting_expired(now, id),
         }
     }

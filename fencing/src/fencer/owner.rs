@@ -47,6 +47,7 @@ impl Fencer {
         self.timers.arm(Timer::Query(id), now.elapsed + patience.duration());
         self.conducts.insert(id, conduct);
         self.log_conduct(id);
+        self.await_reset(id);
         self.broadcast(Message::Query(query));
     }
 
@@ -197,8 +198,8 @@ impl Fencer {
     }
 
     pub(super) fn cancel_timers(&mut self, id: OperationId) {
-        for timer in [Timer::Query(id), Timer::Total(id), Timer::Request(id), Timer::Watchdog(id)] {
-            self.timers.cancel(&timer);
+        for timer in [Timer::Query, Timer::Total, Timer::Request, Timer::Watchdog, Timer::Reset] {
+            self.timers.cancel(&timer(id));
         }
     }
 

@@ -107,51 +107,6 @@ impl Fencer {
         });
     }
 
-    /// Reports whether this node has exclusive quorum, meaning that no unreachable node can be quorate too. Only then
-    /// is an unreachable node certain to have lost quorum and to be reset by its watchdog. Without exclusive quorum,
-    /// watchdog fencing is not relied on, and each watchdog timeout restarts in full when quorum returns. If this is
-    /// never called, the fencer assumes quorum.
-    pub fn set_quorum(&mut self, now: Moment, is_held: bool) {
-        let had = std::mem::replace(&mut self.has_quorum, is_held);
-        if is_held && !had {
-            let owned: Vec<OperationId> = self.conducts.keys().copied().collect();
-            for id in owned {
-                self.conducted(now, id, |conduct, view| conduct.wait_anew(view));
-            }
-        }
-    }
-
-    /// Extends the wait for the watchdog of `target`, or of any node, until at least this time on the clock of
-    /// [`Moment::elapsed`].
-    #[doc(hidden)]
-    pub fn await_watchdog_until(&mut self, target: Option<NodeName>, time: std::time::Duration) {
-        let known = self.watchdogs_expire.entry(target).or_default();
-        *known = time.max(*known);
-    }
-
-    /// The time for a target's watchdog is over.
-    pub(super) fn watchdog_expired(&mut self, now: Moment, id: OperationId) {
-        let target = self.history.get(id).map(|record| record.target.clone());
-        let until = self.watchdogs_expire.get(&target).max(self.watchdogs_expire.get(&None));
-        if let Some(&until) = until.filter(|until| now.elapsed < **until) {
-            let rest = until - now.elapsed;
-            self.log(
-                log::Level::Info,
-                format!("Waiting {rest:.1?} longer for self-fencing: the target may have fed its watchdog for as long as it may be silent | id={}", id.short()),
-            );
-            self.timers.cancel(&Timer::Total(id));
-            return self.timers.arm(Timer::Watchdog(id), until);
-        }
-        let has_quorum = self.has_quorum;
-        self.conducted(now, id, |conduct, view| match has_quorum {
-            true => conduct.watchdog_expired(view),
-            false => {
-                let reason = "Cannot assume watchdog self-fencing: this node lacks exclusive quorum, so the target may hold quorum and keep feeding its watchdog";
-                conduct.watchdog_in_doubt(view, reason)
-            }
-        });
-    }
-
     /// A request of a peer has been carried out here.
     pub(super) fn job_done(&mut self, report: JobReport) {
         let JobReport { owner, request, outcome, merged } = report;

@@ -46,6 +46,9 @@ enum Step {
 }
 
 impl Conduct {
+    pub(crate) const STILL_A_MEMBER: &str =
+        "The target is still a member after its watchdog timeout expired";
+
     /// Determines the next step. Call it when no request is in flight.
     pub fn next(&mut self, view: View<'_>) -> Next {
         loop {
@@ -421,8 +424,7 @@ impl Conduct {
     /// Handles expiry of the target's watchdog timeout. The target counts as self-fenced unless it is still a member.
     pub fn watchdog_expired(&mut self, view: View<'_>) -> Next {
         if view.active.contains(&self.target) {
-            let reason = "The target is still a member after its watchdog timeout expired";
-            return self.watchdog_in_doubt(view, reason);
+            return self.watchdog_in_doubt(view, Self::STILL_A_MEMBER);
         }
         if !std::mem::take(&mut self.watchdog_waiting) {
             return Next::Wait;
@@ -440,6 +442,27 @@ impl Conduct {
             self.delegate = Some(self.target.clone());
         }
         if of_device { self.answered(view, &Outcome::ok()) } else { self.succeed() }
+    }
+
+    /// Completes the operation without its devices, unless a level needs one besides the watchdog, or the target's
+    /// outlets may have to be switched on again.
+    pub(crate) fn target_was_reset(&mut self, view: View<'_>) -> Next {
+        let is_combined =
+            |devices: &[DeviceId]| devices.len() > 1 && devices.iter().any(DeviceId::is_watchdog);
+        let needs_devices = match &self.route {
+            Route::Any => false,
+            Route::Levels(route) => {
+                route.phase != Phase::Requested
+                    || route.levels.iter().any(|(_, devices)| is_combined(devices))
+            }
+        };
+        if !self.watchdog_waiting {
+            if needs_devices || view.active.contains(&self.target) {
+                return Next::Wait;
+            }
+            (self.current, self.delegate, self.watchdog_waiting) = (None, None, true);
+        }
+        self.watchdog_expired(view)
     }
 
     /// Handles the timeout of the device query.
