@@ -263,9 +263,13 @@ pub(super) fn connection(action: &GraphAction) -> Option<&str> {
         .then_some(&resource.id)
 }
 
-/// Whether all there is to an action is to wait: for the fencer, or for a Pacemaker Remote node.
+/// Whether all there is to an action is to wait: for the fencer, a fence device or a Pacemaker Remote node. The start of
+/// a management board that has lost power takes its whole timeout, just when its node's resources need recovery.
 fn burdens_nobody(action: &GraphAction) -> bool {
-    action.head.kind != ActionKind::Resource || connection(action).is_some()
+    let is_device = action.resource.as_ref().is_some_and(|resource| resource.class == "stonith");
+    action.head.kind != ActionKind::Resource
+        || connection(action).is_some()
+        || is_device && task(action) == Task::Start
 }
 
 /// Nodes on which an action counts as a job.
@@ -469,6 +473,18 @@ mod tests {
         assert!(!fences(transition.clone()));
         crate::leader::passes::precautions::fence_first(&mut transition);
         assert!(fences(transition));
+    }
+
+    #[test]
+    fn the_start_of_a_fence_device_does_not_count_against_the_limits() {
+        let cib = CIB.replace(
+            "<resources>",
+            "<resources><primitive id='F' class='stonith' type='fence_x'/>",
+        );
+        let (document, now) =
+            (Document::parse(&cib).unwrap(), DateTime::from_epoch(1_790_000_000, 0));
+        let mut run = Run::new(plan(&document, now, &Options::default()).transition, None);
+        assert_eq!(fired(&mut run, 1), ["F_start_0", "machine_start_0", "x_start_0"]);
     }
 
     #[test]
