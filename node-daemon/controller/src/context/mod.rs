@@ -59,6 +59,8 @@ pub(crate) struct Context {
     pub membership: Option<Membership>,
     /// When this controller first had quorum.
     pub first_quorum: Option<Duration>,
+    /// Since when it has had quorum without a known loss.
+    pub quorate_since: Option<Duration>,
     pub peers: Peers,
     pub tenures: Tenures,
     pub remotes: Remotes,
@@ -107,6 +109,7 @@ impl Context {
             options: Options::default(),
             membership: None,
             first_quorum: None,
+            quorate_since: None,
             peers,
             tenures: Tenures::default(),
             remotes: Remotes::default(),

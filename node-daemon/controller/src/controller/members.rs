@@ -32,6 +32,8 @@ impl Controller {
         }
         self.accept_offer();
         if self.cx.is_ring_settled() {
+            let since = self.cx.quorate_since.unwrap_or(self.cx.now.elapsed);
+            self.cx.quorate_since = self.cx.is_quorate().then_some(since);
             if self.cx.is_quorate() {
                 self.cx.first_quorum.get_or_insert(self.cx.now.elapsed);
             } else if self.cx.first_quorum.is_some() && self.panics_without_quorum {

@@ -217,6 +217,12 @@ impl Leader {
             .map_or(Duration::ZERO, |at| at + QUORUM_GAINED)
             .max(cx.began + cx.options.dc_deadtime);
         let unseen = projection::unseen_nodes(cx);
+        let regained = cx.quorate_since.filter(|_| cx.quorate_since != cx.first_quorum);
+        let outage_is_over = regained.map_or(Duration::ZERO, |at| at + QUORUM_GAINED);
+        let absent = || {
+            let absent = cx.peers.iter().filter(|(_, peer)| !peer.member || !peer.online);
+            Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
+        };
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
@@ -226,6 +232,14 @@ impl Leader {
                 );
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, start_is_over);
+            }
+            // After a network outage, the nodes do not all reconnect at once.
+            Ok(plan) if cx.now.elapsed < outage_is_over && fences_any(&plan, &absent()) => {
+                log::info!(
+                    "controller: quorum has just returned; delaying the fencing of absent nodes until it is 5 s old"
+                );
+                self.want_calculation();
+                self.timers.arm(Timer::TransitionDelay, outage_is_over);
             }
             Ok(transition)
                 if unrecovered::drop_harmful(cx, &transition)
@@ -332,7 +346,10 @@ pub fn write_leader_options(cx: &mut Context) {
     // An administrator may have given it another name than messaging has.
     let name = cx.cluster_name.as_deref().filter(|_| written("cluster-name").is_none());
     let wanted = [
-        ("have-watchdog", if cx.has_watchdog { "true" } else { "false" }),
+        (
+            "have-watchdog",
+            if cx.has_watchdog { "true" } else { "false" },
+        ),
         ("dc-version", version.as_str()),
         ("cluster-infrastructure", "corosync"),
     ];

@@ -49,6 +49,24 @@ fn who_is_cut_off_stops_all_and_fences_nobody() {
 }
 
 #[test]
+fn a_node_that_reconnects_last_after_an_outage_is_fenced_only_if_it_is_seconds_late() {
+    each_seed(|seed| {
+        for (late, is_fenced) in [(3.0, false), (12.0, true)] {
+            let mut scene = Bed::three().settled(seed);
+            for (from, to) in [(1, 2), (2, 1), (1, 3), (3, 1), (2, 3), (3, 2)] {
+                scene.world.fault(Fault::OneWay(id(from), id(to)));
+            }
+            scene.run(15.0);
+            scene.world.fault(Fault::Heal);
+            cut(&mut scene, id(3));
+            scene.run(late);
+            heal(&mut scene);
+            assert_eq!(!scene.fenced().is_empty(), is_fenced, "{late} s");
+        }
+    });
+}
+
+#[test]
 fn the_majority_fences_who_is_cut_off_and_takes_over() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
