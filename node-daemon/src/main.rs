@@ -37,6 +37,8 @@ enum Command {
     Node(cluster_tools::node::Arguments),
     /// Suspend or resume monitoring and recovery for the cluster, a node or a resource
     Maintenance(cluster_tools::maintenance::Arguments),
+    /// Turn watchdog fencing on or off: a lost node resets itself, so its resources recover without a fence device
+    Watchdog(cluster_tools::watchdog::Arguments),
     /// List the installed agents, or show the parameters of one
     Agent(cluster_tools::agent::Arguments),
     #[command(flatten)]
@@ -177,6 +179,7 @@ fn main() -> ExitCode {
             Command::Status(arguments) => status::run(&arguments),
             Command::Resource(arguments) => cluster_tools::resource::run(&arguments),
             Command::Node(arguments) => cluster_tools::node::run(&arguments),
+            Command::Watchdog(arguments) => cluster_tools::watchdog::run(&arguments),
             Command::Maintenance(arguments) => cluster_tools::maintenance::run(&arguments),
             Command::Agent(arguments) => cluster_tools::agent::run(&arguments),
             Command::Offline(command) => command.run(&Native),

@@ -62,6 +62,8 @@ record! {
             tie_breaker: String,
             /// Whether every node has a watchdog.
             watchdog: bool,
+            /// Whether `understudy watchdog on` was run.
+            watchdog_fencing: bool,
             /// The version of Pacemaker that the cluster runs, such as `2.1.5`. Without it, the cluster runs Understudy.
             pacemaker: String,
         }

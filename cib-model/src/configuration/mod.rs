@@ -57,6 +57,8 @@ pub mod trial;
 mod value;
 #[doc(hidden)]
 pub mod versions;
+#[doc(hidden)]
+pub mod watchdog;
 mod write;
 
 #[cfg(feature = "toml")]

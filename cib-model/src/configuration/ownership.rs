@@ -147,7 +147,7 @@ fn is_free_form(element: Element<'_>) -> bool {
 }
 
 pub(super) fn is_record(set: Element<'_>) -> bool {
-    matches!(set.xml_id(), Some(APPLIED | AGENTS))
+    matches!(set.xml_id(), Some(APPLIED | AGENTS | super::watchdog::ID))
 }
 
 /// The record of a CIB.

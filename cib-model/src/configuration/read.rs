@@ -71,6 +71,9 @@ impl Configuration {
         let mut configuration = reader.configuration(&cib)?;
         let omitted = reader.state.iter().flat_map(|state| &state.agents);
         notes.extend(omitted.map(|key| format!("{key} is left out as run-time state")));
+        if super::watchdog::is_on(&cib) {
+            configuration.assume.get_or_insert_default().watchdog_fencing = Some(true);
+        }
         configuration.validate = (claimed(&cib) == Ok(Schema::None)).then_some(false);
         Ok(Export { configuration, notes })
     }

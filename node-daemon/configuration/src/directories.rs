@@ -52,14 +52,22 @@ pub fn directory(state: &Path, name: &str) -> PathBuf {
 
 /// A directory in memory, for files that must not wait for a disk. Falls back to the state directory.
 pub fn runtime(state: &Path, place: &Place) -> PathBuf {
+    let own = runtime_path(state, place);
+    if *place != Place::Namespace {
+        return own;
+    }
+    let created = DirBuilder::new().recursive(true).mode(0o750).create(&own);
+    created.map_or_else(|_| state.to_owned(), |()| own)
+}
+
+/// The directory that [`runtime`] tries to create.
+pub fn runtime_path(state: &Path, place: &Place) -> PathBuf {
     if let Place::Directory(directory) = place {
         return directory.clone();
     }
     let absolute = std::path::absolute(state).unwrap_or_else(|_| state.to_owned());
     let name = absolute.display().to_string().trim_matches('/').replace('/', "-");
-    let own = Path::new("/run/understudy").join(name);
-    let created = DirBuilder::new().recursive(true).mode(0o750).create(&own);
-    created.map_or_else(|_| state.to_owned(), |()| own)
+    Path::new("/run/understudy").join(name)
 }
 
 /// Where [`directory`] finds its content, without changing anything.

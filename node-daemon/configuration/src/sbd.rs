@@ -171,6 +171,11 @@ impl Sbd {
         self.is_on('P', "SBD_PACEMAKER")
     }
 
+    /// Whether sbd stops feeding the watchdog when all of the node's processes hang. A readable disk satisfies it too.
+    pub fn resets_failed_node(&self) -> bool {
+        self.watches_node() && self.disks().is_empty()
+    }
+
     /// The watchdog device that it feeds, if any.
     pub fn watchdog_device(&self) -> Option<&str> {
         let named = self.last_option('w').or_else(|| self.get("SBD_WATCHDOG_DEV"));

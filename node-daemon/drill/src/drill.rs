@@ -102,10 +102,10 @@ impl Drill {
         }
 
         let mut findings = hosts::judge(&hosts, remotes().next().is_some());
-        let races = lint(cib, now, &assumptions, &NoAgents)
+        let gaps = lint(cib, now, &assumptions, &NoAgents)
             .into_iter()
-            .filter(|it| it.code == Code::FenceRace);
-        findings.extend(races.map(|it| Finding::new(Verdict::AtRisk, Check::Fencing, it.message)));
+            .filter(|it| matches!(it.code, Code::FenceRace | Code::PowerLoss));
+        findings.extend(gaps.map(|it| Finding::new(Verdict::AtRisk, Check::Fencing, it.message)));
         findings.extend(skipped.iter().map(|id| skip(id)));
         for idle in surveyor.idle().iter().filter(|idle| !skipped.contains(&idle.resource)) {
             let state = if idle.unpromoted { "promoted" } else { "running" };

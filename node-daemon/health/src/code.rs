@@ -44,7 +44,7 @@ codes! {
     DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
-    ApplyUnfinished MissingAgent UnsupportedSetting LateToken
+    ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence
 }
 
 #[cfg(test)]

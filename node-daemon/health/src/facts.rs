@@ -51,6 +51,8 @@ pub struct Facts {
     pub watchdog: Probe<Watchdog>,
     /// The shortest `fencing-watchdog-timeout` that is safe with it.
     pub least_watchdog_wait: Option<Duration>,
+    /// Why the DLM on this node cannot ask about fencing.
+    pub dlm_problem: Option<String>,
     /// How long a node may be silent.
     pub tolerance: Option<Duration>,
     /// The path of the node's binary, if it was replaced or removed since the node started.
@@ -85,6 +87,7 @@ impl Facts {
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
             least_watchdog_wait: None,
+            dlm_problem: None,
             tolerance: None,
             drill_alarm: None,
             late_tokens: None,

@@ -23,6 +23,8 @@ const BOARDS: [&str; 12] = [
 ];
 /// They have one of those prefixes, but serve a chassis.
 const CHASSIS: [&str; 1] = ["fence_ilo_moonshot"];
+/// They log in to the target, or run on it.
+const ON_TARGET: [&str; 4] = ["external/ssh", "fence_ssh", "ssh", "suicide"];
 /// With these, one address serves several boards.
 const SELECTORS: [&str; 4] = ["ipport", "systems_uri", "systems-uri", "target"];
 /// They do not tell two devices apart.
@@ -148,14 +150,22 @@ pub(crate) fn outlet(device: &Device, target: &NodeName) -> Outlet {
     })
 }
 
+fn is_board(device: &Device) -> bool {
+    let agent = device.definition.agent.as_str();
+    !CHASSIS.contains(&agent) && BOARDS.iter().any(|prefix| agent.starts_with(prefix))
+}
+
+/// Whether a device stops answering when its target loses power.
+pub(crate) fn shares_power(device: &Device) -> bool {
+    is_board(device) || ON_TARGET.contains(&device.definition.agent.as_str())
+}
+
 fn board(device: &Device) -> Option<Vec<String>> {
-    let (agent, parameters) = (device.definition.agent.as_str(), &device.definition.parameters);
-    let is_board =
-        !CHASSIS.contains(&agent) && BOARDS.iter().any(|prefix| agent.starts_with(prefix));
+    let parameters = &device.definition.parameters;
     let address = ["ip", "ipaddr", "ilo_hostname"]
         .iter()
         .find_map(|name| parameters.get(name))
-        .filter(|_| is_board)?;
+        .filter(|_| is_board(device))?;
     // A secret or masked address is only a placeholder.
     let is_address = address.chars().all(|c| c.is_alphanumeric() || ".:-_[]%".contains(c));
     let selectors = SELECTORS.iter().filter_map(|name| parameters.get(name));

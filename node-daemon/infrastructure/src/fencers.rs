@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use cib_model::configuration::watchdog::Setting;
 use cib_model::scalar::{is_true, parse_interval_ms};
 use cib_model::{DateTime, Document, Element};
 use cluster_fence_config::RaceDelay;
@@ -41,9 +42,21 @@ pub struct Fencers {
     common: Configuration,
     timeout: Seconds,
     race_delay: RaceDelay,
+    /// `watchdog on` was run.
+    arms_watchdogs: bool,
     environment: Environment,
     /// The targets whose fencing may switch another node, with the reason.
     misdirected: OnceLock<BTreeMap<NodeName, String>>,
+}
+
+/// The devices that take part in a simulated operation.
+#[derive(Debug, Clone, Copy)]
+enum Usable {
+    All,
+    /// Those whose effect on the target is certain.
+    Known,
+    /// Those that keep their power when the target loses its own.
+    Powered,
 }
 
 /// The predicted result of a fencing operation.
@@ -103,6 +116,7 @@ impl Fencers {
             common,
             timeout: timeout.map_or(TIMEOUT, Seconds),
             race_delay: RaceDelay::read(cib, now),
+            arms_watchdogs: Setting::read(cib).is_some(),
             environment: environment.clone(),
             misdirected: OnceLock::new(),
         }
@@ -123,7 +137,7 @@ impl Fencers {
             Moment::default(),
             Input::Configure(Configuration { devices, ..self.common.clone() }),
         );
-        fencer.executor().watchdog.covers(fencer.local())
+        self.may_have_watchdog(node) && fencer.executor().watchdog.covers(fencer.local())
     }
 
     /// Predicts a fencing operation.
@@ -137,7 +151,7 @@ impl Fencers {
         let Ok(target) = NodeName::new(request.target) else {
             return refused(Decision::No("its name is not valid for fencing".to_owned()));
         };
-        let played = self.play(request, &target, true);
+        let played = self.play(request, &target, Usable::All);
         if !played.is_fenced {
             return refused(Decision::No(self.obstacle(request, &target, &played)));
         }
@@ -153,7 +167,7 @@ impl Fencers {
             Reach::Unknown(reason) => Some(reason.clone()),
             _ => None,
         });
-        let unknown = unknown.filter(|_| !self.play(request, &target, false).is_fenced);
+        let unknown = unknown.filter(|_| !self.play(request, &target, Usable::Known).is_fenced);
         let used: Vec<&Device> = played.used().collect();
         let may_share_quorum = self.environment.votes.is_none() && self.nodes.len() == 2;
         let unknown = unknown.or_else(|| {
@@ -170,6 +184,9 @@ impl Fencers {
         let assumed = match used.is_empty() {
             true => {
                 "a lost node's watchdog resets it in time (`check` compares the timeouts on a node)"
+            }
+            false if self.needs_power(request) => {
+                "the fence devices work (`drill` tests them), and a failed node's management board still has power"
             }
             false => "the fence devices work (`drill` tests them)",
         };
@@ -194,12 +211,19 @@ impl Fencers {
         }
     }
 
-    fn play(
-        &self,
-        request: &FenceRequest<'_>,
-        target: &NodeName,
-        with_unknown: bool,
-    ) -> Played<'_> {
+    /// Whether the fencing fails if the target has lost power, because it depends on a device that shares that.
+    pub(crate) fn needs_power(&self, request: &FenceRequest<'_>) -> bool {
+        self.devices.iter().any(|(device, _)| agents::shares_power(device))
+            && NodeName::new(request.target)
+                .is_ok_and(|target| !self.play(request, &target, Usable::Powered).is_fenced)
+    }
+
+    /// `watchdog on` arms no remote node.
+    fn may_have_watchdog(&self, node: &str) -> bool {
+        !self.arms_watchdogs || self.nodes.iter().any(|known| known == node)
+    }
+
+    fn play(&self, request: &FenceRequest<'_>, target: &NodeName, usable: Usable) -> Played<'_> {
         let candidates: Vec<_> =
             self.devices.iter().filter(|(it, _)| is_watchdog(it) || may_know(it, target)).collect();
         let (mut members, mut seen): (Vec<Member<'_>>, _) = (Vec::new(), BTreeSet::new());
@@ -209,8 +233,11 @@ impl Fencers {
             let own = candidates.iter().enumerate().filter(|(_, (_, users))| users.contains(node));
             let mut own: Vec<_> =
                 own.map(|(at, (device, _))| (at, self.reach(node, device, target))).collect();
-            own.retain(|(_, reach)| {
-                *reach != Reach::Absent && (with_unknown || !matches!(reach, Reach::Unknown(_)))
+            own.retain(|(at, reach)| match usable {
+                _ if *reach == Reach::Absent => false,
+                Usable::All => true,
+                Usable::Known => !matches!(reach, Reach::Unknown(_)),
+                Usable::Powered => !agents::shares_power(&candidates[*at].0),
             });
             // One of the nodes with the same devices stands for all, which keeps large clusters fast.
             if name == *target || seen.insert(own.clone()) {
@@ -226,7 +253,9 @@ impl Fencers {
             allow_self: request.members.len() == 1,
             ..FenceOrder::new(target.clone(), action, self.timeout)
         };
-        operation::play(&self.common, &members, &order, request.has_quorum && !self.shares_quorum())
+        let may_wait =
+            request.has_quorum && !self.shares_quorum() && self.may_have_watchdog(request.target);
+        operation::play(&self.common, &members, &order, may_wait)
     }
 
     fn reach(&self, node: &str, device: &Device, target: &NodeName) -> Reach {
@@ -308,7 +337,7 @@ impl Fencers {
                 &Vec::from_iter(self.nodes.iter().filter(|it| *it != target.as_str()).cloned());
             let request =
                 FenceRequest { target: target.as_str(), action: "off", members, has_quorum: true };
-            for device in self.play(&request, target, false).used() {
+            for device in self.play(&request, target, Usable::Known).used() {
                 users.entry(agents::outlet(device, target)).or_default().push((target, device));
             }
         }

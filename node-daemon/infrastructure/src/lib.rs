@@ -73,4 +73,8 @@ impl Model for Stack {
         let Attempt { answer, delay, .. } = self.fencers.fence(request);
         (answer, delay)
     }
+
+    fn needs_power(&self, request: &FenceRequest<'_>) -> bool {
+        self.fencers.needs_power(request)
+    }
 }

@@ -11,6 +11,8 @@ const RECIPES: &[(&str, &str)] = &[
     ("postgresql", include_str!("../recipes/postgresql.toml")),
     ("redis", include_str!("../recipes/redis.toml")),
     ("shared-disk", include_str!("../recipes/shared-disk.toml")),
+    ("nfs", include_str!("../recipes/nfs.toml")),
+    ("gfs2", include_str!("../recipes/gfs2.toml")),
 ];
 
 /// Options of `example`.

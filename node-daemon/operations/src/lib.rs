@@ -24,6 +24,7 @@ pub mod keygen;
 pub mod ring;
 pub mod setup;
 pub mod token;
+pub mod watchdog;
 
 // Upgrades and migration.
 pub mod adopt;

@@ -222,7 +222,13 @@ impl Policy {
         }
         let rendered = target.render(&self.configuration, None, secrets, OnConflict::Overwrite);
         let rendered = rendered.map_err(|error| self.locate(error))?;
-        Ok((target.for_scheduler(&rendered.recorded())?, Some(rendered)))
+        let mut cib = rendered.recorded();
+        if self.configuration.assume.as_ref().and_then(|assume| assume.watchdog_fencing)
+            == Some(true)
+        {
+            configuration::watchdog::assume(&mut cib);
+        }
+        Ok((target.for_scheduler(&cib)?, Some(rendered)))
     }
 
     pub(crate) fn positions(&self) -> Option<Positions<'_>> {

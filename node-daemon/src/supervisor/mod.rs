@@ -29,6 +29,7 @@ use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
+use self::watchdog::ResetTimer;
 use crate::logging;
 use crate::wiring::NodeSettings;
 use crate::wiring::memory::{self, Hold};
@@ -207,6 +208,11 @@ fn run_node(mut node: NodeSettings, arguments: &RunArguments) -> io::Result<u8> 
         places.watchdog = Some(watchdog.device.clone());
         places.watchdog_timeout = watchdog.timeout;
         node.watchdog = Some(watchdog);
+        let timer = ResetTimer::of(&node);
+        if !boot_mark(&node).is_set() {
+            timer.cancel();
+        }
+        timer.enforce(&node, sbd)?;
     }
     if arguments.single_process {
         threads::run(&node, sbd.as_ref())
@@ -267,9 +273,12 @@ fn take_name() {
 }
 
 fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Places) -> ExitCode {
-    let ended = read_settings(places)
-        .map_err(io::Error::other)
-        .and_then(|node| processes::run_one(room, &node, arguments.supervisor));
+    let ended = read_settings(places).map_err(io::Error::other).and_then(|node| {
+        if let Some(sbd) = node.watchdog.as_ref().and_then(|_| Sbd::in_use(&node.ipc)) {
+            ResetTimer::of(&node).enforce(&node, &sbd)?;
+        }
+        processes::run_one(room, &node, arguments.supervisor)
+    });
     let status = match ended {
         Ok(ending) => status(ending),
         Err(error) => {

@@ -155,7 +155,7 @@ fn start(
     family: &mut Family,
     (sender, receiver): (Sender<News>, &Receiver<News>),
     taken_over: bool,
-) -> io::Result<Option<Guard>> {
+) -> io::Result<Guard> {
     let for_signals = sender.clone();
     watch_signals(move || send_news(&for_signals, News::Stop))?;
     if !taken_over {
@@ -238,7 +238,7 @@ fn watch(
     node: &NodeSettings,
     family: &mut Family,
     receiver: &Receiver<News>,
-    guard: Option<Guard>,
+    guard: Guard,
 ) -> io::Result<u8> {
     let mut stopping = false;
     let mut restarts: BTreeMap<Room, u32> = BTreeMap::new();
@@ -264,8 +264,8 @@ fn watch(
                 family.signal(room, Signal::KILL);
             }
             News::Ended(Room::Controller, Ending::Done) => {
-                if let Some(guard) = guard {
-                    guard.release();
+                if !guard.release() {
+                    return Ok(PANIC);
                 }
                 for news in deferred {
                     if let News::Ended(room, _) = news {
@@ -285,9 +285,7 @@ fn watch(
             News::Ended(Room::Messaging, _) => return Ok(DISCONNECTED),
             News::Ended(room, Ending::Fatal) => {
                 log::error!("supervisor: shutting down because {room} had a fatal failure");
-                if let Some(guard) = guard {
-                    guard.retire();
-                }
+                guard.retire();
                 return Ok(FATAL);
             }
             News::Ended(room, Ending::Panic) => {

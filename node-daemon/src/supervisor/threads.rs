@@ -12,8 +12,8 @@ use cluster_mailbox::{Ending, Room};
 use super::instance::{self, Instance};
 use super::watchdog::{self, Guard};
 use super::{
-    DISCONNECTED, News, ORDER, boot_mark, notify, patience, send_news, status, stop_envelope,
-    watch_signals,
+    DISCONNECTED, News, ORDER, PANIC, boot_mark, notify, patience, send_news, status,
+    stop_envelope, watch_signals,
 };
 use crate::logging;
 use crate::wiring::event_loop::EventLoop;
@@ -96,10 +96,10 @@ pub(super) fn run(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
         if room == Room::Controller {
             let (own, open) = (mailboxes.clone(), mailboxes.clone());
             sbd.map_or(Ok(()), |sbd| super::sbd::await_ping(sbd, node, &receiver))?;
-            guard = watchdog::guard(node, sbd, false, sender.clone(), |mailbox| {
+            guard = Some(watchdog::guard(node, sbd, false, sender.clone(), |mailbox| {
                 open.open(Room::Watchdog, mailbox);
                 Ok(own)
-            })?;
+            })?);
         }
         start_room(room, node, clock, &mailboxes, &sender)?;
     }
@@ -130,8 +130,8 @@ fn watch(
                 mailboxes.post(stop_envelope(node.id, Room::Controller));
             }
             Ok(News::Ended(Room::Controller, Ending::Done)) => {
-                if let Some(guard) = guard {
-                    guard.release();
+                if !guard.is_none_or(Guard::release) {
+                    return PANIC;
                 }
                 return stop_rest(node, mailboxes, receiver);
             }

@@ -168,6 +168,9 @@ pub fn run(
             let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
             let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_utc_offset(utc_offset());
+            let fencer = fencer.with_supervisor(
+                Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
+            );
             inside.run(
                 me,
                 clock,

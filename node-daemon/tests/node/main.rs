@@ -7,5 +7,6 @@ mod programs;
 mod remote;
 mod ring;
 mod watchdog;
+mod watchdog_command;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_node-daemon");

@@ -173,7 +173,8 @@ pub(super) fn fencing_advice() -> String {
     format!(
         "Fencing is still to be set up; without it, the cluster cannot recover from a node failure.\n\
          Put a fence device for each node into a policy file, and run `{0} apply FILE`.\n\
-         `{0} agent list` lists the agents; the manual's how-to/fencing.md has an example.",
+         `{0} agent list` lists the agents; the manual's how-to/fencing.md has an example.\n\
+         With three nodes, or two and an arbiter, `{0} watchdog on` works without a device.",
         program::name()
     )
 }

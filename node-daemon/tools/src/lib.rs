@@ -100,6 +100,8 @@ pub mod token;
 mod validity;
 mod version;
 #[doc(hidden)]
+pub mod watchdog;
+#[doc(hidden)]
 pub mod why;
 
 use std::ffi::OsString;

@@ -64,7 +64,9 @@ impl Topic {
                 Topic::Constraint
             }
             Code::DependencyCycle => Topic::Order,
-            Code::UnfenceableNode | Code::WrongFenceTarget | Code::FenceRace => Topic::Fencing,
+            Code::UnfenceableNode | Code::WrongFenceTarget | Code::FenceRace | Code::PowerLoss => {
+                Topic::Fencing
+            }
             Code::ShortTimeout => Topic::Timeout,
             Code::FormerName => Topic::Name,
             _ => return None,

@@ -21,6 +21,10 @@ pub trait Model: Debug + Send + Sync + RefUnwindSafe {
     fn resets_without_quorum(&self, node: &str) -> bool;
     /// Whether a node is fenced, and after which configured delay.
     fn fence(&self, request: &FenceRequest<'_>) -> (Answer, Delay);
+    /// Whether a node that can be fenced cannot be once it has lost power.
+    fn needs_power(&self, _request: &FenceRequest<'_>) -> bool {
+        false
+    }
 }
 
 /// A new membership of cluster nodes.

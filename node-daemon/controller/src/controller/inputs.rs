@@ -275,6 +275,16 @@ impl Controller {
     fn configure(&mut self, configuration: &Document) {
         let date = DateTime::from_epoch(self.cx.now.epoch(), self.cx.utc_offset);
         self.cx.options = Options::read(configuration, date);
+        let timeout = cluster_fence_config::watchdog_option(configuration);
+        if std::mem::replace(&mut self.has_watchdog_option, timeout.is_some()) || timeout.is_some()
+        {
+            let remotes = cluster_fence_config::remotes_with_watchdog(configuration, &self.cx.name);
+            let required =
+                remotes.into_iter().filter_map(|node| Some((node.to_owned(), timeout?.to_owned())));
+            self.cx
+                .out
+                .send(cluster_mailbox::internal::ToExecutor::RemoteWatchdogs(required.collect()));
+        }
         // A later change of the options does not take this back while the controller runs.
         self.panics_without_quorum |= self.cx.has_watchdog && self.cx.options.panic_without_quorum;
         if let Role::Starting(starting) = &mut self.role {

@@ -54,6 +54,8 @@ pub struct Controller {
     clients: Clients,
     timers: Timers<Timer>,
     panics_without_quorum: bool,
+    /// The last configuration had `fencing-watchdog-timeout`.
+    has_watchdog_option: bool,
     /// It leaves without having been led out.
     gives_up: bool,
     /// The token with which messaging will confirm that this node's tenure is closed.
@@ -76,6 +78,7 @@ impl Controller {
             timers: Timers::default(),
             early_offer: None,
             panics_without_quorum: false,
+            has_watchdog_option: false,
             gives_up: false,
             closing: None,
             older_nodes: OlderNodes::default(),

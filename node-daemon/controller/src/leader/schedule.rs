@@ -348,7 +348,7 @@ pub fn write_leader_options(cx: &mut Context) {
     let wanted = [
         (
             "have-watchdog",
-            if cx.has_watchdog { "true" } else { "false" },
+            if cx.has_watchdog || cx.options.arms_watchdogs { "true" } else { "false" },
         ),
         ("dc-version", version.as_str()),
         ("cluster-infrastructure", "corosync"),

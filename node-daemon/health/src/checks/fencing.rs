@@ -14,6 +14,10 @@ const WATCHDOG_TIMEOUT: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchd
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(failed_operations(cluster));
+    out.extend(cluster.facts.dlm_problem.iter().map(|problem| {
+        let title = "DLM cannot recover from a node failure";
+        Finding::new(Critical, Code::DlmCannotFence, "dlm", title, format!("{problem}."))
+    }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
 }
 
@@ -57,8 +61,8 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
             Critical,
             "This node's watchdog is not armed",
             format!(
-                "If it is lost, the others assume that it has reset (fencing-watchdog-timeout is {timeout}), \
-                 but neither Understudy nor sbd has a watchdog device open."
+                "fencing-watchdog-timeout is {timeout}, but neither Understudy nor sbd has a watchdog device open. \
+                 If this node is lost, only a fence device can fence it."
             ),
         ),
         _ if !is_true(cluster.option("have-watchdog")) => (
@@ -71,7 +75,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
     let finding = Finding::new(severity, Code::Watchdog, "watchdog", title, reason);
     let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
     let advice =
-        "Enable sbd or set SBD_WATCHDOG_DEV, and restart the node. Or turn watchdog fencing off";
+        "Run `watchdog on`, which arms it or names the obstacle. Or turn watchdog fencing off";
     Some(finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"]))
 }
 

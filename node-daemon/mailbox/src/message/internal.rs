@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cib_model::configuration::watchdog::Setting;
 use cluster_incident::event::Event;
 use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
@@ -57,6 +58,7 @@ messages! {
     Fencer(ToFencer),
     Messaging(ToMessaging),
     Observer(ToObserver),
+    Watchdog(ToWatchdog),
 }
 
 #[derive(Debug, Clone)]
@@ -116,6 +118,8 @@ pub enum ToExecutor {
     Progress(Stamp),
     /// The answer to the [`TenureRequest::Claim`] with this transition key.
     Decided { key: String, refusal: Option<Refusal> },
+    /// The remote nodes that need a watchdog, each with the value of `fencing-watchdog-timeout`.
+    RemoteWatchdogs(BTreeMap<String, String>),
 }
 
 #[derive(Debug, Clone)]
@@ -126,6 +130,41 @@ pub enum ToFencer {
     Tenures(Summary),
     /// Sent when the fencer starts, and on each change.
     Lease(LeaseState),
+    /// From the supervisor, which knows of no earlier [`WatchdogDuty`].
+    FeederStarted,
+    /// The answer to a [`WatchdogDuty`]: the timeout of the armed watchdog, if there is one.
+    Feeding(Option<Duration>),
+    /// From a fencer to all: its own watchdog, and those of absent nodes that cannot be relied on.
+    Watchdogs(BTreeMap<NodeId, WatchdogState>),
+}
+
+/// Whether a node's watchdog resets it when it loses quorum. Encoded by position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WatchdogState {
+    /// It does, within twice this timeout.
+    Armed(Duration),
+    /// By the node's configuration, nobody relies on it.
+    Unused,
+    Disarmed,
+    /// sbd may feed it while the node has failed.
+    FedBySbd,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum ToWatchdog {
+    /// From the fencer: sent when either starts, and on each change.
+    Duty(WatchdogDuty),
+    /// From the fencer: the node must shut down, because it has joined without the watchdog that the cluster requires.
+    ShutDown,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatchdogDuty {
+    /// The watchdog that the CIB has this node arm.
+    pub wanted: Option<Setting>,
+    pub is_relied_on: bool,
+    /// Other nodes may be waiting for the reset, and would not see a clean shutdown.
+    pub is_awaited: bool,
 }
 
 /// The lease under which a node feeds its watchdog while its quorum state is unknown.
@@ -207,7 +246,7 @@ impl ToController {
 impl ToExecutor {
     pub(super) fn may_come_from(&self, sender: Room) -> bool {
         match self {
-            Self::Execute { .. } => sender == Room::Controller,
+            Self::Execute { .. } | Self::RemoteWatchdogs(_) => sender == Room::Controller,
             Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
         }
     }

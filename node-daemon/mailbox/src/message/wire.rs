@@ -3,6 +3,7 @@
 //! A message that `Body` lacks is wrapped in its only opaque variant, [`Body::FencerPeer`], as a marker, a format
 //! version and the encoded value. No real fencer message has that marker.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_incident::exchange;
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::internal::{
     DcState, Definition, LeaseState, Message, ToAttributes, ToClients, ToController, ToExecutor,
-    ToFencer, ToMessaging, ToObserver,
+    ToFencer, ToMessaging, ToObserver, ToWatchdog, WatchdogState,
 };
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{
@@ -50,6 +51,11 @@ enum Wire {
     SchedulerStarted,
     FencerReady,
     Lease(LeaseState),
+    FeederStarted,
+    Feeding(Option<Duration>),
+    Watchdogs(BTreeMap<NodeId, WatchdogState>),
+    Watchdog(ToWatchdog),
+    RemoteWatchdogs(BTreeMap<String, String>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -113,6 +119,11 @@ impl Message {
             Message::Controller(ToController::SchedulerStarted) => Wire::SchedulerStarted,
             Message::Controller(ToController::FencerReady) => Wire::FencerReady,
             Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
+            Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
+            Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
+            Message::Fencer(ToFencer::Watchdogs(states)) => Wire::Watchdogs(states),
+            Message::Watchdog(message) => Wire::Watchdog(message),
+            Message::Executor(ToExecutor::RemoteWatchdogs(nodes)) => Wire::RemoteWatchdogs(nodes),
             Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
             Message::Messaging(ToMessaging::ListedNodes(nodes)) => Wire::ListedNodes(nodes),
             Message::Executor(ToExecutor::Progress(stamp)) => Wire::Gate(Gate::Progress(stamp)),
@@ -141,6 +152,7 @@ impl Message {
             Ok(message) if !message.is_for(receiver) => Invalid::Receiver,
             Ok(Message::Controller(message)) if !message.may_come_from(sender) => Invalid::Sender,
             Ok(Message::Executor(message)) if !message.may_come_from(sender) => Invalid::Sender,
+            Ok(Message::Watchdog(_)) if sender != Room::Fencer => Invalid::Sender,
             Ok(message) => return Some(message),
             Err(error) => error,
         };
@@ -206,6 +218,11 @@ impl Wire {
             Wire::SchedulerStarted => ToController::SchedulerStarted.into(),
             Wire::FencerReady => ToController::FencerReady.into(),
             Wire::Lease(state) => ToFencer::Lease(state).into(),
+            Wire::FeederStarted => ToFencer::FeederStarted.into(),
+            Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),
+            Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
+            Wire::RemoteWatchdogs(nodes) => ToExecutor::RemoteWatchdogs(nodes).into(),
+            Wire::Watchdog(message) => message.into(),
             Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),
             Wire::Gate(Gate::Progress(stamp)) => ToExecutor::Progress(stamp).into(),
             Wire::Gate(Gate::Decided { key, refusal }) => {

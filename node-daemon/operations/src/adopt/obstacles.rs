@@ -55,6 +55,11 @@ fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
             "enable-startup-probes is off, so running resources would be started again".into(),
         );
     }
+    if cib_model::configuration::watchdog::Setting::read(cib).is_some() {
+        found.push(
+            "Pacemaker feeds no watchdog without sbd; run `understudy watchdog off` first".into(),
+        );
+    }
     let mut timeouts = ["stonith-watchdog-timeout", "fencing-watchdog-timeout"].into_iter();
     let is_set = |text: &str| parse_interval_ms(text).ok() != Some(0);
     if timeouts.any(|name| option(cib, name).is_some_and(is_set)) {

@@ -37,6 +37,7 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::report::calls::NextPiece>(),
         entry::<crate::cibsecret::List>(),
         entry::<crate::cibsecret::Store>(),
+        entry::<crate::watchdog::inspect::Inspect>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))

@@ -16,6 +16,7 @@ pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &m
         cib.iter().flatten().flat_map(configuration).any(|it| it.attribute("type") == Some(agent))
     };
     dialect::check(node, is_used, findings);
+    super::dlm::check(cib.iter().flatten().next(), findings);
     let cib = match cib {
         Ok(Some(cib)) => cib,
         Ok(None) => return,

@@ -3,6 +3,7 @@
 //! A check only reads: it must be safe while Understudy or Pacemaker is running.
 
 mod cib;
+pub(crate) mod dlm;
 pub mod fence_devices;
 mod files;
 mod network;
@@ -27,10 +28,14 @@ pub const RELOAD: ReloadChecks = ReloadChecks { new_warnings, quorum_warnings };
 /// Runs every check: those of [`check_start`], and the one that the fencer makes once it has the CIB.
 pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     let mut findings = check_start(node, environment);
-    if let Ok(Some(cib)) = cib::read(&cib::path(node)) {
+    if let Some(cib) = stored_cib(node) {
         watchdog::check_cib(node, environment, &cib, &mut findings);
     }
     findings
+}
+
+pub(crate) fn stored_cib(node: &NodeSettings) -> Option<cib_model::Document> {
+    cib::read(&cib::path(node)).ok()?
 }
 
 /// The checks before a whole node starts.

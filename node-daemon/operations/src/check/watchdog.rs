@@ -1,18 +1,18 @@
 //! sbd and the watchdog. Opening a watchdog device arms it, so these checks only read its metadata and sysfs.
 
-use std::fs;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
-use std::time::Duration;
 
 use cib_model::Document;
+use cib_model::configuration::watchdog::Setting;
 use cluster_configuration::sbd::{Sbd, StartSync, parse_timeout};
 use cluster_configuration::{NodeSettings, WatchdogSettings};
 use cluster_ipc::Place;
-use fencing::watchdog::FeedingPlan;
-use rustix::fs::{major, minor};
+use fencing::watchdog::{FeedingPlan, WatchdogOption};
 
 use super::{Environment, Findings};
+use crate::watchdog::Host;
+use crate::watchdog::device::{Device, Unusable};
+use crate::watchdog::inspect::least_timeout;
 
 /// The variables that sbd reads.
 const SBD_VARIABLES: [&str; 12] = [
@@ -29,10 +29,6 @@ const SBD_VARIABLES: [&str; 12] = [
     "SBD_WATCHDOG_DEV",
     "SBD_WATCHDOG_TIMEOUT",
 ];
-/// The device number of `/dev/watchdog`, which is another name of `watchdog0`.
-const FIRST_WATCHDOG: (u32, u32) = (10, 130);
-/// `WDIOF_MAGICCLOSE` in a watchdog's `options`.
-const MAGIC_CLOSE: u64 = 0x100;
 
 pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &mut Findings) {
     check_host(node, environment, &Sbd::below(Path::new("/"), environment), findings);
@@ -62,6 +58,15 @@ fn check_host(node: &NodeSettings, environment: &Environment, sbd: &Sbd, finding
     }
     if let Some(watchdog) = own {
         check_own(node, &watchdog, sbd, findings);
+        check_token(node, &watchdog, findings);
+    } else if let Some(armed) = Host::new(&node.state, &node.ipc).record().settings()
+        && armed.timeout < least_timeout(node)
+    {
+        findings.warning(format!(
+            "the watchdog may reset a node for which the others or the arbiter would still wait. Run \
+             `understudy watchdog on --watchdog-timeout {}s`",
+            least_timeout(node).as_secs()
+        ));
     }
 }
 
@@ -87,8 +92,21 @@ pub(super) fn check_cib(
     findings: &mut Findings,
 ) {
     let sbd = Some(Sbd::below(Path::new("/"), environment)).filter(|sbd| guards(sbd, node));
+    let is_on =
+        WatchdogOption::parse(cluster_fence_config::watchdog_option(cib)) != WatchdogOption::Off;
+    if is_on && sbd.as_ref().is_some_and(|sbd| !sbd.resets_failed_node()) {
+        findings.warning(
+            "CIB: stonith-watchdog-timeout does not fence this node: with a disk or SBD_PACEMAKER=no, \
+             sbd may keep feeding the watchdog. Use a fence device, such as fence_sbd",
+        );
+    }
     let watchdog = sbd.map(|sbd| sbd.watchdog()).or_else(|| own_watchdog(node, environment));
     let timeout = watchdog.map(|watchdog| watchdog.timeout);
+    if let Some(wanted) = Setting::read(cib).filter(|_| timeout.is_none())
+        && let Err(error) = Host::new(&node.state, &node.ipc).check(&wanted)
+    {
+        findings.error(format!("CIB: watchdog fencing is on, but this node {error}"));
+    }
     if let Err(mismatch) = cluster_fence_config::check_watchdog(cib, &node.name, timeout) {
         findings.error(format!(
             "CIB: {mismatch}. Next step: set stonith-watchdog-timeout to twice \
@@ -185,12 +203,21 @@ fn check_unused_files(sbd: &Sbd, has_own: bool, findings: &mut Findings) {
 fn check_own(node: &NodeSettings, own: &WatchdogSettings, host: &Sbd, findings: &mut Findings) {
     let plan = FeedingPlan::new(own.timeout);
     // A node that shares its host is a test, whose device may be simulated.
-    if node.ipc == Place::Namespace
-        && let Err(error) =
-            Device::inspect(&own.device, host).and_then(|it| it.accepts(plan.device))
-    {
-        findings.error(format!("cannot use the watchdog {}: {error}", own.device.display()));
+    if node.ipc != Place::Namespace {
+        return;
     }
+    let path = own.device.display();
+    match Device::inspect(&own.device, host).and_then(|device| device.accepts(plan.device)) {
+        Ok(()) => {}
+        Err(error @ Unusable::NoWayOut) => {
+            findings.warning(format!("the watchdog {path}: {error}"))
+        }
+        Err(error) => findings.error(format!("cannot use the watchdog {path}: {error}")),
+    }
+}
+
+fn check_token(node: &NodeSettings, own: &WatchdogSettings, findings: &mut Findings) {
+    let plan = FeedingPlan::new(own.timeout);
     // The device is fed at intervals, so a stall finds part of its time used.
     let token = node.cluster().ring().timing.token;
     if node.cluster().nodes.len() > 1 && token * 12 / 10 >= plan.device {
@@ -203,83 +230,10 @@ fn check_own(node: &NodeSettings, own: &WatchdogSettings, host: &Sbd, findings: 
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-enum Unusable {
-    #[error(transparent)]
-    Io(#[from] std::io::Error),
-    #[error("it is not a watchdog device")]
-    NotAWatchdog,
-    #[error("{0} has it open")]
-    HeldBy(String),
-    #[error("its driver disarms it when the node crashes (no magic close)")]
-    NoMagicClose,
-    #[error("its driver does not accept a timeout of {0} s")]
-    Timeout(u64),
-}
-
-/// What sysfs reports of a watchdog. Older kernels report less.
-#[derive(Debug, Default)]
-struct Device {
-    options: Option<u64>,
-    min_timeout: Option<u64>,
-    max_timeout: Option<u64>,
-}
-
-impl Device {
-    /// Fails unless the path is a watchdog that no other program has open.
-    fn inspect(path: &Path, host: &Sbd) -> Result<Device, Unusable> {
-        let file = path.metadata()?;
-        let number = (major(file.rdev()), minor(file.rdev()));
-        let directory = host.path(&match number {
-            FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
-            (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
-        });
-        let class = directory.join("subsystem").read_link().unwrap_or_default();
-        let is_watchdog = number == FIRST_WATCHDOG || class.ends_with("watchdog");
-        if !file.file_type().is_char_device() || !is_watchdog {
-            return Err(Unusable::NotAWatchdog);
-        }
-        let read = |name| fs::read_to_string(directory.join(name)).unwrap_or_default();
-        if read("state").trim() != "inactive"
-            && let Some(holder) = holder(path, &host.path("/proc"))
-        {
-            return Err(Unusable::HeldBy(holder));
-        }
-        Ok(Device {
-            options: u64::from_str_radix(read("options").trim().trim_start_matches("0x"), 16).ok(),
-            min_timeout: read("min_timeout").trim().parse().ok(),
-            max_timeout: read("max_timeout").trim().parse().ok().filter(|max| *max > 0),
-        })
-    }
-
-    /// The conditions under which arming it would fail.
-    fn accepts(&self, timeout: Duration) -> Result<(), Unusable> {
-        let seconds = timeout.as_secs();
-        if self.options.is_some_and(|options| options & MAGIC_CLOSE == 0) {
-            return Err(Unusable::NoMagicClose);
-        }
-        if !(self.min_timeout.unwrap_or(1)..=self.max_timeout.unwrap_or(u64::MAX))
-            .contains(&seconds)
-        {
-            return Err(Unusable::Timeout(seconds));
-        }
-        Ok(())
-    }
-}
-
-/// The name of a process that has the device open, other than a node's supervisor.
-fn holder(device: &Path, processes: &Path) -> Option<String> {
-    let device = device.canonicalize().ok()?;
-    fs::read_dir(processes).ok()?.flatten().find_map(|process| {
-        let mut open = fs::read_dir(process.path().join("fd")).ok()?.flatten();
-        open.find(|file| file.path().read_link().is_ok_and(|target| target == device))?;
-        let name = fs::read_to_string(process.path().join("comm")).ok()?.trim().to_owned();
-        Some(name).filter(|name| name != "pacemakerd" && name != "node-daemon")
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use std::os::unix::fs::symlink;
 
     use super::*;
@@ -412,10 +366,6 @@ mod tests {
             host.expect(&[("SBD_WATCHDOG_DEV", device)], &[error], &[]);
         }
         host.expect(&[("SBD_WATCHDOG_TIMEOUT", "1500ms")], &["whole number of seconds"], &[]);
-        let four = Duration::from_secs(4);
-        Device::default().accepts(four).unwrap();
-        assert!(Device { options: Some(0x8080), ..Device::default() }.accepts(four).is_err());
-        assert!(Device { min_timeout: Some(10), ..Device::default() }.accepts(four).is_err());
     }
 
     #[test]

@@ -14,11 +14,12 @@ use super::files::{self, Found};
 /// Not a provider of its own: `pcs` rejects an agent's short name if two providers have it.
 const OCF_AGENTS: &str = "/usr/lib/ocf/fallback.d/pacemaker";
 const OCF_LINKS: &str = "/usr/lib/ocf/resource.d/pacemaker";
-const OCF: [(&str, &[u8]); 6] = [
+const OCF: [(&str, &[u8]); 7] = [
     ("Dummy", include_bytes!("../../../../lrm/agents/resource.d/understudy/Dummy")),
     ("Stateful", include_bytes!("../../../../lrm/agents/resource.d/understudy/Stateful")),
     ("HealthCPU", include_bytes!("../../../agents/HealthCPU")),
     ("attribute", include_bytes!("../../../agents/attribute")),
+    ("controld", include_bytes!("../../../agents/controld")),
     ("ping", include_bytes!("../../../agents/ping")),
     ("remote", include_bytes!("../../../agents/remote")),
 ];

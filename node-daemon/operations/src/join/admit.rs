@@ -84,7 +84,13 @@ pub(crate) enum Error {
 pub(crate) fn admit(session: &mut Session<'_>, here: &Here) -> Result<String, Error> {
     let settings = ring::files::settings(here)?;
     let links: Vec<IpAddr> = settings.cluster().local_node().addresses.values().copied().collect();
-    session.channel.send(&Welcome { release: RELEASE.to_owned(), links: links.clone() })?;
+    let stored = crate::check::stored_cib(&settings);
+    let watchdog = stored.as_ref().and_then(cib_model::configuration::watchdog::Setting::read);
+    session.channel.send(&Welcome {
+        release: RELEASE.to_owned(),
+        links: links.clone(),
+        watchdog,
+    })?;
     let application: Application = session.channel.receive(PROMPT)?;
     let name = host::name(&application.name)?;
     check_addresses(&application.addresses, &links)?;

@@ -19,6 +19,9 @@ pub(super) struct Welcome {
     pub release: String,
     /// The member's address on each link.
     pub links: Vec<IpAddr>,
+    /// The watchdog that every node arms.
+    #[serde(default)]
+    pub watchdog: Option<cib_model::configuration::watchdog::Setting>,
 }
 
 /// From the new node.

@@ -9,6 +9,7 @@ pub(crate) mod messages;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
+use cib_model::configuration::watchdog::Setting;
 use cluster_client::control::Control;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::edit::{Document, Edit};
@@ -148,9 +149,11 @@ pub(crate) fn resolve(host: &str) -> impl Iterator<Item = IpAddr> {
 
 /// The part of the exchange that changes nothing on this host.
 fn apply(host: &Host, channel: &mut Channel) -> Result<Offer, Error> {
-    let Welcome { release, links } = channel.receive(PROMPT)?;
+    let Welcome { release, links, watchdog } = channel.receive(PROMPT)?;
     let application = if are_compatible(&release, RELEASE) {
-        own_addresses(host, &links)
+        watchdog
+            .map_or(Ok(()), |wanted| check_watchdog(host, &wanted))
+            .and_then(|()| own_addresses(host, &links))
             .map(|addresses| Application { name: host.node.clone(), addresses })
             .map_err(Error::Host)
     } else {
@@ -159,6 +162,18 @@ fn apply(host: &Host, channel: &mut Channel) -> Result<Offer, Error> {
     let application = application.inspect_err(|error| channel.refuse(error))?;
     channel.send(&application)?;
     Ok(channel.receive(SLOW)?)
+}
+
+fn check_watchdog(host: &Host, wanted: &Setting) -> Result<(), setup::Error> {
+    let place = host
+        .ipc_directory
+        .clone()
+        .map_or(cluster_ipc::Place::Namespace, cluster_ipc::Place::Directory);
+    crate::watchdog::Host::new(&host.state, &place).check(wanted).map_err(|error| {
+        setup::Error::Preflight(vec![format!(
+            "the cluster uses watchdog fencing, but this host {error}"
+        )])
+    })
 }
 
 fn own_addresses(host: &Host, links: &[IpAddr]) -> Result<Vec<IpAddr>, setup::Error> {
@@ -244,6 +259,7 @@ fn finish(
     Ok(Outcome {
         node: Node::new(&settings, true),
         votes: Control::at(&host.state).status().ok().and_then(|report| report.quorum),
-        has_fence_device: status.resources().iter().any(|it| it.agent.starts_with("stonith:")),
+        has_fence_device: Setting::read(status.cib()).is_some()
+            || status.resources().iter().any(|it| it.agent.starts_with("stonith:")),
     })
 }

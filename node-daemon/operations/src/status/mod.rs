@@ -115,6 +115,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.environment.votes = crate::votes::of_report(&report);
     facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(options.config, &report);
+    facts.dlm_problem = crate::check::dlm::running_without_library();
     facts.tolerance = report.tolerance();
     facts.late_tokens = late_tokens(options.state, &report);
     // With ACLs, only the owner may read the result.
@@ -127,7 +128,8 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
         let pid = supervisor.as_ref().ok().copied();
         facts.watchdog = probe(supervisor.and_then(processes::watchdog));
         let armed = pid.zip(facts.watchdog.known());
-        let timeout = armed.and_then(|(pid, watchdog)| processes::watchdog_timeout(pid, watchdog));
+        let timeout = armed
+            .and_then(|(pid, watchdog)| processes::watchdog_timeout(options.state, pid, watchdog));
         facts.least_watchdog_wait = timeout.map(fencing::watchdog::least_wait);
     }
     facts

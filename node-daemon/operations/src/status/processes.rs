@@ -71,20 +71,30 @@ pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
 }
 
 /// The timeout with which that watchdog was configured.
-pub(crate) fn watchdog_timeout(supervisor: u32, watchdog: &Watchdog) -> Option<Duration> {
+pub(crate) fn watchdog_timeout(
+    state: &Path,
+    supervisor: u32,
+    watchdog: &Watchdog,
+) -> Option<Duration> {
     match watchdog {
         Watchdog::Unused => None,
         Watchdog::Sbd(_) => Some(Sbd::in_use(&Place::from_environment())?.watchdog().timeout),
-        Watchdog::Own(_) => {
-            let value = |file, name| {
-                let text = fs::read_to_string(in_proc(supervisor, file)).ok()?;
-                text.split(['\0', '=']).skip_while(|word| *word != name).nth(1).map(str::to_owned)
-            };
-            let given = value("cmdline", "--watchdog-timeout")
-                .or_else(|| value("environ", "SBD_WATCHDOG_TIMEOUT"));
-            parse_timeout(&given.unwrap_or_default()).ok()
-        }
+        Watchdog::Own(_) => fixed_watchdog_timeout(supervisor).or_else(|| {
+            let host = crate::watchdog::Host::new(state, &Place::from_environment());
+            Some(host.record().settings()?.timeout)
+        }),
     }
+}
+
+/// The timeout of the watchdog that the supervisor's arguments or variables name.
+pub(crate) fn fixed_watchdog_timeout(supervisor: u32) -> Option<Duration> {
+    let value = |file, name| {
+        let text = fs::read_to_string(in_proc(supervisor, file)).ok()?;
+        text.split(['\0', '=']).skip_while(|word| *word != name).nth(1).map(str::to_owned)
+    };
+    let given = |option, variable| value("cmdline", option).or_else(|| value("environ", variable));
+    given("--watchdog", "SBD_WATCHDOG_DEV").filter(|device| !device.is_empty())?;
+    parse_timeout(&given("--watchdog-timeout", "SBD_WATCHDOG_TIMEOUT").unwrap_or_default()).ok()
 }
 
 fn open_watchdog(pid: u32) -> io::Result<Option<String>> {

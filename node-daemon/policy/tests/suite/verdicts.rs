@@ -166,6 +166,13 @@ fn fencing_mistakes_are_findings() {
         (&[TWO, POWER, ALL, "resource.power.params.pcmk_delay_max = '9s'"], &[]),
         (&[TWO, POWER, ALL, "assume.quorum-device = 'lms'"], &[]),
         (&[THREE, WATCHDOG], &[]),
+        (&[THREE, POWER, NOT_B, &board("b", "one")], &["power-loss"]),
+        (&[THREE, POWER, ALL, &board("b", "one"), &level(1, "'ipmi-b'")], &["power-loss"]),
+        (
+            &[THREE, POWER, ALL, &board("b", "one"), &level(1, "'ipmi-b'"), &level(2, "'power'")],
+            &[],
+        ),
+        (&[THREE, &board("b", "one"), "assume.watchdog-fencing = true"], &[]),
         (
             &[THREE, POWER, ALL, &level(1, "'powre'")],
             &["unfenceable-node", "invalid-fencing-level"],

@@ -93,7 +93,6 @@ impl Machine {
             match duty {
                 Duty::Arm => self.device.open(self.now),
                 Duty::Feed => self.device.feed(self.now),
-                Duty::Disarm => unreachable!("nobody stops"),
                 Duty::Ask(round) => {
                     for room in VITAL {
                         let heard = self.now + self.up_to(self.timeout / 100);

@@ -5,9 +5,13 @@
 //! timeout. Keepalives stop if the node hangs, its subsystems exit, it requests self-fencing, or it has lost the peers
 //! that rely on its reset. [`fencing::watchdog::FeedingPlan`] calculates the time from then until the reset.
 
+mod beside_sbd;
 #[cfg(test)]
 mod chain;
+mod keeper;
 mod vigil;
+
+pub(super) use beside_sbd::ResetTimer;
 
 use std::io;
 use std::sync::Arc;
@@ -16,34 +20,33 @@ use std::thread;
 use std::time::Duration;
 
 use cluster_configuration::sbd::Sbd;
-use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, NodeId, Room, Target};
+use cluster_mailbox::internal::{Message, ToFencer, ToWatchdog, WatchdogDuty};
+use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
 use cluster_transport::Mailbox;
-use fencing::watchdog::{FeederInput, FeedingPlan, HardwareWatchdog, Watchdog, WatchdogError};
 use rustix::time::{ClockId, clock_gettime};
 
-use self::vigil::{Duty, VITAL, Vigil};
+use self::keeper::Keeper;
 use super::{News, boot_mark, send_news};
 use crate::wiring::{Inbox, Mail, NodeSettings, Outbox};
-
-/// A machine that slept for longer may have been given up.
-const NAP: Duration = Duration::from_secs(1);
 
 /// The thread that feeds the watchdog. One that is dropped has fed it for the last time.
 pub(super) struct Guard {
     me: NodeId,
     mark: BootMark,
     mailbox: Mailbox,
-    thread: Option<thread::JoinHandle<()>>,
+    /// Returns whether the host may keep running.
+    thread: Option<thread::JoinHandle<bool>>,
 }
 
 impl Guard {
-    /// Disarms the watchdog, so that the node can stop without a reset.
-    pub(super) fn release(mut self) {
+    /// Disarms the watchdog, so that the node can stop without a reset. False if other nodes may be waiting for one.
+    pub(super) fn release(mut self) -> bool {
         let room = Room::Watchdog;
         let from = Address { node: self.me, room };
         let stop = Envelope { from, to: Target::Here(room), body: Body::Stop };
-        self.end(Mail::Envelope(Box::new(stop)));
+        self.end(Mail::Envelope(Box::new(stop)))
     }
 
     /// The node ends for good: the machine need not be reset where nothing was started.
@@ -53,146 +56,126 @@ impl Guard {
         }
     }
 
-    fn end(&mut self, word: Mail) {
-        self.mailbox.put(word);
-        if let Some(thread) = self.thread.take()
-            && thread.join().is_err()
-        {
-            log::error!("watchdog: the keepalive thread panicked");
-        }
+    fn end(&mut self, mail: Mail) -> bool {
+        self.mailbox.put(mail);
+        self.thread.take().is_none_or(|thread| thread.join().unwrap_or(true))
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if self.thread.is_some() {
-            log::error!(
-                "watchdog: keepalives stopped while the watchdog is armed; it will reset this host"
-            );
-            self.end(Mail::Detach(Room::Messaging));
-        }
+        self.end(Mail::Detach(Room::Messaging));
     }
 }
 
-/// Arms the watchdog of a node, if it has one, and feeds it from then on. `connect` says where the
-/// subsystems are asked, and makes their answers come into the mailbox. Where services may run already,
-/// because subsystems were `taken_over` or their predecessors did not stop in order, the watchdog is not
-/// touched before all are well; where sbd runs it is not touched at all, for sbd feeds it. The node has to be
-/// taken down when `news` say that the watchdog wants it.
+/// Starts the watchdog thread. `connect` returns the way to the subsystems, and has their messages put into the mailbox.
+///
+/// A watchdog that the host's settings name is armed at once, unless resources may already be running because the
+/// subsystems were `taken_over` or did not stop cleanly. Where sbd runs, sbd feeds it.
 ///
 /// # Errors
-/// [`io::ErrorKind::Unsupported`] if the device cannot be used; then it is not armed.
+/// [`io::ErrorKind::Unsupported`] if that device cannot be used; then it is not armed.
 pub(super) fn guard(
     node: &NodeSettings,
     sbd: Option<&Sbd>,
     taken_over: bool,
     news: Sender<News>,
     connect: impl FnOnce(Mailbox) -> io::Result<Arc<dyn Outbox>>,
-) -> io::Result<Option<Guard>> {
-    if let Some(sbd) = sbd {
-        return super::sbd::watch_quorum(sbd, node, news, connect).map(|()| None);
-    }
-    let Some(settings) = node.watchdog.clone() else { return Ok(None) };
+) -> io::Result<Guard> {
     let (mailbox, inbox) = Mailbox::new(None);
     let outbox = connect(mailbox.clone())?;
+    let link = Link { me: node.id, inbox, outbox, news, is_awaited: false };
     let mark = boot_mark(node);
-    let arm = move || {
-        let device = FeedingPlan::new(settings.timeout).device;
-        let watchdog = HardwareWatchdog::arm(&settings.device, device)?;
-        let (path, time) = (settings.device.display(), settings.timeout.as_secs());
-        log::info!(
-            "watchdog: {path} is armed with a device timeout of {}s; a failed host is reset within twice the watchdog timeout of {time}s",
-            device.as_secs()
-        );
-        Ok(watchdog)
-    };
-    let unusable = |error: WatchdogError| io::Error::new(io::ErrorKind::Unsupported, error);
-    let armed = if taken_over || mark.is_set() { None } else { Some(arm().map_err(unusable)?) };
-    let timeout = node.watchdog.as_ref().map_or(Duration::ZERO, |watchdog| watchdog.timeout);
-    let keeper = Keeper { me: node.id, timeout, armed, arm, outbox };
-    begin(keeper, mark, news, (mailbox, inbox)).map(Some)
+    if let Some(sbd) = sbd {
+        let watcher = beside_sbd::Watcher::new(sbd, node);
+        return spawn(link, mailbox, mark, |link| watcher.run(link));
+    }
+    let mut keeper =
+        Keeper::new(Host::new(&node.state, &node.ipc), fencing::watchdog::HardwareWatchdog::arm);
+    if let Some(fixed) = &node.watchdog {
+        let started = keeper.fix(fixed.clone(), taken_over || mark.is_set());
+        started.map_err(|error| io::Error::new(io::ErrorKind::Unsupported, error))?;
+    }
+    spawn(link, mailbox, mark, |link| keeper.run(link))
 }
 
-fn begin<W: Watchdog + Send + 'static>(
-    keeper: Keeper<W, impl Fn() -> Result<W, WatchdogError> + Send + 'static>,
+/// An error of `run` is a reason to self-fence.
+fn spawn<E: std::fmt::Display>(
+    mut link: Link,
+    mailbox: Mailbox,
     mark: BootMark,
-    news: Sender<News>,
-    (mailbox, inbox): (Mailbox, Inbox),
+    run: impl FnOnce(&mut Link) -> Result<(), E> + Send + 'static,
 ) -> io::Result<Guard> {
-    let me = keeper.me;
+    let me = link.me;
     let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
-        if let Err(error) = lrm::driver::run_first() {
-            log::warn!(
-                "watchdog: failed to raise the scheduling priority of the keepalive thread: {error}"
-            );
-        }
-        if let Err(error) = keeper.keep(&inbox) {
-            log::error!("watchdog: keepalives failed: {error}; requesting self-fencing");
-            send_news(&news, News::Ended(Room::Watchdog, Ending::Panic));
-        }
+        link.notify(ToFencer::FeederStarted);
+        let result = run(&mut link).inspect_err(|error| {
+            log::error!("watchdog: {error}; self-fencing");
+            send_news(&link.news, News::Ended(Room::Watchdog, Ending::Panic));
+        });
+        result.is_ok() && !link.is_awaited
     })?;
     Ok(Guard { me, mark, mailbox, thread: Some(thread) })
 }
 
-/// What the thread of a [`Guard`] works with.
-struct Keeper<W, A> {
+/// The thread's connection to the rest of the node.
+struct Link {
     me: NodeId,
-    timeout: Duration,
-    /// None where the device is not to be touched yet.
-    armed: Option<W>,
-    arm: A,
+    inbox: Inbox,
     outbox: Arc<dyn Outbox>,
+    news: Sender<News>,
+    /// From the last [`WatchdogDuty`].
+    is_awaited: bool,
 }
 
-impl<W: Watchdog, A: Fn() -> Result<W, WatchdogError>> Keeper<W, A> {
-    /// Feeds the watchdog until told otherwise.
-    fn keep(self, inbox: &Inbox) -> Result<(), WatchdogError> {
-        let Keeper { me, timeout, mut armed, arm, outbox } = self;
-        let own = Address { node: me, room: Room::Watchdog };
-        let mut vigil = match armed {
-            Some(_) => Vigil::new(now(), timeout),
-            None => Vigil::resumed(now(), timeout),
+enum Input {
+    Duty(WatchdogDuty),
+    /// Any other message of a local subsystem.
+    Message(Room, Body),
+    /// The node has shut down cleanly.
+    Release,
+    /// The thread must exit without preventing a reset.
+    Abandon,
+}
+
+impl Link {
+    fn send(&self, to: Room, body: Body) {
+        let from = Address { node: self.me, room: Room::Watchdog };
+        self.outbox.post(Envelope { from, to: Target::Here(to), body });
+    }
+
+    fn notify(&self, message: ToFencer) {
+        if let Some(body) = Message::from(message).into_body() {
+            self.send(Room::Fencer, body);
+        }
+    }
+
+    fn receive(&mut self, until: Duration) -> Option<Input> {
+        let envelope = match self.inbox.wait_for(until.saturating_sub(now())) {
+            Ok(Some(Mail::Envelope(envelope))) => *envelope,
+            Ok(Some(Mail::Sealed(sealed))) => sealed.open().ok()?,
+            Ok(Some(Mail::Detach(_))) | Err(_) => return Some(Input::Abandon),
+            Ok(Some(Mail::Attach(_)) | None) => return None,
         };
-        let mut awake_until = Some(time_asleep() + NAP);
-        let mut duties = Vec::new();
-        loop {
-            if awake_until.is_some_and(|limit| time_asleep() > limit) {
-                awake_until = None;
+        let sender = Some(envelope.from).filter(|from| from.node == self.me)?.room;
+        match Message::from_body(sender, Room::Watchdog, envelope.body)? {
+            Message::Plain(Body::Stop) if sender == Room::Watchdog && self.is_awaited => {
                 log::error!(
-                    "watchdog: this host was suspended and may have been declared dead; stopping keepalives to self-fence"
+                    "watchdog: this node has shut down while cut off from nodes that may be waiting for its reset"
                 );
-                vigil.tell(now(), FeederInput::MustReset, &mut duties);
+                Some(Input::Abandon)
             }
-            vigil.tick(now(), &mut duties);
-            for duty in duties.drain(..) {
-                match duty {
-                    Duty::Arm => armed = Some(arm()?),
-                    Duty::Feed => armed.as_mut().map_or(Ok(()), Watchdog::feed)?,
-                    Duty::Disarm => return armed.map_or_else(&arm, Ok)?.disarm(),
-                    Duty::Ask(round) => {
-                        for room in VITAL {
-                            let body = HealthQuestion { round }.into();
-                            outbox.post(Envelope { from: own, to: Target::Here(room), body });
-                        }
-                    }
-                }
+            Message::Plain(Body::Stop) if sender == Room::Watchdog => Some(Input::Release),
+            Message::Plain(body) => Some(Input::Message(sender, body)),
+            Message::Watchdog(ToWatchdog::Duty(duty)) => {
+                self.is_awaited = duty.is_awaited;
+                Some(Input::Duty(duty))
             }
-            match inbox.wait_for(vigil.poll_timeout().saturating_sub(now())) {
-                Ok(Some(Mail::Envelope(envelope))) => match envelope.body {
-                    Body::HealthAnswer(answer) if envelope.from.node == me => {
-                        vigil.answered(now(), envelope.from.room, answer, &mut duties);
-                    }
-                    Body::Stop if envelope.from == own => {
-                        vigil.tell(now(), FeederInput::Stop, &mut duties);
-                        if duties.is_empty() {
-                            return Ok(()); // it must not be disarmed
-                        }
-                    }
-                    _ => {}
-                },
-                Ok(Some(Mail::Detach(_))) | Err(_) => return Ok(()),
-                Ok(Some(Mail::Sealed(_) | Mail::Attach(_)) | None) => {}
+            Message::Watchdog(ToWatchdog::ShutDown) => {
+                send_news(&self.news, News::Stop);
+                None
             }
+            _ => None,
         }
     }
 }
@@ -221,7 +204,9 @@ mod tests {
     use std::time::Instant;
 
     use super::*;
+    use cluster_configuration::WatchdogSettings;
     use cluster_mailbox::HealthAnswer;
+    use fencing::watchdog::{Watchdog, WatchdogError};
 
     /// A device that notes what is done to it.
     #[derive(Clone, Default)]
@@ -278,17 +263,17 @@ mod tests {
             mark.set();
         }
         let own = noted.clone();
-        let keeper = Keeper {
-            me: NodeId::new(1).unwrap(),
-            timeout: Duration::from_secs(1),
-            armed: is_armed.then(|| noted.clone()),
-            arm: move || {
-                own.add('a');
-                Ok(own.clone())
-            },
-            outbox: Arc::new(Well(mailbox.clone())),
-        };
-        let guard = begin(keeper, mark, channel().0, (mailbox.clone(), inbox)).unwrap();
+        let host = Host::new(state.path(), &cluster_ipc::Place::Directory(state.path().into()));
+        let mut keeper = Keeper::new(host, move |_: &std::path::Path, _| {
+            own.add('a');
+            Ok(own.clone())
+        });
+        let settings =
+            WatchdogSettings { device: "unused".into(), timeout: Duration::from_secs(1) };
+        keeper.fix(settings, !is_armed).unwrap();
+        let (me, outbox) = (NodeId::new(1).unwrap(), Arc::new(Well(mailbox.clone())));
+        let link = Link { me, inbox, outbox, news: channel().0, is_awaited: false };
+        let guard = spawn(link, mailbox.clone(), mark, |link| keeper.run(link)).unwrap();
         let end = Instant::now() + Duration::from_secs(20);
         while !noted.text().ends_with("ff") {
             assert!(Instant::now() < end, "{}", noted.text());
@@ -325,6 +310,21 @@ mod tests {
         assert!(resumed.noted.text().starts_with("aff"), "{}", resumed.noted.text());
         resumed.guard.release();
         assert!(resumed.noted.text().ends_with('V'));
+    }
+
+    #[test]
+    fn a_shutdown_that_the_other_nodes_cannot_see_does_not_disarm() {
+        let Guarded { guard, noted, mailbox, _state } = guarded(true, true);
+        let duty = WatchdogDuty { wanted: None, is_relied_on: true, is_awaited: true };
+        let body = Message::from(ToWatchdog::Duty(duty)).into_body().unwrap();
+        let from = Address { node: NodeId::new(1).unwrap(), room: Room::Fencer };
+        mailbox.put(Mail::Envelope(Box::new(Envelope {
+            from,
+            to: Target::Here(Room::Watchdog),
+            body,
+        })));
+        assert!(!guard.release());
+        assert!(!noted.text().contains('V'));
     }
 
     #[test]

@@ -18,7 +18,6 @@ pub(super) enum Duty {
     /// Open the device, which feeds it.
     Arm,
     Feed,
-    Disarm,
 }
 
 /// See the [module](self).
@@ -110,11 +109,9 @@ impl Vigil {
     }
 
     fn carry_out(&mut self, output: Option<FeederOutput>, duties: &mut Vec<Duty>) {
-        duties.extend(output.map(|output| match output {
-            FeederOutput::Feed if self.arm_by.take().is_some() => Duty::Arm,
-            FeederOutput::Feed => Duty::Feed,
-            FeederOutput::Disarm => Duty::Disarm,
-        }));
+        if output == Some(FeederOutput::Feed) {
+            duties.push(if self.arm_by.take().is_some() { Duty::Arm } else { Duty::Feed });
+        }
     }
 
     pub fn poll_timeout(&self) -> Duration {

@@ -107,6 +107,8 @@ pub struct Clients {
     proxies: BTreeMap<u64, SessionId>,
     answers: VecDeque<RelayAnswer>,
     sbd: sbd::Handshake,
+    /// The names of the cluster nodes, including removed ones.
+    names: BTreeMap<NodeId, String>,
 }
 
 impl Clients {
@@ -130,6 +132,7 @@ impl Clients {
             proxies: BTreeMap::new(),
             answers: VecDeque::new(),
             sbd: sbd::Handshake::default(),
+            names: BTreeMap::new(),
         }
     }
 
@@ -263,7 +266,10 @@ impl Clients {
                 self.proxied(now, word, out);
             }
             Body::Stop => self.stop(now, out),
-            Body::Membership(_) | Body::GroupView(_) => {}
+            Body::Membership(ring) => {
+                self.names.extend(ring.configured.into_iter().map(|node| (node.id, node.name)));
+            }
+            Body::GroupView(_) => {}
             other => log::debug!("ipc: ignoring message {other:?}"),
         }
         self.fail_unanswerable(now, out);

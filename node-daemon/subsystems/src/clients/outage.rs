@@ -51,7 +51,9 @@ impl Clients {
     fn fail(&mut self, now: Now, token: u64, out: &mut Outputs) {
         let Some(pending) = self.pending.get(&token) else { return };
         let server = pending.kind.server();
-        if let Some(session) = self.sessions.get(&pending.session) {
+        // A ping of the supervisor has an answer for this case, and sbd sends them throughout the start.
+        let is_ping = matches!(pending.kind, Kind::Supervisor(_));
+        if let Some(session) = self.sessions.get(&pending.session).filter(|_| !is_ping) {
             log::warn!(
                 "ipc: request from client {} failed: subsystem {server} is not running",
                 session.name()

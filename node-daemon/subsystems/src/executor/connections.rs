@@ -90,6 +90,8 @@ pub(super) struct Connections {
     core: Executor,
     table: BTreeMap<String, Connection>,
     told: VecDeque<Told>,
+    /// The nodes that need a watchdog, each with `fencing-watchdog-timeout`.
+    watchdogs: BTreeMap<String, String>,
 }
 
 fn queue() -> Executor {
@@ -105,7 +107,22 @@ pub(super) fn is_connection(agent: &AgentSpec) -> bool {
 
 impl Connections {
     pub fn new(links: Box<dyn Links + Send>) -> Connections {
-        Connections { links, core: queue(), table: BTreeMap::new(), told: VecDeque::new() }
+        Connections {
+            links,
+            core: queue(),
+            table: BTreeMap::new(),
+            told: VecDeque::new(),
+            watchdogs: BTreeMap::new(),
+        }
+    }
+
+    pub fn require_watchdogs(&mut self, now: Now, nodes: BTreeMap<String, String>) {
+        for (node, timeout) in &nodes {
+            if self.is_open(node) && self.watchdogs.get(node) != Some(timeout) {
+                self.links.check_watchdog(now, node, timeout);
+            }
+        }
+        self.watchdogs = nodes;
     }
 
     /// Closes all connections to Pacemaker Remote nodes and drops their state.
@@ -353,6 +370,9 @@ impl Connections {
             (LinkEvent::Opened { uptime, start_state }, Phase::Opening(opening)) => {
                 let (run, moved) = (opening.run, opening.moved);
                 connection.phase = Phase::Open { asked: Vec::new(), given_away: false };
+                if let Some(timeout) = self.watchdogs.get(&node) {
+                    self.links.check_watchdog(now, &node, timeout);
+                }
                 let uptime_s = uptime.map(|uptime| uptime.as_secs());
                 let news = RemoteNews::Connected { moved, uptime_s, start_state };
                 self.told.push_back(Told::News(node, news));

@@ -100,6 +100,10 @@ impl Conversation {
         }
     }
 
+    pub fn check_watchdog(&mut self, timeout: &str) {
+        self.say(Command::CheckWatchdog(Some(timeout.to_owned())), Asked::Nothing);
+    }
+
     fn execute(&mut self, agent: Arc<AgentSpec>, request: Box<Request>, again: bool) {
         let id = request.resource.clone();
         let known = self.agents.insert(id.clone(), agent.clone());

@@ -107,6 +107,10 @@ pub trait Links {
     /// Handles a command. Commands other than [`LinkOrder::Open`] are ignored unless the connection is open.
     fn order(&mut self, now: Now, node: &str, order: LinkOrder);
 
+    /// Has a connected node check its watchdog against `fencing-watchdog-timeout`. Its daemon exits if it has none.
+    #[doc(hidden)]
+    fn check_watchdog(&mut self, _now: Now, _node: &str, _timeout: &str) {}
+
     /// The next event, with the name of its remote node.
     fn poll_event(&mut self) -> Option<(String, LinkEvent)>;
 

@@ -162,6 +162,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 let terms = terms.unwrap_or(Terms::STRICTEST);
                 self.admit(now, Asked { place, request, terms }, out);
             }
+            ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
             ToExecutor::Progress(stamp) => {
                 self.gate.progress(stamp);
             }

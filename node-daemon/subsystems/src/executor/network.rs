@@ -238,6 +238,13 @@ impl Links for NetworkLinks {
         }
     }
 
+    fn check_watchdog(&mut self, now: Now, node: &str, timeout: &str) {
+        self.now = now.elapsed;
+        let Some(link) = self.links.get_mut(node) else { return };
+        link.conversation.check_watchdog(timeout);
+        self.progress(node);
+    }
+
     fn poll_event(&mut self) -> Option<(String, LinkEvent)> {
         self.events.pop_front()
     }

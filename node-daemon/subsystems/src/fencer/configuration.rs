@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cib_model::configuration::watchdog::Setting;
 use cib_model::{DateTime, Document};
 use cluster_mailbox::{CibUpdate, Scope};
 use fencing::fencer::Configuration;
@@ -64,7 +65,9 @@ impl WatchdogCheck {
     /// # Errors
     /// When it enables watchdog fencing although this node has no watchdog, or sets too short a timeout.
     pub fn judge(&self, before: &Document, after: &Document) -> Result<(), WatchdogMismatch> {
-        if watchdog_option(after) == watchdog_option(before) {
+        if watchdog_option(after) == watchdog_option(before)
+            && Setting::read(after) == Setting::read(before)
+        {
             return Ok(());
         }
         cluster_fence_config::check_watchdog(after, &self.node, self.own)

@@ -11,9 +11,7 @@ use fencing::outcome::{ExecutionStatus, Outcome};
 
 pub(super) fn requested(client: &str, task: &FencingTask, out: &mut Outputs) {
     let target = match task {
-        FencingTask::Fence { target, action, by_id: false, .. } if *action != FenceVerb::On => {
-            target.clone()
-        }
+        FencingTask::Fence { target, action, .. } if *action != FenceVerb::On => target.clone(),
         FencingTask::Confirm { target } => target.clone(),
         _ => return,
     };

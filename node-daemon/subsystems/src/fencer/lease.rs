@@ -32,9 +32,9 @@ impl Lease {
             .extend(state.others.iter().map(|(node, rest)| (*node, now.saturating_add(*rest))));
     }
 
-    /// When nodes that have left the membership have been reset.
-    pub fn resets(&self, timeouts: Timeouts) -> impl Iterator<Item = (Option<NodeId>, Duration)> {
-        let wait = least_wait(timeouts.own);
+    /// When nodes that have left the membership have been reset by a watchdog with this timeout.
+    pub fn resets(&self, timeout: Duration) -> impl Iterator<Item = (Option<NodeId>, Duration)> {
+        let wait = least_wait(timeout);
         self.others_expire.iter().map(move |(node, end)| (*node, end.saturating_add(wait)))
     }
 

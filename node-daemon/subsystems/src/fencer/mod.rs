@@ -6,6 +6,9 @@ mod boot_mark;
 pub mod configuration;
 mod events;
 mod lease;
+mod lock_manager;
+mod own_watchdog;
+mod peer_watchdogs;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -19,25 +22,28 @@ pub use configuration::{WatchdogCheck, concerns_watchdog};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cib_model::configuration::watchdog::Setting;
 use cib_model::{DateTime, Document};
 use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::executor::CallId;
-use fencing::fencer::{Configuration, Fencer, Input, Notification, Output, Request, Response};
+use fencing::fencer::{Fencer, Input, Notification, Output, Request, Response};
 use fencing::history::Record;
 use fencing::name::{DeviceId, NodeName, OperationId};
 use fencing::outcome::Outcome;
 use fencing::process::Finished;
-use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
-use self::lease::{Lease, Timeouts};
+use self::lease::Lease;
+use self::lock_manager::LockManager;
+use self::own_watchdog::{OwnWatchdog, Quorum};
+use self::peer_watchdogs::PeerWatchdogs;
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
 use cluster_mailbox::internal::{Message, ToController, ToFencer};
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
-    FenceDevice, FenceRequest, FencerEvent, FencerNotice, Interest, Membership, NodeId, Now,
+    FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
     Outputs, RemoteState, Room, Scope, Subsystem,
 };
 
@@ -60,6 +66,7 @@ struct Call {
 #[doc(alias = "stonith")]
 #[doc(alias = "FencerSubsystem")]
 pub struct FencerRoom<A> {
+    me: NodeId,
     name: String,
     fencer: Fencer,
     agents: A,
@@ -76,8 +83,9 @@ pub struct FencerRoom<A> {
     rules_change: Option<Duration>,
     /// The machine's time zone, in seconds east of UTC, for rules.
     utc_offset: i32,
-    /// After this the watchdog of this machine resets it.
-    own_watchdog: Option<Duration>,
+    watchdog: OwnWatchdog,
+    peers: PeerWatchdogs,
+    lock_manager: LockManager,
     quorum: Quorum,
     lease: Lease,
     /// Whether services were started here, also by an earlier process.
@@ -89,21 +97,6 @@ pub struct FencerRoom<A> {
     is_configured: bool,
     /// The controller has been notified that this fencer can fence.
     is_announced: bool,
-    /// What was last said of a watchdog time that does not fit.
-    complaint: Option<String>,
-}
-
-/// Whether this node is among those that may act.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Quorum {
-    /// It never was, and began on a node where nothing had been started.
-    Never,
-    /// This node is among those that may act.
-    Held,
-    /// It was, and a new membership is forming.
-    Unknown,
-    /// It was, and now is not: the others may already count on its end.
-    Lost,
 }
 
 /// How the configuration here stands to that of the CIB.
@@ -135,6 +128,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     pub fn new(me: NodeId, name: &str, agents: A, seed: u64) -> Result<FencerRoom<A>, String> {
         let local = NodeName::new(name).map_err(|error| error.to_string())?;
         Ok(FencerRoom {
+            me,
             name: name.to_owned(),
             fencer: Fencer::new(local, format!("fencer.{name}"), seed),
             agents,
@@ -148,7 +142,9 @@ impl<A: FenceAgents> FencerRoom<A> {
             paced: Duration::ZERO,
             rules_change: None,
             utc_offset: 0,
-            own_watchdog: None,
+            watchdog: OwnWatchdog::default(),
+            peers: PeerWatchdogs::default(),
+            lock_manager: LockManager::default(),
             quorum: Quorum::Never,
             mark: None,
             quorum_is_shared: false,
@@ -156,14 +152,13 @@ impl<A: FenceAgents> FencerRoom<A> {
             is_configured: false,
             is_announced: false,
             lease: Lease::default(),
-            complaint: None,
         })
     }
 
     /// Sets the timeout of this node's watchdog; `None` if it has no watchdog.
     #[must_use]
     pub fn with_watchdog(mut self, timeout: Option<Duration>) -> Self {
-        self.own_watchdog = timeout;
+        self.watchdog.fixed = timeout;
         self
     }
 
@@ -192,36 +187,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         self
     }
 
-    /// Whether this node's watchdog may still be fed. False when this node must self-fence, because nodes that cannot
-    /// reach it assume that it will.
-    pub fn may_live(&self) -> bool {
-        let has_lost = match self.quorum {
-            _ if self.lease.is_overdue => true,
-            Quorum::Held => false,
-            Quorum::Unknown => !self.lease.is_held,
-            Quorum::Lost => true,
-            // Without quorum services run where `no-quorum-policy` is `ignore`.
-            Quorum::Never => self.may_run_services(),
-        };
-        !has_lost || (self.is_configured && !self.relies_on_watchdog())
-    }
-
-    /// Whether services may run here that others may start elsewhere.
-    fn may_run_services(&self) -> bool {
-        match &self.mark {
-            Some(mark) => mark.is_set(),
-            None => self.quorum != Quorum::Never,
-        }
-    }
-
-    /// Whether others take this node for fenced once the watchdog's time is over.
-    fn relies_on_watchdog(&self) -> bool {
-        self.fencer.executor().watchdog.covers(self.fencer.local())
-    }
-
     fn configure(&mut self, now: Now, document: &Document, out: &mut Outputs) {
         self.tickets.read_nodes(document, out);
-        let own = self.own_watchdog;
+        let wanted = Setting::read(document);
+        let own = self.watchdog.fixed.or(wanted.as_ref().map(|setting| setting.timeout));
         let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
         let read = configuration::read(document, &self.name, own, date);
         self.race_delay = RaceDelay::read(document, date);
@@ -229,63 +198,12 @@ impl<A: FenceAgents> FencerRoom<A> {
             Duration::from_secs(u64::try_from(epoch).ok()?).checked_sub(now.wall)
         });
         self.rules_change = wait.and_then(|wait| now.elapsed.checked_add(wait));
-        let mismatch = check_own_watchdog(watchdog_option(document), own).err();
-        let without_watchdog = match &mismatch {
-            Some(WatchdogMismatch::NotActive { .. }) => {
-                Some(Configuration { watchdog_timeout: None, ..read.configuration.clone() })
-            }
-            _ => None,
-        };
+        if !self.is_configured {
+            self.peers.note_maintenance(document, &read.configuration);
+        }
         self.fencer.handle(now.into(), Input::Configure(read.configuration));
         self.is_configured = true;
-        let Some(mismatch) = mismatch.filter(|_| self.relies_on_watchdog()) else {
-            self.complaint = None;
-            return;
-        };
-        if !self.may_run_services() {
-            log::error!("fencer: Shutting down: {mismatch}");
-            return out.end(Ending::Fatal);
-        }
-        // The end of the subsystems would leave the services here to themselves.
-        if let Some(configuration) = without_watchdog {
-            self.fencer.handle(now.into(), Input::Configure(configuration));
-        }
-        let text = mismatch.to_string();
-        if self.complaint.as_ref() != Some(&text) {
-            log::error!("fencer: {text}: {}", consequence(&mismatch));
-        }
-        self.complaint = Some(text);
-    }
-
-    fn take_quorum(&mut self, now: Now, membership: &Membership) {
-        if membership.settled {
-            let decides = membership.quorate && !self.quorum_is_shared;
-            self.fencer.set_quorum(now.into(), decides);
-        }
-        self.quorum = match self.quorum {
-            _ if membership.quorate && membership.settled => Quorum::Held,
-            Quorum::Never => Quorum::Never,
-            Quorum::Held | Quorum::Unknown if membership.quorate => Quorum::Unknown,
-            Quorum::Held | Quorum::Unknown | Quorum::Lost => Quorum::Lost,
-        };
-    }
-
-    fn watchdog_timeouts(&self) -> Option<Timeouts> {
-        let wait = self.fencer.executor().watchdog.timeout?;
-        Some(Timeouts { own: self.own_watchdog.unwrap_or(wait / 2), wait })
-    }
-
-    fn lease_deadline(&self) -> Option<Duration> {
-        self.lease.deadline(self.watchdog_timeouts()?)
-    }
-
-    fn apply_lease(&mut self, now: Now) {
-        self.lease.is_overdue = self.lease_deadline().is_some_and(|at| at <= now.elapsed);
-        let Some(timeouts) = self.watchdog_timeouts() else { return };
-        for (node, reset) in self.lease.resets(timeouts).filter(|(_, reset)| now.elapsed < *reset) {
-            let name = node.and_then(|node| NodeName::new(self.names.get(&node)?).ok());
-            self.fencer.await_watchdog_until(name, reset);
-        }
+        self.configure_watchdog(wanted, watchdog_option(document), out);
     }
 
     /// The backend that runs fence agents.
@@ -299,7 +217,13 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     fn request(&mut self, now: Now, from: Address, request: FenceRequest, out: &mut Outputs) {
-        let FenceRequest { token, client, task } = request;
+        let FenceRequest { token, client, mut task } = request;
+        // A client of this subsystem may bypass the IPC server.
+        if let FencingTask::Fence { target, by_id: by_id @ true, .. } = &mut task
+            && let Some(name) = target.parse().ok().and_then(|id| self.names.get(&id))
+        {
+            (*target, *by_id) = (name.clone(), false);
+        }
         events::requested(&client, &task, out);
         if self.calls.len() >= MAX_CALLS {
             let result = result_of(&Outcome::invalid(1, "too many pending fencing requests"));
@@ -401,6 +325,11 @@ impl<A: FenceAgents> FencerRoom<A> {
                 out.here(Room::Clients, notice.clone());
                 if self.fencer.history().get(result.operation).is_none_or(Record::is_outdated) {
                     notice.outdate();
+                } else if let Some(node) = self.id_of(&notice.target).filter(|_| notice.result.ok) {
+                    self.lock_manager.set_fenced(node, result.action != Action::On);
+                    if result.action != Action::On {
+                        self.peers.fenced(node);
+                    }
                 }
                 return out.here(Room::Controller, notice);
             }
@@ -427,7 +356,9 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     fn drain(&mut self, now: Now, out: &mut Outputs) {
-        self.apply_lease(now);
+        self.update_evidence(now);
+        self.report_watchdog(out);
+        self.resume_lock_manager(now, out);
         if !self.is_announced && self.is_configured && !self.members.is_empty() {
             self.is_announced = true;
             out.send(ToController::FencerReady);
@@ -461,9 +392,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         match output {
             Output::Send { to: None, message } => out.all(Room::Fencer, message.encode()),
             Output::Send { to: Some(name), message } => {
-                let to = self.names.iter().find(|(_, known)| **known == name.as_str());
-                if let Some((node, _)) = to {
-                    out.node(*node, Room::Fencer, message.encode());
+                if let Some(node) = self.id_of(name.as_str()) {
+                    out.node(node, Room::Fencer, message.encode());
                 }
             }
             Output::Run(run) => self.agents.run(now, run),
@@ -501,23 +431,23 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
     }
 
+    fn id_of(&self, name: &str) -> Option<NodeId> {
+        self.names.iter().find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|(node, _)| *node)
+    }
+
     fn membership(&mut self, now: Now, members: Vec<NodeId>) {
+        for node in members.iter().filter(|node| !self.members.contains(node)) {
+            self.peers.fencer_joined(*node);
+            self.watchdog.is_report_due = true;
+        }
+        if self.is_configured && self.fencer.executor().watchdog.timeout.is_none() {
+            let departed = self.members.iter().filter(|node| !members.contains(node));
+            departed.for_each(|node| self.peers.left_unguarded(*node));
+        }
         self.members = members;
         let names = self.members.iter().filter_map(|node| self.names.get(node));
         let active = names.filter_map(|name| NodeName::new(name).ok()).collect();
         self.fencer.handle(now.into(), Input::Membership(active));
-    }
-}
-
-/// What a watchdog time that does not fit a node means while that node goes on.
-fn consequence(mismatch: &WatchdogMismatch) -> &'static str {
-    match mismatch {
-        WatchdogMismatch::NotActive { .. } => {
-            "this node will not use watchdog fencing, and will not self-fence when other nodes assume that it does"
-        }
-        WatchdogMismatch::TooShort { .. } => {
-            "this node waits long enough for its own watchdog timeout; other nodes do so only if they have the same timeout"
-        }
     }
 }
 
@@ -538,22 +468,27 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
         let body = match Message::from_body(envelope.from.room, Room::Fencer, envelope.body) {
             Some(Message::Plain(body)) => body,
             Some(Message::Fencer(message)) => {
-                let summary = match message {
-                    ToFencer::SharedQuorum(is_shared) => return self.quorum_is_shared = is_shared,
-                    ToFencer::Lease(state) => {
-                        self.lease.update(now.elapsed, &state);
-                        return self.apply_lease(now);
+                match message {
+                    ToFencer::SharedQuorum(is_shared) => self.quorum_is_shared = is_shared,
+                    ToFencer::Lease(state) => self.lease.update(now.elapsed, &state),
+                    ToFencer::Tenures(summary) => {
+                        if self.tickets.tenures.replace(summary).is_none() {
+                            self.tickets.send_nodes(out);
+                        }
                     }
-                    ToFencer::Tenures(summary) => summary,
-                };
-                if self.tickets.tenures.replace(summary).is_none() {
-                    self.tickets.send_nodes(out);
+                    ToFencer::FeederStarted => self.watchdog.duty = None,
+                    ToFencer::Feeding(timeout) => self.watchdog.feeding = Some(timeout),
+                    ToFencer::Watchdogs(states) => self.peers.reported(sender, states),
                 }
-                return;
+                self.update_evidence(now);
+                return self.report_watchdog(out);
             }
             _ => return,
         };
         match body {
+            Body::FenceRequest(request) if request.client.starts_with(lock_manager::CLIENT) => {
+                self.lock_manager_request(now, envelope.from, request, out);
+            }
             Body::FenceRequest(request) => self.request(now, envelope.from, request, out),
             Body::FencerPeer(bytes) => {
                 let name = self.names.get(&sender).map(|name| NodeName::new(name));
@@ -573,6 +508,8 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 // Fencing may follow: a reading that was put off is due.
                 self.paced = Duration::ZERO;
                 self.take_quorum(now, &membership);
+                self.lock_manager.ring_changed(&self.peers.ring, &membership);
+                self.peers.ring = membership.members;
                 if self.tickets.configured != membership.configured {
                     // A node may have returned under another id.
                     self.names.retain(|_, name| {
@@ -583,6 +520,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                     );
                     self.tickets.configured = membership.configured;
                 }
+                self.update_evidence(now);
                 self.membership(now, self.members.clone());
             }
             Body::CibOutdated(_) => match self.reading {
@@ -617,7 +555,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
     fn poll_timeout(&self) -> Option<Duration> {
         let next = [self.fencer.poll_timeout(), self.agents.poll_timeout(), self.next_reading()];
         let lease = self.lease_deadline().filter(|_| !self.lease.is_overdue);
-        next.into_iter().flatten().chain(lease).min()
+        next.into_iter().flatten().chain(lease).chain(self.lock_manager.deadline()).min()
     }
 }
 

@@ -1,6 +1,8 @@
+mod pair;
+
 use cluster_mailbox::internal::LeaseState;
 use cluster_mailbox::{
-    CibAnswer, FenceVerb, FencingTask, NodeName as Named, SharedDocument, Target,
+    CibAnswer, FenceVerb, Membership, NodeName as Named, SharedDocument, Target,
 };
 
 use super::*;
@@ -49,6 +51,10 @@ fn quorum(fencer: &mut FencerRoom<Nobody>, quorate: bool, settled: bool) {
 }
 
 fn configure(fencer: &mut FencerRoom<Nobody>, time: &str, device: &str) -> Option<Ending> {
+    hear(fencer, configuration(time, device))
+}
+
+fn configuration(time: &str, device: &str) -> CibAnswer {
     let text = format!(
         "<configuration><crm_config><cluster_property_set id='o'>\
          <nvpair id='w' name='stonith-watchdog-timeout' value='{time}'/>\
@@ -56,7 +62,7 @@ fn configure(fencer: &mut FencerRoom<Nobody>, time: &str, device: &str) -> Optio
          <resources>{device}</resources></configuration>"
     );
     let document = SharedDocument::new(Document::parse(&text).unwrap());
-    hear(fencer, CibAnswer { token: CONFIGURATION, result: Ok(Some(document)) })
+    CibAnswer { token: CONFIGURATION, result: Ok(Some(document)) }
 }
 
 #[test]
@@ -169,7 +175,7 @@ fn a_time_that_does_not_fit_the_watchdog_keeps_a_node_from_starting() {
 #[test]
 fn a_time_that_does_not_fit_the_watchdog_ends_no_node_that_runs() {
     for (own, time, wait) in
-        [(Some(5), "5s", Some(10)), (Some(5), "12s", Some(12)), (None, "10s", None)]
+        [(Some(5), "5s", Some(10)), (Some(5), "12s", Some(12)), (None, "10s", Some(10))]
     {
         let mut fencer = room(own);
         quorum(&mut fencer, true, true);

@@ -178,3 +178,13 @@ fn a_classic_remote_node_runs_services_for_the_cluster() {
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }
+
+#[test]
+#[ignore = "needs root, for namespaces; minutes of real time"]
+fn a_remote_node_without_sbd_exits_when_the_cluster_relies_on_its_watchdog() {
+    let cluster = with_machine();
+    let device = fence_device("watchdog", MACHINE, &[]).replace("fence_lab", "fence_watchdog");
+    cluster.create("resources", &device);
+    cluster.run("crm_attribute --name stonith-watchdog-timeout --update 60s");
+    cluster.until("it has left", |status| !status.online.contains(MACHINE));
+}

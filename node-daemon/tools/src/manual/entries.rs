@@ -76,6 +76,10 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Test its fence device", "node fence bert"),
             ("Go on without a node that is powered off", "node confirm-down bert"),
         ]),
+        "watchdog" => (USUAL, &[STATE], &[
+            ("Check the nodes' devices, and show the costs", "watchdog on --dry-run"),
+            ("Turn it on for hosts without a hardware watchdog", "watchdog on --softdog"),
+        ]),
         "maintenance" => (USUAL, &[STATE], &[
             ("Work on a resource by hand", "maintenance on web"),
             ("Show what ending the cluster's maintenance would do", "maintenance off --dry-run"),

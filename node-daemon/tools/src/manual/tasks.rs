@@ -11,7 +11,10 @@ pub const TASKS: [(&str, &[&str]); 7] = [
     ),
     ("Troubleshooting", &["why", "history", "check", "claims", "report", "page"]),
     ("Testing failover", &["drill", "survey", "simulate", "demo"]),
-    ("Building a cluster", &["install", "init", "join", "token", "arbiter", "ring", "keygen"]),
+    (
+        "Building a cluster",
+        &["install", "init", "join", "token", "arbiter", "watchdog", "ring", "keygen"],
+    ),
     ("Migration from and to Pacemaker", &["adopt", "release"]),
     ("Daemons", &["run", "remote"]),
 ];

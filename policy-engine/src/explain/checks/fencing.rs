@@ -26,13 +26,17 @@ pub(super) fn check(cluster: &Cluster<'_>, assumptions: &Assumptions) -> Vec<Fin
         !cluster.is_guest(**node)
             && (found.connection.is_some() || all.iter().any(|name| *name == found.name))
     };
+    let mut need_power = Vec::new();
     let findings = cluster.node_order.iter().filter(is_target).filter_map(|node| {
         let (target, action) = (&*cluster.node(*node).name, &*cluster.options.fencing_action);
         let members =
             &Vec::from_iter(all.iter().filter(|it| *it != target || all.len() == 1).cloned());
         let request = FenceRequest { target, action, members, has_quorum: true };
         let (code, reason) = match model.fence(&request).0.decision {
-            Decision::Yes | Decision::Unknown(_) => return None,
+            Decision::Yes | Decision::Unknown(_) => {
+                need_power.extend((all.len() > 1 && model.needs_power(&request)).then_some(target));
+                return None;
+            }
             Decision::No(reason) => (Code::UnfenceableNode, reason),
             Decision::Harmful(reason) => (Code::WrongFenceTarget, reason),
         };
@@ -40,7 +44,15 @@ pub(super) fn check(cluster: &Cluster<'_>, assumptions: &Assumptions) -> Vec<Fin
     });
     // The estimate knows no delays.
     let race = assumptions.infrastructure.as_ref().and_then(|_| race(cluster, &*model, &all));
-    findings.chain(race).collect()
+    let mut findings = Vec::from_iter(findings.chain(race));
+    if !need_power.is_empty() {
+        let text = format!(
+            "a power loss of {} is not recovered: its fence device, such as a management board, loses power with it",
+            need_power.join(" or ")
+        );
+        findings.push(Finding::new(Code::PowerLoss, "fencing", text));
+    }
+    findings
 }
 
 /// With more than two nodes, only `no-quorum-policy=ignore` lets both sides fence, and that has its own finding.

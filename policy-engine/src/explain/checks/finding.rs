@@ -182,7 +182,7 @@ codes! {
         "Set pcmk_delay_base on the fence device of the node that should survive, or add a quorum device.";
     /// Fencing is enabled, with neither a device nor a watchdog.
     NoFencing = "no-fencing", Error, Critical,
-        "Add a fence device, or set up watchdog fencing.";
+        "Add a fence device, or run `understudy watchdog on`.";
     /// A resource follows any instance of a promotable clone, not the promoted one.
     AnyInstance = "any-instance", Warning, Warning,
         "Colocate it with the promoted role, and order its start after the promote action.";
@@ -248,7 +248,7 @@ codes! {
         "Repair the device, then clean up the fencing history.";
     /// Watchdog fencing is on, and this node's watchdog is not armed; a warning if only the DC lacks one.
     Watchdog = "watchdog", Error, Critical,
-        "Check sbd or SBD_WATCHDOG_DEV.";
+        "Run `understudy check` on that node.";
     /// A fence device is stopped or disabled.
     FenceDevice = "fence-device", Warning, Warning,
         "Repair or enable the device.";
@@ -321,6 +321,12 @@ codes! {
     /// The token took more than half of its timeout in the last 24 hours; a note if seldom and by little.
     LateToken = "late-token", Warning, Warning,
         "Remove the cause of the delays, or raise the token timeout.";
+    /// A node is fenced only by a device that loses power with it.
+    PowerLoss = "power-loss", Warning, Note,
+        "Run `understudy watchdog on` and set `watchdog-fencing = true` in a policy's `assume` table, or add a power switch as a second fencing level.";
+    /// DLM cannot ask the cluster about fencing, so its locks stay frozen after a node failure.
+    DlmCannotFence = "dlm-cannot-fence", Error, Critical,
+        "Install the library that the finding names.";
 }
 
 impl Code {
@@ -328,7 +334,7 @@ impl Code {
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
-            || self == Code::LateToken
+            || matches!(self, Code::LateToken | Code::DlmCannotFence)
     }
 }
 

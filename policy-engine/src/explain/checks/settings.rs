@@ -210,6 +210,7 @@ pub(super) fn former_names(configuration: Element<'_>) -> Vec<Finding> {
             ("meta_attributes", "master-node-max") => "promoted-node-max",
             // pcs and crmsh write this one into every cluster, and go by it.
             ("cluster_property_set", "stonith-enabled") => return None,
+            _ if block.xml_id() == Some(configuration::watchdog::ID) => return None,
             ("cluster_property_set", _) => present_name(name)?,
             _ => return None,
         };

@@ -166,7 +166,8 @@ fn daemons(here: &Here, host: &mut Host) {
         host.faults.push(format!("{path} was replaced or removed since the node started"));
     }
     let watchdog = processes::watchdog(supervisor).ok();
-    let timeout = watchdog.and_then(|watchdog| processes::watchdog_timeout(supervisor, &watchdog));
+    let timeout = watchdog
+        .and_then(|watchdog| processes::watchdog_timeout(&here.state, supervisor, &watchdog));
     host.watchdog_ms = timeout.map(cluster_incident::millis);
     host.settings
         .extend(host.watchdog_ms.map(|ms| ("the watchdog timeout".to_owned(), ms.to_string())));

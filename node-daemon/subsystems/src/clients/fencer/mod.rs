@@ -91,7 +91,12 @@ impl Clients {
         out: &mut Outputs,
     ) {
         let root = document.root();
-        let call = Call::read(root);
+        let mut call = Call::read(root);
+        let by_id = call.target.as_ref().filter(|_| call.options & BY_ID != 0);
+        if let Some(name) = by_id.and_then(|id| self.names.get(&id.parse().ok()?)) {
+            call.target = Some(name.clone());
+            call.options &= !BY_ID;
+        }
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if root.attribute("crm_task").is_some() {
             // Peers forget a node when the controller says so.
@@ -140,5 +145,42 @@ impl Clients {
         let client = self.sessions.get(&id).map(|s| format!("{}.{}", s.name(), s.access.pid));
         let token = self.ask(id, message, Kind::Fencer(call));
         out.here(Room::Fencer, FenceRequest { token, client: client.unwrap_or_default(), task });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster_ipc::endpoint::Endpoint;
+    use cluster_ipc::frame::Layout;
+    use cluster_mailbox::{Body, NodeId};
+
+    use super::*;
+    use crate::clients::Access;
+
+    #[test]
+    fn an_id_is_resolved_for_every_kind_of_request() {
+        let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());
+        clients.names.insert(NodeId::new(2).unwrap(), "bert".to_owned());
+        let access = Access { pid: 7, user: "root".to_owned(), privileged: true };
+        let session = clients.connected(Endpoint::Fencer, access, 1 << 16);
+        for (operation, options) in
+            [("st_fence", 0), ("st_fence", MANUAL), ("st_fence_history", 0), ("st_query", 0)]
+        {
+            let options = options | BY_ID;
+            let text = format!(
+                "<c st_op='{operation}' st_callopt='{options}' st_target='2' st_device_action='off'/>"
+            );
+            let mut out = Outputs::default();
+            clients.received(
+                Now::default(),
+                session,
+                Message { id: 1, flags: 0, layout: Layout::New, text },
+                &mut out,
+            );
+            let Some((_, Body::FenceRequest(request))) = out.envelopes.pop_back() else {
+                panic!("{operation}")
+            };
+            assert!(format!("{:?}", request.task).contains("bert"), "{request:?}");
+        }
     }
 }

@@ -1,0 +1,120 @@
+//! Checks a watchdog device by its metadata and sysfs. Opening it would arm it.
+
+use std::fs;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::Path;
+use std::time::Duration;
+
+use cluster_configuration::sbd::Sbd;
+use rustix::fs::{major, minor};
+
+/// The device number of `/dev/watchdog`, which is another name of `watchdog0`.
+const FIRST_WATCHDOG: (u32, u32) = (10, 130);
+/// `WDIOF_MAGICCLOSE` in a watchdog's `options`.
+const MAGIC_CLOSE: u64 = 0x100;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unusable {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("it is not a watchdog device")]
+    NotAWatchdog,
+    #[error("{0} has it open")]
+    HeldBy(String),
+    #[error("its driver disarms it when the node crashes (no magic close)")]
+    NoMagicClose,
+    #[error("its driver does not accept a timeout of {0} s")]
+    Timeout(u64),
+    #[error(
+        "its driver was loaded with nowayout, so stopping the node would reset the host; load it with nowayout=0"
+    )]
+    NoWayOut,
+    #[error(
+        "it does not exist; load the driver of the host's watchdog, or use `understudy watchdog on --softdog`"
+    )]
+    Missing,
+    #[error("`modprobe softdog` failed: {0}")]
+    Softdog(String),
+    #[error("a node with --ipc-directory shares its host, and never arms the host's watchdog")]
+    SharedHost,
+}
+
+/// What sysfs reports of a watchdog. Older kernels report less.
+#[derive(Debug, Default)]
+pub(crate) struct Device {
+    options: Option<u64>,
+    min_timeout: Option<u64>,
+    max_timeout: Option<u64>,
+    has_no_way_out: bool,
+}
+
+impl Device {
+    /// Fails unless the path is a watchdog that no other program has open.
+    pub fn inspect(path: &Path, host: &Sbd) -> Result<Device, Unusable> {
+        let file = path.metadata()?;
+        let number = (major(file.rdev()), minor(file.rdev()));
+        let directory = host.path(&match number {
+            FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
+            (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
+        });
+        let class = directory.join("subsystem").read_link().unwrap_or_default();
+        let is_watchdog = number == FIRST_WATCHDOG || class.ends_with("watchdog");
+        if !file.file_type().is_char_device() || !is_watchdog {
+            return Err(Unusable::NotAWatchdog);
+        }
+        let read = |name| fs::read_to_string(directory.join(name)).unwrap_or_default();
+        if read("state").trim() != "inactive"
+            && let Some(holder) = holder(path, &host.path("/proc"))
+        {
+            return Err(Unusable::HeldBy(holder));
+        }
+        Ok(Device {
+            options: u64::from_str_radix(read("options").trim().trim_start_matches("0x"), 16).ok(),
+            min_timeout: read("min_timeout").trim().parse().ok(),
+            max_timeout: read("max_timeout").trim().parse().ok().filter(|max| *max > 0),
+            has_no_way_out: read("nowayout").trim() == "1",
+        })
+    }
+
+    /// The conditions under which arming or disarming it would fail.
+    pub fn accepts(&self, timeout: Duration) -> Result<(), Unusable> {
+        let seconds = timeout.as_secs();
+        if self.options.is_some_and(|options| options & MAGIC_CLOSE == 0) {
+            return Err(Unusable::NoMagicClose);
+        }
+        if !(self.min_timeout.unwrap_or(1)..=self.max_timeout.unwrap_or(u64::MAX))
+            .contains(&seconds)
+        {
+            return Err(Unusable::Timeout(seconds));
+        }
+        if self.has_no_way_out { Err(Unusable::NoWayOut) } else { Ok(()) }
+    }
+}
+
+/// The name of a process that has the device open, other than a node's supervisor.
+fn holder(device: &Path, processes: &Path) -> Option<String> {
+    let device = device.canonicalize().ok()?;
+    let is_first = |path: &Path| ["/dev/watchdog", "/dev/watchdog0"].map(Path::new).contains(&path);
+    let is_same = |path: &Path| path == device || is_first(path) && is_first(&device);
+    fs::read_dir(processes).ok()?.flatten().find_map(|process| {
+        let mut open = fs::read_dir(process.path().join("fd")).ok()?.flatten();
+        open.find(|file| file.path().read_link().is_ok_and(|target| is_same(&target)))?;
+        let name = fs::read_to_string(process.path().join("comm")).ok()?.trim().to_owned();
+        Some(name)
+            .filter(|name| !["pacemakerd", "node-daemon", "understudy"].contains(&name.as_str()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_driver_must_accept_the_timeout_and_stop_only_on_request() {
+        let four = Duration::from_secs(4);
+        Device::default().accepts(four).unwrap();
+        assert!(Device { options: Some(0x8080), ..Device::default() }.accepts(four).is_err());
+        assert!(Device { min_timeout: Some(10), ..Device::default() }.accepts(four).is_err());
+        assert!(Device { has_no_way_out: true, ..Device::default() }.accepts(four).is_err());
+    }
+}

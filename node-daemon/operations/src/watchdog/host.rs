@@ -1,0 +1,121 @@
+//! The watchdog that the CIB has a node arm, on that node's host.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
+
+use cib_model::configuration::watchdog::Setting;
+use cluster_configuration::environment::Environment;
+use cluster_configuration::sbd::Sbd;
+use cluster_configuration::{WatchdogSettings, directories};
+use cluster_files::AtomicFile;
+use cluster_ipc::Place;
+use fencing::watchdog::FeedingPlan;
+use serde::{Deserialize, Serialize};
+
+use super::device::{Device, Unusable};
+
+/// The supervisor's state, for its successor and for the tools. It lasts until the host reboots.
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    armed: Option<(PathBuf, Duration)>,
+    /// Why the watchdog is not as the CIB wants it.
+    pub failure: Option<String>,
+}
+
+impl Record {
+    pub fn new(armed: Option<&WatchdogSettings>, failure: Option<String>) -> Record {
+        Record { armed: armed.map(|armed| (armed.device.clone(), armed.timeout)), failure }
+    }
+
+    /// Those of the armed watchdog.
+    pub fn settings(&self) -> Option<WatchdogSettings> {
+        self.armed.clone().map(|(device, timeout)| WatchdogSettings { device, timeout })
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use the watchdog {device}: {cause}")]
+pub struct DeviceError {
+    device: String,
+    cause: Unusable,
+}
+
+#[derive(Debug)]
+pub struct Host {
+    record: PathBuf,
+    /// A node that shares its host is a test or a demonstration. This file stands in for its device.
+    simulated: Option<PathBuf>,
+}
+
+impl Host {
+    pub fn new(state: &Path, place: &Place) -> Host {
+        Host {
+            record: directories::runtime_path(state, place).join("watchdog.json"),
+            simulated: (*place != Place::Namespace).then(|| state.join("simulated-watchdog")),
+        }
+    }
+
+    pub fn record(&self) -> Record {
+        let bytes = fs::read(&self.record).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    pub fn store(&self, record: &Record) -> io::Result<()> {
+        if self.record() == *record {
+            return Ok(());
+        }
+        AtomicFile::new(&self.record).no_sync().write(&serde_json::to_vec(record)?)
+    }
+
+    pub fn settings(&self, wanted: &Setting) -> WatchdogSettings {
+        let device = self.simulated.clone().unwrap_or_else(|| wanted.device.clone().into());
+        WatchdogSettings { device, timeout: wanted.timeout }
+    }
+
+    /// Whether the device can be armed and disarmed. Changes nothing.
+    pub fn check(&self, wanted: &Setting) -> Result<(), DeviceError> {
+        let checked = match self.inspect(wanted) {
+            Err(Unusable::Missing) if wanted.softdog => load_softdog(&["--dry-run"]),
+            checked => checked,
+        };
+        checked.map_err(|cause| DeviceError { device: wanted.device.clone(), cause })
+    }
+
+    /// Makes sure that the path is a watchdog before it is opened.
+    pub fn prepare(&self, wanted: &Setting) -> Result<WatchdogSettings, DeviceError> {
+        let prepared = match self.inspect(wanted) {
+            Err(Unusable::Missing) if wanted.softdog => {
+                load_softdog(&[]).and_then(|()| self.inspect(wanted))
+            }
+            inspected => inspected,
+        };
+        match prepared {
+            // Such a device fences as well as any other, which is better than losing the node.
+            Ok(()) | Err(Unusable::NoWayOut) => Ok(self.settings(wanted)),
+            Err(cause) => Err(DeviceError { device: wanted.device.clone(), cause }),
+        }
+    }
+
+    fn inspect(&self, wanted: &Setting) -> Result<(), Unusable> {
+        let path = Path::new(&wanted.device);
+        match &self.simulated {
+            Some(file) if file.is_file() => Ok(()),
+            Some(_) => Err(Unusable::SharedHost),
+            None if !path.exists() => Err(Unusable::Missing),
+            None => {
+                let host = Sbd::below(Path::new("/"), &Environment::of_process());
+                Device::inspect(path, &host)?.accepts(FeedingPlan::new(wanted.timeout).device)
+            }
+        }
+    }
+}
+
+fn load_softdog(options: &[&str]) -> Result<(), Unusable> {
+    let output = Command::new("modprobe").args(options).args(["softdog", "nowayout=0"]).output();
+    match output.map_err(|error| Unusable::Softdog(error.to_string()))? {
+        output if output.status.success() => Ok(()),
+        output => Err(Unusable::Softdog(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
+    }
+}
