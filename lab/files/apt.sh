@@ -10,5 +10,10 @@ for package; do
     else
         dpkg --status "$package" >/dev/null
     fi
-    [ ! -e "/lib/systemd/system/$package.service" ] || systemctl enable --now "$package"
+    case $package in
+    dlm-controld) unit=dlm ;;
+    nfs-kernel-server) unit=nfs-server && systemctl enable --now rpcbind ;;
+    *) unit=$package ;;
+    esac
+    [ ! -e "/lib/systemd/system/$unit.service" ] || systemctl enable --now "$unit"
 done

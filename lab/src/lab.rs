@@ -119,7 +119,11 @@ impl Lab {
             let tail = lines[lines.len().saturating_sub(LOG_TAIL)..].join("\n");
             eprintln!("--- {}\n{tail}", log.display());
         }
-        for machine in self.machines().iter().filter(|machine| machine.kind() == Kind::Systemd) {
+        for machine in self
+            .machines()
+            .iter()
+            .filter(|machine| matches!(machine.kind(), Kind::Systemd | Kind::Vm))
+        {
             let journal = machine.sh(&format!("journalctl --no-pager --lines {LOG_TAIL}"));
             eprintln!("--- journal of {}\n{}", machine.name(), journal.text());
         }

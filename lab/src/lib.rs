@@ -21,6 +21,7 @@ mod machine;
 mod power;
 mod ssh;
 mod switch;
+mod vm;
 
 mod agents;
 mod journal;
@@ -57,6 +58,7 @@ pub use rustix::process::Signal;
 pub use stack::Stack;
 pub use status::Status;
 pub use switch::Switch;
+pub use vm::Image;
 pub use wait::{TIMEOUT, poll, wait_for, wait_until};
 
 /// Where `install.sh` unpacks the Debian programs whose packages cannot be installed beside Pacemaker.

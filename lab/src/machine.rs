@@ -29,6 +29,9 @@ pub enum Kind {
     Light,
     /// The same, with systemd as its first process.
     Systemd,
+    /// Its own kernel with systemd, a watchdog, one link, and the disks `SHARED-DISK` and `LOCAL-DISK` in
+    /// `/dev/disk/by-id`. The host sees neither its files nor its processes.
+    Vm,
 }
 
 /// A handle to a machine, which may be on or off.
@@ -58,7 +61,7 @@ impl Machine {
     pub(crate) fn new(shared: Arc<Shared>, name: &str, number: usize, kind: Kind) -> Machine {
         let machine = Machine { name: name.into(), number, kind, shared, boot: Arc::default() };
         fs::create_dir_all(machine.folder().join("bin")).unwrap();
-        if kind != Kind::Loopback {
+        if matches!(kind, Kind::Light | Kind::Systemd) {
             machine.on_disk(r#"mkdir -p "$0"; mount -t tmpfs -o size=4g,mode=755 disk "$0""#);
         }
         machine
@@ -109,6 +112,7 @@ impl Machine {
         let mut boot = lock(&self.boot);
         if boot.is_none() {
             fs::create_dir_all(self.folder().join("powered")).unwrap();
+            let _ = fs::remove_file(self.folder().join("unplugged"));
             *boot = Some(self.launch());
         }
     }
@@ -118,6 +122,9 @@ impl Machine {
             let mut command = clean_command("sh");
             command.args(["-c", REAPER, "sh", &self.marker()]).process_group(0);
             return Boot { launcher: Launcher::start(&mut command), _group: None };
+        }
+        if self.kind == Kind::Vm {
+            return Boot { launcher: self.launch_vm(), _group: None };
         }
         let group = (self.kind == Kind::Systemd).then(ControlGroup::create);
         // A session of its own gives each machine an equal share of the CPU.
@@ -156,6 +163,17 @@ impl Machine {
     pub fn cut_power(&self) {
         self.set_links(false);
         self.power_off();
+    }
+
+    /// Its management board stops answering until the next boot.
+    pub fn unplug_board(&self) {
+        fs::write(self.folder().join("unplugged"), "").unwrap();
+    }
+
+    /// A power loss that includes its management board.
+    pub fn pull_plug(&self) {
+        self.unplug_board();
+        self.cut_power();
     }
 
     /// Powers it off if it has shut down or reset itself, and returns whether it has.
@@ -227,6 +245,7 @@ impl Machine {
                 command
             }
             (Some(_), Kind::Loopback) => clean_command(program),
+            (Some(pid), Kind::Vm) => self.vm_command(pid, program),
             (Some(pid), _) => {
                 let mut command = clean_command("nsenter");
                 command.arg(format!("--target={pid}")).env("HOME", "/root");

@@ -9,7 +9,7 @@ use std::time::Duration;
 use regex::Regex;
 
 use crate::lab::install_script;
-use crate::{Kind, Lab, Machine, UNPACKED, in_parallel, run_on_all, wait_for};
+use crate::{Image, Kind, Lab, Machine, UNPACKED, in_parallel, run_on_all, wait_for};
 
 pub const NODES: [&str; 3] = ["anna", "bert", "cleo"];
 /// The guides' 192.0.2.10.
@@ -27,6 +27,10 @@ impl Site {
     /// Hosts with the tutorial's fence agent. corosync and Pacemaker are installed, but do not run.
     pub fn boot() -> Site {
         let (lab, nodes) = boot(NODES);
+        Site::prepare(lab, nodes)
+    }
+
+    fn prepare(lab: Lab, nodes: [Machine; 3]) -> Site {
         let client = lab.add("client", Kind::Light);
         client.run("fence_ipmilan -o metadata >/share/ipmilan.xml");
         let apt = include_str!("../files/apt.sh").replace("@UNPACKED@", UNPACKED);
@@ -35,12 +39,14 @@ impl Site {
             node.run("rm /etc/hosts");
             node.write("/etc/hosts", format!("127.0.0.1 localhost\n127.0.1.1 {}\n", node.name()));
             node.write("/usr/sbin/fence_ipmilan", include_str!("../files/ipmi-agent.sh"));
+            node.run("chmod +x /usr/sbin/fence_ipmilan");
             install_script(lab.folder(), &format!("{}/bin/apt", node.name()), &apt);
         }
         Site { lab, nodes, client }
     }
 
-    /// The cluster after step 3 of the tutorial: it has no resources, and starts at every boot.
+    /// The cluster after step 3 of the tutorial: it has no resources, and starts at every boot. These hosts have no
+    /// watchdogs, so they lack that part.
     pub fn formed(binary: impl AsRef<Path>) -> Site {
         let binary = binary.as_ref().canonicalize().expect("the binary does not exist");
         let site = Site::boot();
@@ -56,16 +62,32 @@ impl Site {
             let copy = format!("install -Dt /usr/lib/ocf/resource.d/understudy {agents}");
             run_on_all(&site.nodes, &format!("! ls {agents} || {copy}"));
         }
-        let [anna, others @ ..] = &site.nodes;
+        site.form()
+    }
+
+    /// The same in VMs, with watchdog fencing. A node that is fenced or reset stays off.
+    pub fn formed_in_vms(image: &Image) -> Site {
+        let lab = Lab::with_image(image);
+        let nodes = NODES.map(|name| lab.add(name, Kind::Vm));
+        nodes.iter().for_each(Machine::wait_for_boot);
+        let site = Site::prepare(lab, nodes).form();
+        site.any_node().run(
+            &tutorial_listing("understudy watchdog on").replace("watchdog on", "watchdog on --yes"),
+        );
+        site
+    }
+
+    fn form(self) -> Site {
+        let [anna, others @ ..] = &self.nodes;
         let printed = anna.run("understudy init --name shop");
         let joins = printed.lines().filter(|line| line.trim().starts_with("understudy join"));
         for (node, join) in others.iter().zip(joins) {
             node.run(join);
         }
-        site.until_all_online();
+        self.until_all_online();
         // Every node sees the whole host's load, and would run one action at a time.
         anna.run("crm_attribute --name load-threshold --update 9000%");
-        site
+        self
     }
 
     /// Runs the `sh` listings under a heading of a recipe's guide, such as `Set up`, and returns their output.
@@ -85,13 +107,13 @@ impl Site {
             names => names.split(" and ").map(|name| self.lab.machine(name)).collect(),
         };
         let recipes = project().join("node-daemon/offline/recipes");
-        let draft = format!(
-            r#"understudy() {{ if [ "$1" = example ]; then cat '{}'/"$2".toml; else command understudy "$@"; fi; }}"#,
-            recipes.display()
-        );
-        let prelude = if is_draft() { &draft } else { "" };
+        let mut prelude = "";
+        if is_draft() {
+            self.client.run(&format!("cp -R '{}' /share/", recipes.display()));
+            prelude = r#"understudy() { if [ "$1" = example ]; then cat "/share/recipes/$2.toml"; else command understudy "$@"; fi; }"#;
+        }
         // The reader would edit the addresses in the policy file, and confirm the plan.
-        let example = Regex::new("understudy example [a-z-]+").unwrap();
+        let example = Regex::new("understudy example [a-z0-9-]+").unwrap();
         let edit = r#"$0 | sed -e s/192.0.2./10.78.0./g -e '1i keep = ["load-threshold"]'"#;
         let listing = example.replace_all(listing, edit);
         let apply = Regex::new(r"(?m)understudy apply \S+$").unwrap();
@@ -144,6 +166,14 @@ pub fn listings(recipe: &str, heading: &str) -> Vec<String> {
     let scripts: Vec<String> = scripts.map(with_lab_addresses).collect();
     assert!(!scripts.is_empty(), "{path:?} has no listing under {heading:?}");
     scripts
+}
+
+/// The tutorial's first listing that contains `text`, with the lab's addresses.
+pub fn tutorial_listing(text: &str) -> String {
+    let tutorial =
+        std::fs::read_to_string(project().join("docs/tutorial/first-cluster.md")).unwrap();
+    let listing = tutorial.split("```").skip(1).step_by(2).find(|block| block.contains(text));
+    with_lab_addresses(listing.expect(text).split_once('\n').unwrap().1)
 }
 
 pub fn with_lab_addresses(text: &str) -> String {

@@ -1,19 +1,12 @@
 //! The listings of the first-cluster tutorial on machines without corosync and Pacemaker, and joins that fail.
 
-use cluster_lab::recipe::{Site, with_lab_addresses};
+use cluster_lab::recipe::{Site, tutorial_listing as listing};
 use cluster_lab::{Lab, Machine, wait_until};
 use regex::Regex;
 
 use crate::setup::{self, PURGE_PACEMAKER, run_on_all};
 
-const TUTORIAL: &str = include_str!("../../../docs/tutorial/first-cluster.md");
 const FETCH_PAGE: &str = "curl --fail --max-time 1 http://10.78.0.10/";
-
-/// The first listing that contains `text`, with the lab's addresses.
-fn listing(text: &str) -> String {
-    let listing = TUTORIAL.split("```").skip(1).step_by(2).find(|block| block.contains(text));
-    with_lab_addresses(listing.expect(text).split_once('\n').unwrap().1)
-}
 
 /// Runs the command of a console listing, whose other lines must be in the output. Returns the printed tokens.
 fn follow(host: &Machine, listing: &str) -> Vec<String> {
@@ -42,10 +35,13 @@ fn first_cluster() -> (Lab, [Machine; 3]) {
     follow(bert, &listing("$ understudy join").replace("TOKEN", &tokens[0]));
     follow(cleo, &listing("$ understudy join").replace("TOKEN", &tokens[1]));
     follow(bert, &listing("understudy ring status"));
+    // These hosts have no watchdog. The VMs in `live/machines` do.
+    bert.exits(1, &listing("understudy watchdog on"), "cleo cannot use the watchdog /dev/watchdog");
     anna.until("! systemctl is-active understudy-join");
     assert_eq!(anna.run("ss -Hltn sport = 5405"), "");
     bert.run(&listing("understudy apply"));
     bert.until(FETCH_PAGE);
+    bert.run("understudy status | grep 'power loss of anna or bert or cleo'");
     (lab, hosts)
 }
 

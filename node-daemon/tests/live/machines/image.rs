@@ -1,6 +1,6 @@
-//! The files of a container or a virtual machine: busybox, our daemon with its libraries, and one agent.
+//! The files of a bundle or a guest node: busybox, our daemon with its libraries, and one agent.
 //!
-//! `IMAGE_DAEMON` names another build for it. Under emulation a debug build is too slow to feed its watchdog.
+//! `IMAGE_DAEMON` names another build for it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
 mkdir /dev/shm
-for module in e1000 watchdog i6300esb; do insmod /$module.ko*; done
+insmod /e1000.ko*
 ip link set lo up
 ip link set eth0 up";
 

@@ -3,6 +3,8 @@
 mod bundle;
 mod guest;
 mod image;
+mod storage;
+mod vms;
 mod watchdog;
 
 use cluster_lab::Machine;

@@ -1,121 +1,121 @@
-//! node3 is a virtual machine with an emulated watchdog, and nothing else can fence it. The watchdog of the machine
-//! that runs the tests is not involved.
+//! Watchdog fencing with an emulated device and with `softdog`. The watchdog of the test's host is not involved.
 
-use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
-use std::os::unix::net::UnixStream;
-use std::process::{Child, Stdio};
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
-use cluster_lab::cib::fence_device;
-use cluster_lab::{TIMEOUT, now, wait_for};
-use serde_json::Value;
+use cluster_lab::recipe::{Site, tutorial_listing};
+use cluster_lab::{Machine, run_on_all, wait_until};
 
-use super::image::{Image, KERNEL, KERNEL_OPTIONS};
-use super::{bridge, patient_bed};
-use crate::bed::{Bed, Cluster};
+use super::vms::{self, Fault, Writers, bring_back};
 
-/// The shortest `fencing-watchdog-timeout` for a watchdog of 10 s.
-const OTHERS_WAIT: Duration = Duration::from_secs(20);
+/// Longer than a reset can take.
+const RESET: Duration = Duration::from_secs(20);
 
-struct Machine {
-    qemu: Child,
-    /// qemu's machine protocol, QMP.
-    monitor: UnixStream,
+fn keeps_running(site: &Site) {
+    sleep(RESET);
+    assert!(site.nodes.iter().all(Machine::is_on), "a node was reset");
 }
 
-impl Machine {
-    fn boot(cluster: &Cluster) -> Machine {
-        let image = Image::new(cluster);
-        cluster.run(
-            "cd /share/image; cp -r /etc/corosync etc
-            install -D -m 600 -t var/lib/understudy/cib /var/lib/pacemaker/cib/cib.xml",
-        );
-        let initrd = image.bootable(
-            "10.78.0.3",
-            "node-daemon run --name node3 --watchdog /dev/watchdog --watchdog-timeout 10",
-        );
-        let (node, socket) = (cluster.machine("node3"), cluster.folder().join("qmp"));
-        bridge(&node);
-        node.run("ip tuntap add tap0 mode tap; ip link set tap0 master br0 up");
-        let qemu = node
-            .command("qemu-system-x86_64")
-            .args("-accel tcg -m 768 -nodefaults -display none -serial stdio -no-reboot".split(' '))
-            .args(
-                "-device i6300esb -nic tap,ifname=tap0,script=no,downscript=no,model=e1000"
-                    .split(' '),
-            )
-            .args(["-qmp", &format!("unix:{},server=on,wait=off", socket.display())])
-            .args(["-kernel", &format!("{KERNEL}/vmlinuz"), "-append", KERNEL_OPTIONS, "-initrd"])
-            .arg(initrd)
-            .stdin(Stdio::piped())
-            .stdout(File::create(cluster.daemon("node3").log_file()).unwrap())
-            .spawn()
-            .unwrap();
-        let mut monitor = wait_for("qemu", || UnixStream::connect(&socket).ok());
-        monitor.set_read_timeout(Some(TIMEOUT)).unwrap();
-        monitor.write_all(br#"{"execute": "qmp_capabilities"}"#).unwrap();
-        Machine { qemu, monitor }
+fn survives_each_fault(site: &Site, prepare: impl Fn(&Machine)) {
+    let writers = Writers::start(site, &site.nodes, "/var/www");
+    for fault in Fault::ALL {
+        let victim = writers.progress(|_| true);
+        prepare(victim);
+        writers.survive(fault, victim, true);
+        bring_back(site, victim);
     }
-
-    fn type_on_console(&self, line: &str) {
-        writeln!(self.qemu.stdin.as_ref().unwrap(), "{line}").unwrap();
-    }
-
-    /// When the watchdog fired, in nanoseconds since 1970. qemu ends at the reset.
-    fn reset(mut self) -> u128 {
-        let lines = BufReader::new(&self.monitor).lines().map(|line| line.expect("no reset"));
-        let events: Vec<Value> = lines.map(|line| serde_json::from_str(&line).unwrap()).collect();
-        self.qemu.wait().unwrap();
-        let fired = events.iter().find(|event| event["event"] == "WATCHDOG");
-        let fired = fired.unwrap_or_else(|| panic!("it ended without its watchdog: {events:?}"));
-        let part = |name| u128::from(fired["timestamp"][name].as_u64().unwrap());
-        part("seconds") * 1_000_000_000 + part("microseconds") * 1_000
-    }
-}
-
-fn resets_in_time(fault: impl FnOnce(&Cluster, &Machine)) {
-    let mut bed = patient_bed();
-    bed.options.extend([("stonith-watchdog-timeout", "20s"), ("startup-fencing", "false")]);
-    bed.devices =
-        Some(fence_device("watchdog", "node3", &[]).replace("fence_lab", "fence_watchdog"));
-    let there = "<rsc_location id='there' rsc='d' node='node3' score='100'/>";
-    bed.resources = Some((Bed::service("d", "", 5), there.to_owned()));
-    let mut cluster = bed.dark();
-    let machine = Machine::boot(&cluster);
-    for name in ["node1", "node2"] {
-        cluster.start(name);
-    }
-    cluster.until("the virtual machine serves", |status| status.places("d") == ["node3"]);
-    cluster.mark();
-    // Long enough for a watchdog that is not fed to fire.
-    std::thread::sleep(OTHERS_WAIT / 2);
-
-    let began = now();
-    fault(&cluster, &machine);
-    let since = |at: u128| {
-        Duration::from_nanos(at.checked_sub(began).expect("it came before the fault") as u64)
-    };
-    let reset = since(machine.reset());
-    let taken_over = since(cluster.started(|_| true).at);
-    eprintln!("reset after {reset:.1?}, service started elsewhere after {taken_over:.1?}");
-    assert!(reset < OTHERS_WAIT && OTHERS_WAIT <= taken_over);
+    assert_eq!(site.lab.fence_device().history(), []);
 }
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
-fn all_daemons_are_killed() {
-    resets_in_time(|_, machine| machine.type_on_console("kill -KILL -1"));
+fn the_watchdog_alone_fences() {
+    let site = vms::site();
+    site.follow("shared-disk", "Set up");
+    site.nodes[0].run(
+        "sed -i '/^.template.power/,/^power-cleo/d' shared-disk.toml
+         understudy verify --strict shared-disk.toml; understudy apply shared-disk.toml --yes",
+    );
+    survives_each_fault(&site, |_| {});
 }
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
-fn the_supervisor_is_stopped() {
-    resets_in_time(|_, machine| machine.type_on_console("kill -STOP $(cat /run/daemon.pid)"));
+fn the_watchdog_stands_in_for_a_dead_board() {
+    let site = vms::site();
+    site.follow("shared-disk", "Set up");
+    survives_each_fault(&site, Machine::unplug_board);
 }
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
-fn quorum_is_lost() {
-    resets_in_time(|cluster, _| cluster.cable("node3", false));
+fn the_tutorial_survives_a_network_outage_and_a_pulled_plug() {
+    let site = vms::site();
+    run_on_all(&site.nodes, &tutorial_listing("apt install nginx"));
+    site.nodes[0].write("./shop.toml", tutorial_listing("# shop.toml"));
+    site.nodes[0].run(&tutorial_listing("understudy apply"));
+    let fetch =
+        || site.client.until("ip neigh flush all; curl --fail --max-time 0.5 http://10.78.0.10/");
+
+    site.lab.switch().run("ip link set br0 down; sleep 5; ip link set br0 up");
+    keeps_running(&site);
+    site.until_all_online();
+    fetch();
+
+    let (victim, start) = (site.address_holder(), Instant::now());
+    victim.pull_plug();
+    fetch();
+    eprintln!("serving {:.1?} after a pulled plug", start.elapsed());
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn a_device_is_checked_replaced_and_released() {
+    let site = vms::site();
+    let [anna, bert, cleo] = &site.nodes;
+    bert.run("kill -KILL $(systemctl show -P MainPID understudy)");
+    cleo.run("systemctl stop understudy-messaging; rmmod i6300esb");
+    anna.exits(1, "understudy node fence cleo --yes", "disarmed its watchdog");
+    cleo.sh("systemctl start understudy");
+    cleo.until("journalctl | grep 'its watchdog is not armed'; ! systemctl is-active understudy");
+
+    anna.run("understudy watchdog off --yes; grep -x inactive /sys/class/watchdog/watchdog0/state");
+    cleo.run("systemctl start understudy");
+    site.until_all_online();
+    anna.exits(1, "understudy watchdog on --yes", "cleo cannot use .*--softdog");
+    cleo.run("modprobe softdog nowayout=1");
+    anna.exits(1, "understudy watchdog on --yes", "cleo cannot use .*nowayout");
+    cleo.run("rmmod softdog");
+    anna.run("understudy watchdog on --yes --softdog");
+
+    // The driver's options change after the command has checked them.
+    bert.run("systemctl stop understudy; rmmod i6300esb; modprobe i6300esb nowayout=1; systemctl start understudy");
+    site.until_all_online();
+    Fault::Partition.hit(cleo);
+    anna.until("stonith_admin --history cleo | grep -i 'succe'");
+    assert!(!cleo.is_on());
+    anna.exits(1, "understudy watchdog off --yes", "bert is not disarmed.*nowayout");
+    bring_back(&site, cleo);
+    keeps_running(&site);
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn beside_sbd_a_hung_supervisor_is_reset_before_it_counts_as_fenced() {
+    let site = vms::site();
+    let [anna, _, cleo] = &site.nodes;
+    anna.run("understudy watchdog off --yes");
+    run_on_all(&site.nodes, "systemctl stop understudy-messaging");
+    run_on_all(
+        &site.nodes,
+        "sed -i 's/^SBD_WATCHDOG_TIMEOUT=.*/SBD_WATCHDOG_TIMEOUT=10/' /etc/default/sbd
+         systemctl enable sbd; systemctl start understudy",
+    );
+    site.until_all_online();
+    anna.run("crm_attribute --name stonith-watchdog-timeout --update 20s");
+    cleo.run("kill -KILL $(systemctl show -P MainPID understudy)");
+    keeps_running(&site);
+    Fault::HungSupervisor.hit(cleo);
+    wait_until("cleo is fenced", || anna.sh("stonith_admin --reboot cleo").succeeded());
+    assert!(!cleo.is_on());
 }

@@ -1,0 +1,55 @@
+//! The storage guide with the kernel's DRBD, NFS, DLM and GFS2, and without Pacemaker's daemons.
+
+use cluster_lab::recipe::FLOATING_ADDRESS;
+
+use super::vms::{self, Fault, Writers, bring_back};
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn nfs_on_drbd_loses_no_write() {
+    let site = vms::site();
+    site.follow("storage", "NFS on DRBD");
+    site.nodes[2].run(&format!("mount -t nfs4 {FLOATING_ADDRESS}:/ /mnt"));
+    let writers = Writers::start(&site, &site.nodes[2..], "/mnt");
+    for fault in Fault::ALL {
+        writers.progress(|_| true);
+        let victim = site.address_holder();
+        writers.survive(fault, victim, false);
+        bring_back(&site, victim);
+        // After two primaries, DRBD would refuse to connect.
+        victim.until(
+            "grep UpToDate/UpToDate /proc/drbd; ! cibadmin -Q -o constraints | grep drbd-fence",
+        );
+    }
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn gfs2_and_lvmlockd_continue_after_one_fencing() {
+    let site = vms::site();
+    site.follow("storage", "GFS2");
+    let writers = Writers::start(&site, &site.nodes, "/srv/shared");
+    for (fault, victim) in Fault::ALL.into_iter().zip(&site.nodes) {
+        writers.progress(|node| node.name() == victim.name());
+        writers.survive(fault, victim, false);
+        bring_back(&site, victim);
+    }
+    assert_eq!(site.lab.fence_device().targets(), ["bert", "cleo"], "anna's board had no power");
+
+    // A node that is fenced as a member fails after its fencing.
+    let [anna, bert, cleo] = &site.nodes;
+    anna.run("understudy resource stop shared-disk");
+    anna.run(
+        r#"sed -i 's/"dlm", "shared-disk"/"dlm", "locks", "shared-disk"/' gfs2.toml
+           printf '[resource.locks]\nagent = "ocf:heartbeat:lvmlockd"\nop.start.timeout = "90s"\n' >>gfs2.toml
+           IPMI_PASSWORD=secret understudy apply gfs2.toml --yes"#,
+    );
+    cleo.run(
+        "wipefs -a /dev/vdb; vgcreate --shared group /dev/vdb; lvcreate -y -L 8M -n volume group",
+    );
+    bert.run("vgchange --lock-start group");
+    bert.exits(5, "lvchange -aey group/volume", "locked by other host");
+    anna.run("understudy node fence cleo --yes");
+    bert.until("lvchange -aey group/volume");
+    assert_eq!(site.lab.fence_device().targets(), ["bert", "cleo", "cleo"]);
+}
