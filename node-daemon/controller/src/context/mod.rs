@@ -61,6 +61,8 @@ pub(crate) struct Context {
     pub first_quorum: Option<Duration>,
     /// Since when it has had quorum without a known loss.
     pub quorate_since: Option<Duration>,
+    /// The number of the last transition that this controller has executed.
+    pub last_transition: i32,
     pub peers: Peers,
     pub tenures: Tenures,
     pub remotes: Remotes,
@@ -110,6 +112,7 @@ impl Context {
             membership: None,
             first_quorum: None,
             quorate_since: None,
+            last_transition: 0,
             peers,
             tenures: Tenures::default(),
             remotes: Remotes::default(),

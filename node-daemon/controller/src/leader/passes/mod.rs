@@ -57,6 +57,7 @@ pub(super) fn prepare(
     source: Option<String>,
     failover: &mut Failover,
 ) -> Run {
+    renumber(cx, &mut transition);
     let requested = std::mem::take(&mut failover.repeated_starts);
     let fencing = recorder::planned_fencings(&transition);
     let (mut delayed, mut remaining) = (Default::default(), unrecovered::States::new());
@@ -81,6 +82,16 @@ pub(super) fn prepare(
     (run.is_followed, run.unrecovered) = (is_followed || retains, remaining);
     fenced.iter().for_each(|target| run.skip_fencing(cx, target));
     run
+}
+
+/// A restarted scheduler counts from 1 again. With a repeated transition key, an old result could confirm a new action.
+fn renumber(cx: &mut Context, transition: &mut Transition) {
+    if let Some((_, id)) =
+        transition.attributes.iter_mut().find(|(name, _)| name == "transition_id")
+    {
+        cx.last_transition = cx.last_transition.wrapping_add(1).max(id.parse().unwrap_or(0));
+        *id = cx.last_transition.to_string();
+    }
 }
 
 /// Removes the actions with these numbers. The remaining ones no longer wait for them.
