@@ -94,6 +94,22 @@ impl Executor {
         }
     }
 
+    /// Drops these requests without an answer. An agent that is running is not killed, and not retried.
+    pub(crate) fn cancel(&mut self, now: Duration, is_meant: impl Fn(&FenceRequest) -> bool) {
+        self.jobs.retain(|_, job| !is_meant(&job.request));
+        let is_idle = |id: &CommandId| !self.runs.values().any(|running| running == id);
+        let idle = self.commands.keys().copied().filter(|id| self.is_cancelled(*id) && is_idle(id));
+        let discarded = Vec::from_iter(idle).into_iter().filter_map(|id| self.discard(id));
+        for command in Vec::from_iter(discarded) {
+            self.start_ready(now, &command.device);
+        }
+    }
+
+    pub(super) fn is_cancelled(&self, id: CommandId) -> bool {
+        let purpose = self.command(id).map(|command| &command.purpose);
+        matches!(purpose, Some(Purpose::Job(job)) if !self.jobs.contains_key(job))
+    }
+
     /// The devices to try for a job are known.
     pub(super) fn job_devices(&mut self, now: Duration, id: JobId, devices: Vec<DeviceId>) {
         let Some(job) = self.jobs.get_mut(&id) else {

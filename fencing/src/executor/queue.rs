@@ -281,6 +281,9 @@ impl Executor {
         let Some(id) = self.runs.remove(&run) else {
             return;
         };
+        if self.is_cancelled(id) {
+            return self.finish(now, id, report);
+        }
         let Some(command) = self.commands.get_mut(&id) else {
             return;
         };

@@ -27,6 +27,15 @@ impl Fencer {
         if !joined.is_empty() {
             // Any arrival counts: the node may come from a partition in which the target was given work.
             self.outdate(|_| true);
+            // The devices continue after the watchdog has completed an operation, which covers a paused VM. They must
+            // not fence the node again once it is back.
+            let is_done =
+                |id| self.history.get(id).is_some_and(|record| record.state == State::Done);
+            self.executor.cancel(now.elapsed, |request| {
+                request.action.is_fencing()
+                    && joined.contains(&request.target)
+                    && is_done(request.operation)
+            });
         }
         let owned: Vec<OperationId> = self.conducts.keys().copied().collect();
         for id in owned {

@@ -246,6 +246,12 @@ fn the_watchdog_counts_while_a_dead_board_is_tried() {
     let mut pair = Pair::new(Feeder::Supervisor, "10s", DEAD_BOARD);
     assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(10));
     assert_eq!(pair.successes(), 1);
+
+    let is_tried = |pair: &Pair| !pair.fencers[0].fencer().executor().is_idle();
+    assert!(is_tried(&pair));
+    (pair.is_reset, pair.has_fencer) = (false, true);
+    pair.step(Step::Heal);
+    assert!(!is_tried(&pair), "the board would fence the node again");
 }
 
 #[test]
