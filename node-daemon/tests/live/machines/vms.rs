@@ -64,7 +64,7 @@ pub struct Writers<'s> {
 }
 
 impl<'s> Writers<'s> {
-    /// They also start at each boot.
+    /// They also start at each boot. On GFS2, appends from several nodes are atomic only under a lock.
     pub fn start(site: &'s Site, nodes: &[Machine], directory: &'static str) -> Writers<'s> {
         for node in nodes {
             node.write(
@@ -73,7 +73,8 @@ impl<'s> Writers<'s> {
                     r#"while sleep 1; do
                            [[ $(</proc/mounts) = *" {directory} "* ]] || continue
                            line="$HOSTNAME $EPOCHREALTIME"
-                           echo "$line" >>{directory}/lines && sync {directory}/lines {directory} && echo "$line" >>/share/$HOSTNAME/synced
+                           {{ flock 1 && echo "$line" && sync {directory}/lines {directory}; }} >>{directory}/lines &&
+                               echo "$line" >>/share/$HOSTNAME/synced
                        done"#
                 ),
             );
