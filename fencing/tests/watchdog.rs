@@ -121,7 +121,7 @@ fn a_device_is_armed_fed_and_disarmed_in_this_order() {
     let names: Vec<&str> =
         watched.calls.iter().filter_map(|(_, text)| text.split('(').next()).collect();
     assert_eq!(names[..2], ["openat", "ioctl"], "the timeout is set before the first feeding");
-    assert_eq!(names[names.len() - 2..], ["write", "close"], "closed right after the letter");
+    assert_eq!(names[names.len() - 3..], ["write", "ioctl", "close"], "the ioctl detects nowayout");
     let request = &watched.calls[2].1;
     assert!(request.contains("WDIOC_SETTIMEOUT") || request.contains("0xc0045706"), "{request}");
     assert!(request.contains("(INJECTED)"), "{request}");

@@ -66,13 +66,18 @@ impl Setting {
     }
 }
 
-/// Whether the set is complete, so that the nodes rely on their watchdogs.
-pub(super) fn is_on(cib: &Document) -> bool {
-    let mut pairs = records::find(cib, ID).into_iter().flat_map(|set| set.children());
-    pairs.any(|pair| {
-        pair.attribute("name") == Some("stonith-watchdog-timeout")
-            && pair.attribute("value").is_some_and(|time| !matches!(parse_interval_ms(time), Ok(0)))
-    })
+/// Whether the nodes have the set, and rely on their watchdogs. Reads a CIB or its `configuration`.
+pub fn is_on(cib: &Document) -> bool {
+    let configuration = cib.root().child("configuration").unwrap_or(cib.root());
+    let options = records::find_in(configuration, ID).and_then(|set| set.parent());
+    let wait =
+        ["fencing-watchdog-timeout", "stonith-watchdog-timeout"].into_iter().find_map(|name| {
+            options?
+                .descendants()
+                .find(|pair| pair.attribute("name") == Some(name))?
+                .attribute("value")
+        });
+    wait.is_some_and(|time| !matches!(parse_interval_ms(time), Ok(0)))
 }
 
 /// Adds the default set to a simulated CIB that has none.

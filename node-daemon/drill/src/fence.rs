@@ -169,7 +169,7 @@ impl Judge<'_> {
             Some(Ok(host)) if host.watchdog_ms.is_some() => return None,
             Some(Ok(_)) => finding(
                 Verdict::CannotFence,
-                "fencing relies on its watchdog, but nothing feeds one",
+                "fencing relies on its watchdog, but nothing feeds one, or sbd also does so for a failed node",
             ),
             Some(Err(cause)) => unanswered(node, cause, Check::Fencing),
             None => finding(Verdict::Unknown, "the watchdog of a remote node cannot be checked"),

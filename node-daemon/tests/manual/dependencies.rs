@@ -12,7 +12,7 @@ const ALLOWED: &str = "
     client: cib-model census control incident ipc policy-engine
     configuration: cib-model control files ipc mailbox cpg lrm quorum
     control: incident tenure cpg quorum
-    controller: cib-model census incident mailbox tenure lrm policy-engine quorum
+    controller: cib-model census fence-config incident mailbox tenure lrm policy-engine quorum
     cpg: corosync-conf
     drill: cib-model fence-config infrastructure fencing policy-engine
     failover: cib-model fence-config member tenure fencing lrm policy-engine

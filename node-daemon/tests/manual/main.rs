@@ -61,6 +61,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon simulate /var/lib/",
     "node-daemon status --",
     "node-daemon token",
+    "node-daemon watchdog",
     "node-daemon why",
     "pacemakerd",
 ];

@@ -79,10 +79,11 @@ fn it_stays_on_through_an_apply_and_restarts_and_refuses_a_node_without_a_device
     let (bed, nodes) = cluster(&[WORKS; 3], "");
     exits(&bed, 0, "watchdog on --yes", "fenced after 20 s");
     assert!((1..=3).all(|n| is_armed(&bed, n)));
-    exits(&bed, 0, "watchdog on --yes --watchdog-timeout 6", "fenced after 12 s");
+    exits(&bed, 0, "watchdog on --yes --watchdog-timeout 7", "fenced after 14 s");
     fs::write(bed.home(1).join("policy.toml"), "options.cluster-delay = '61s'").unwrap();
     exits(&bed, 0, "apply policy.toml --yes", "");
     exits(&bed, 0, "export -L", "watchdog-fencing = true");
+    exits(&bed, 0, "ring remove-node node3 --dry-run", "watchdog cannot fence");
 
     nodes[2].signal(Signal::KILL);
     nodes[2].wait(TIMEOUT).unwrap();

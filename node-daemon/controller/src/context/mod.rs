@@ -61,6 +61,8 @@ pub(crate) struct Context {
     pub first_quorum: Option<Duration>,
     /// Since when it has had quorum without a known loss.
     pub quorate_since: Option<Duration>,
+    /// Whether `watchdog on` is in effect.
+    pub arms_watchdogs: bool,
     /// The number of the last transition that this controller has executed.
     pub last_transition: i32,
     pub peers: Peers,
@@ -112,6 +114,7 @@ impl Context {
             membership: None,
             first_quorum: None,
             quorate_since: None,
+            arms_watchdogs: false,
             last_transition: 0,
             peers,
             tenures: Tenures::default(),

@@ -275,6 +275,7 @@ impl Controller {
     fn configure(&mut self, configuration: &Document) {
         let date = DateTime::from_epoch(self.cx.now.epoch(), self.cx.utc_offset);
         self.cx.options = Options::read(configuration, date);
+        self.cx.arms_watchdogs = cib_model::configuration::watchdog::is_on(configuration);
         let timeout = cluster_fence_config::watchdog_option(configuration);
         if std::mem::replace(&mut self.has_watchdog_option, timeout.is_some()) || timeout.is_some()
         {

@@ -346,10 +346,7 @@ pub fn write_leader_options(cx: &mut Context) {
     // An administrator may have given it another name than messaging has.
     let name = cx.cluster_name.as_deref().filter(|_| written("cluster-name").is_none());
     let wanted = [
-        (
-            "have-watchdog",
-            if cx.has_watchdog || cx.options.arms_watchdogs { "true" } else { "false" },
-        ),
+        ("have-watchdog", if cx.has_watchdog || cx.arms_watchdogs { "true" } else { "false" }),
         ("dc-version", version.as_str()),
         ("cluster-infrastructure", "corosync"),
     ];

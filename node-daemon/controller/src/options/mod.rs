@@ -37,8 +37,6 @@ pub struct Options {
     pub panic_when_fenced: bool,
     /// Whether a node with a watchdog self-fences when it loses quorum.
     pub panic_without_quorum: bool,
-    /// Whether the CIB has every node arm its watchdog.
-    pub arms_watchdogs: bool,
     /// The maximum number of concurrent actions per node.
     pub node_action_limit: u32,
     /// The fraction of CPU capacity above which actions are throttled; it may exceed 1, and 0 disables throttling.
@@ -66,7 +64,6 @@ impl Default for Options {
             fencing_max_attempts: 10,
             panic_when_fenced: false,
             panic_without_quorum: false,
-            arms_watchdogs: false,
             node_action_limit: 0,
             load_threshold: 0.8,
             alerts: Vec::new(),
@@ -120,8 +117,6 @@ impl Options {
             number(&["fencing-max-attempts", "stonith-max-attempts"], options.fencing_max_attempts);
         options.panic_when_fenced = word(&["fencing-reaction", "fence-reaction"]) == "panic";
         options.panic_without_quorum = matches!(&*word(&["no-quorum-policy"]), "fence" | "suicide");
-        options.arms_watchdogs =
-            cib_model::configuration::watchdog::Setting::read(configuration).is_some();
         options.node_action_limit = number(&["node-action-limit"], 0);
         let percent = given(&["load-threshold"]).map(|text| text.trim().trim_end_matches('%'));
         if let Some(percent) = percent.and_then(|text| text.parse::<f64>().ok())

@@ -17,6 +17,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(cluster.facts.dlm_problem.iter().map(|problem| {
         let title = "DLM cannot recover from a node failure";
         Finding::new(Critical, Code::DlmCannotFence, "dlm", title, format!("{problem}."))
+            .fix("Check the other nodes too", &[cluster.facts.program, "check"])
     }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
 }

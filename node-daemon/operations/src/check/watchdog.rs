@@ -105,7 +105,7 @@ pub(super) fn check_cib(
     if let Some(wanted) = Setting::read(cib).filter(|_| timeout.is_none())
         && let Err(error) = Host::new(&node.state, &node.ipc).check(&wanted)
     {
-        findings.error(format!("CIB: watchdog fencing is on, but this node {error}"));
+        findings.error(format!("CIB: `watchdog on` was run, but this node {error}"));
     }
     if let Err(mismatch) = cluster_fence_config::check_watchdog(cib, &node.name, timeout) {
         findings.error(format!(

@@ -9,10 +9,12 @@ pub(crate) mod messages;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
-use cib_model::configuration::watchdog::Setting;
+use cib_model::configuration::watchdog::{self, Setting};
 use cluster_client::control::Control;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::edit::{Document, Edit};
+use cluster_configuration::environment::Environment;
+use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::staged::Vote;
 use cluster_join::{Channel, Kind, Token};
@@ -169,6 +171,9 @@ fn check_watchdog(host: &Host, wanted: &Setting) -> Result<(), setup::Error> {
         .ipc_directory
         .clone()
         .map_or(cluster_ipc::Place::Namespace, cluster_ipc::Place::Directory);
+    if Sbd::in_use(&place).is_some() || Environment::of_unit().get("SBD_WATCHDOG_DEV").is_some() {
+        return Ok(());
+    }
     crate::watchdog::Host::new(&host.state, &place).check(wanted).map_err(|error| {
         setup::Error::Preflight(vec![format!(
             "the cluster uses watchdog fencing, but this host {error}"
@@ -259,7 +264,7 @@ fn finish(
     Ok(Outcome {
         node: Node::new(&settings, true),
         votes: Control::at(&host.state).status().ok().and_then(|report| report.quorum),
-        has_fence_device: Setting::read(status.cib()).is_some()
+        has_fence_device: watchdog::is_on(status.cib())
             || status.resources().iter().any(|it| it.agent.starts_with("stonith:")),
     })
 }

@@ -288,9 +288,20 @@ impl Staged {
             None if !answer.errors.is_empty() => Err(Error::Incomplete(answer.errors)),
             None => Ok(Applied {
                 configuration: self.configuration().to_owned(),
-                warnings: answer.notices,
+                warnings: answer.notices.into_iter().chain(self.watchdog_warning()).collect(),
             }),
         }
+    }
+
+    fn watchdog_warning(&self) -> Option<String> {
+        let has_third_vote = |file: &Document| file.nodes().len() > 2 || file.has_device();
+        crate::watchdog::Host::new(&self.ring.state, &cluster_ipc::Place::from_environment())
+            .record()
+            .settings()?;
+        let new = Document::parse(self.configuration.as_bytes()).ok()?;
+        (has_third_vote(&self.ring.file) && !has_third_vote(&new)).then(|| {
+            "the watchdog cannot fence a lost node until the cluster has a third node or an arbiter again".to_owned()
+        })
     }
 }
 

@@ -113,6 +113,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
     facts.environment.votes = crate::votes::of_report(&report);
+    facts.environment.watchdog = processes::is_always_fed().then_some(false);
     facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(options.config, &report);
     facts.dlm_problem = crate::check::dlm::running_without_library();

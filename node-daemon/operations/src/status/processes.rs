@@ -105,6 +105,11 @@ fn open_watchdog(pid: u32) -> io::Result<Option<String>> {
         .find(|path| path.starts_with("/dev/watchdog")))
 }
 
+/// Whether sbd may keep feeding this host's watchdog after the node has failed.
+pub(crate) fn is_always_fed() -> bool {
+    Sbd::in_use(&Place::from_environment()).is_some_and(|sbd| !sbd.resets_failed_node())
+}
+
 #[cfg(test)]
 mod tests {
     use std::io::{BufRead, BufReader};

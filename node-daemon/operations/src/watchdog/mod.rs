@@ -12,14 +12,14 @@ pub use host::{DeviceError, Host, Record};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use cib_model::Document;
 use cib_model::configuration::watchdog::{ID, MAX_TIMEOUT, Setting};
 use cib_model::operation::Operation;
+use cib_model::{Document, Element};
 use cluster_client::control::Control;
 use cluster_client::edit::Edit;
 use cluster_client::edit::attribute::Selector;
 use cluster_configuration::program;
-use cluster_fence_config::watchdog_option;
+use cluster_fence_config::{remotes_with_watchdog, watchdog_option};
 use fencing::watchdog::{FeedingPlan, WatchdogOption, least_wait};
 use policy_engine::forecast::infrastructure::Partition;
 use policy_engine::status::NodeKind;
@@ -58,6 +58,7 @@ pub fn on(
             ));
         }
         check_quorum(pipeline, &nodes)?;
+        check_other_uses(pipeline, &nodes[0])?;
         let (setting, wait) = plan(choices, pipeline.status.cib(), state, &nodes)?;
         // A change of the timeout needs no interval without watchdog fencing.
         let present = WatchdogOption::parse(watchdog_option(pipeline.status.cib()));
@@ -73,6 +74,11 @@ pub fn on(
         pipeline.commit(&write(pipeline.status.cib(), &setting, interim))?;
         await_nodes(pipeline, state, &nodes, Some(&setting))?;
         pipeline.commit(&write(pipeline.status.cib(), &setting, Some(wait)))?;
+        // Until the DC has set the flag, `apply` would find no means of fencing.
+        pipeline.until(|now| {
+            let is_set = flag.find(now.status.cib()).iter().any(|found| found.value == "true");
+            Ok((!is_set).then(|| "the DC".to_owned()))
+        })?;
         Ok(Outcome::Reached(format!(
             "Watchdog fencing is on for {}. A lost node counts as fenced after {} s, unless a fence device is faster",
             nodes.join(", "),
@@ -91,11 +97,9 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         if is_armed {
             preview.extend(flag.assign(&flag.find(pipeline.status.cib()), "false"));
         }
-        let has_device = pipeline
-            .status
-            .resources()
-            .iter()
-            .any(|resource| resource.agent.starts_with("stonith:"));
+        let has_device = pipeline.status.resources().iter().any(|resource| {
+            resource.agent.strip_prefix("stonith:").is_some_and(|agent| agent != "fence_watchdog")
+        });
         pipeline.note(match has_device {
             true => "a lost node's resources are then recovered only if its fence device answers",
             false => {
@@ -158,6 +162,28 @@ fn check_quorum(pipeline: &Pipeline<'_>, nodes: &[String]) -> Result<(), Error> 
         return Err(refusal("safe", format!("{problem}. {remedy}")));
     }
     Ok(())
+}
+
+/// The command covers exactly the nodes of `corosync.conf`, and must not change another selection silently.
+fn check_other_uses(pipeline: &Pipeline<'_>, node: &str) -> Result<(), Error> {
+    let cib = pipeline.status.cib();
+    let has_host_list = |device: &Element<'_>| {
+        device.attribute("type") == Some("fence_watchdog")
+            && device.descendants().any(|pair| pair.attribute("name") == Some("pcmk_host_list"))
+    };
+    let reason = if let Some(device) = cib.elements().find(has_host_list).and_then(Element::xml_id)
+    {
+        format!(
+            "the fence device {device} selects the nodes for it. Remove its pcmk_host_list first"
+        )
+    } else if let Some(remote) = remotes_with_watchdog(cib, node).first() {
+        format!(
+            "sbd fences the remote node {remote}, which this command does not cover. To accept that, run `watchdog off` first"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(refusal("on", reason))
 }
 
 /// The setting that suits all nodes, and how long they must wait for each other.

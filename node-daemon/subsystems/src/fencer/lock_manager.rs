@@ -16,8 +16,9 @@ use super::{FenceAgents, FencerRoom, MAX_CALLS};
 
 /// The client name of `dlm_stonith`, before its process id.
 pub(super) const CLIENT: &str = "stonith-api.";
-/// How long a request waits for the DC's, which has the configured action and `priority-fencing-delay`.
-const DC_FIRST: Duration = Duration::from_secs(5);
+/// How long a request waits for the DC's, which has the configured action and `priority-fencing-delay`. The DC itself
+/// waits 5 s when quorum has just returned.
+const DC_FIRST: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Default)]
 pub(super) struct LockManager {

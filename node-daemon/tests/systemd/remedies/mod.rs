@@ -112,6 +112,8 @@ fn of_hosts() -> Vec<Case> {
         case("reload-due corosync.conf", "reload", r"sed -i '/^totem {/a max_messages: 20' /etc/corosync/corosync.conf"),
         case("restart-due corosync.conf", "systemctl", r"systemctl reset-failed; sed -i '/^totem {/a ip_dscp: 10' /etc/corosync/corosync.conf"),
         case("restart-due binary", "systemctl", "cd /usr/sbin && cp node-daemon new && echo >>new && mv new node-daemon"),
+        case("dlm-cannot-fence dlm", "check", "mount -t tmpfs none /sys/kernel; mkdir -p /sys/kernel/config/dlm/cluster; \
+            printf libstonithd.so.99 >/usr/sbin/dlm_stonith").shows("libstonithd99").then("umount /sys/kernel; rm /usr/sbin/dlm_stonith"),
         case("check-failed fencing history", "journalctl", "supervisor STOP; crash fencer")
             .first("supervisor CONT; healthy").shows("fencer.*(signal|KILL)"),
         case("not-running node", "arbiter status", "understudy token --quiet >/share/token; @n2 understudy join n1 $(</share/token); \

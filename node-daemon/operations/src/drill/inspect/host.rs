@@ -168,9 +168,9 @@ fn daemons(here: &Here, host: &mut Host) {
     let watchdog = processes::watchdog(supervisor).ok();
     let timeout = watchdog
         .and_then(|watchdog| processes::watchdog_timeout(&here.state, supervisor, &watchdog));
-    host.watchdog_ms = timeout.map(cluster_incident::millis);
-    host.settings
-        .extend(host.watchdog_ms.map(|ms| ("the watchdog timeout".to_owned(), ms.to_string())));
+    let timeout = timeout.map(cluster_incident::millis);
+    host.watchdog_ms = timeout.filter(|_| !processes::is_always_fed());
+    host.settings.extend(timeout.map(|ms| ("the watchdog timeout".to_owned(), ms.to_string())));
 }
 
 fn recorded_times(entries: &[Entry], host: &mut Host) {
