@@ -70,6 +70,30 @@ fn the_tutorial_survives_a_network_outage_and_a_pulled_plug() {
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn with_an_arbiter_exactly_one_of_two_nodes_survives() {
+    let site = vms::site();
+    let [anna, bert, cleo] = &site.nodes;
+    anna.exits(0, "understudy ring remove-node cleo", "watchdog cannot fence");
+    let token = anna.run("understudy token --quiet");
+    cleo.run(&format!("understudy arbiter --join anna {}", token.trim()));
+    anna.exits(0, "understudy watchdog on --yes", "fenced after 34 s");
+    // The first victim would win a tie.
+    for (fault, victim, survivor) in
+        [(Fault::PowerLoss, anna, bert), (Fault::Partition, bert, anna)]
+    {
+        survivor.power_on();
+        survivor.wait_for_boot();
+        survivor.until_online("anna bert");
+        let start = Instant::now();
+        fault.hit(victim);
+        survivor.until(&format!("stonith_admin --history {} | grep -i succe", victim.name()));
+        eprintln!("{fault:?}: fenced after {:.1?}", start.elapsed());
+        assert!(survivor.is_on() && !victim.is_on());
+    }
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
 fn a_device_is_checked_replaced_and_released() {
     let site = vms::site();
     let [anna, bert, cleo] = &site.nodes;

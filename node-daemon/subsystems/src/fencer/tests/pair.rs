@@ -81,6 +81,10 @@ impl Pair {
             answers: Vec::new(),
         };
         pair.connect(true);
+        let agent = fencing::name::AgentName::new("fence_x").unwrap();
+        let answer =
+            Ok(fencing::agent::Metadata::parse("<resource-agent name='fence_x'/>").unwrap());
+        pair.fencers[0].fencer.handle(Now::default().into(), Input::MetadataRead { agent, answer });
         pair
     }
 
@@ -244,6 +248,15 @@ fn no_history_of_four_steps_reports_a_running_host_as_fenced() {
 #[test]
 fn the_watchdog_counts_while_a_dead_board_is_tried() {
     let mut pair = Pair::new(Feeder::Supervisor, "10s", DEAD_BOARD);
+    assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(10));
+    assert_eq!(pair.successes(), 1);
+}
+
+#[test]
+fn a_delayed_device_continues_after_the_reset_until_the_node_is_back() {
+    let delayed =
+        DEAD_BOARD.replace("<nvpair", "<nvpair id='d' name='pcmk_delay_base' value='40s'/><nvpair");
+    let mut pair = Pair::new(Feeder::Supervisor, "10s", delayed.leak());
     assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(10));
     assert_eq!(pair.successes(), 1);
 
