@@ -36,7 +36,7 @@ enum Command {
         /// Load the kernel's software watchdog on nodes that lack the device
         #[arg(long)]
         softdog: bool,
-        /// Whole seconds; recovery takes twice as long [default: the present one or 10s, or more if corosync.conf needs it]
+        /// Whole seconds; the others wait twice as long [default: the present one or 10s, or more if corosync.conf needs it]
         #[arg(long, value_name = "DURATION", value_parser = parse_timeout)]
         watchdog_timeout: Option<Duration>,
         #[command(flatten)]

@@ -75,7 +75,7 @@ fn with_an_arbiter_exactly_one_of_two_nodes_survives() {
     let [anna, bert, cleo] = &site.nodes;
     anna.exits(0, "understudy ring remove-node cleo", "watchdog cannot fence");
     let token = anna.run("understudy token --quiet");
-    cleo.run(&format!("understudy arbiter --join anna {}", token.trim()));
+    cleo.run(&format!("understudy arbiter --join {} {}", anna.address(), token.trim()));
     anna.exits(0, "understudy watchdog on --yes", "fenced after 34 s");
     // The first victim would win a tie.
     for (fault, victim, survivor) in
