@@ -24,6 +24,16 @@ pub(super) enum Quorum {
     Lost,
 }
 
+/// The check that shuts down a node that joins without an armed watchdog.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum JoinCheck {
+    #[default]
+    AwaitsJoin,
+    /// The notice of the synced CIB can arrive after that of the join, so the configuration is read again.
+    AwaitsConfiguration,
+    Done,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct OwnWatchdog {
     /// The timeout of the watchdog that the host's settings name. It is armed for as long as the node runs.
@@ -39,8 +49,7 @@ pub(super) struct OwnWatchdog {
     /// What the other nodes were last sent.
     reported: Option<WatchdogState>,
     pub is_report_due: bool,
-    /// The node has been accepted or shut down, by the state of its watchdog after its join.
-    is_join_checked: bool,
+    join_check: JoinCheck,
     /// The last logged mismatch between the watchdog and the CIB.
     complaint: Option<String>,
 }
@@ -189,14 +198,19 @@ impl<A: FenceAgents> FencerRoom<A> {
     /// Before the join, the CIB may be outdated: watchdog fencing may have been turned off for the sake of this node.
     fn check_join(&mut self, state: WatchdogState, out: &mut Outputs) {
         let has_joined = self.quorum == Quorum::Held && self.tenure(self.me) == State::Open;
-        if !has_joined || self.reading != Reading::Current || self.watchdog.is_join_checked {
+        if !has_joined || self.reading != Reading::Current || !self.watchdog.has_supervisor {
             return;
         }
-        self.watchdog.is_join_checked = true;
-        if state == WatchdogState::Disarmed
-            && self.watchdog.has_supervisor
-            && !self.may_run_services()
-        {
+        match self.watchdog.join_check {
+            JoinCheck::AwaitsJoin => {
+                (self.watchdog.join_check, self.reading) =
+                    (JoinCheck::AwaitsConfiguration, Reading::Asked);
+                return super::ask(out);
+            }
+            JoinCheck::AwaitsConfiguration => self.watchdog.join_check = JoinCheck::Done,
+            JoinCheck::Done => return,
+        }
+        if state == WatchdogState::Disarmed && !self.may_run_services() {
             log::error!(
                 "fencer: shutting down this node: watchdog fencing is on, but its watchdog is not armed. Repair the \
                  device, or run `understudy watchdog off` on another node"
