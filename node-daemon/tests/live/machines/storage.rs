@@ -25,7 +25,7 @@ fn nfs_on_drbd_loses_no_write() {
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
-fn gfs2_and_lvmlockd_continue_after_one_fencing() {
+fn gfs2_continues_after_one_fencing() {
     let site = vms::site();
     site.follow("storage", "GFS2");
     let writers = Writers::start(&site, &site.nodes, "/srv/shared");
@@ -35,15 +35,21 @@ fn gfs2_and_lvmlockd_continue_after_one_fencing() {
         bring_back(&site, victim);
     }
     assert_eq!(site.lab.fence_device().targets(), ["bert", "cleo"], "anna's board had no power");
+}
 
-    // A node that is fenced as a member fails after its fencing.
+/// A node that is fenced as a member fails after its fencing.
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn lvmlockd_continues_after_one_fencing_of_a_member() {
+    let site = vms::site();
+    site.follow("storage", "GFS2");
     let [anna, bert, cleo] = &site.nodes;
-    anna.run("understudy resource stop shared-disk");
     anna.run(
         r#"sed -i 's/"dlm", "shared-disk"/"dlm", "locks", "shared-disk"/' gfs2.toml
            printf '[resource.locks]\nagent = "ocf:heartbeat:lvmlockd"\nop.start.timeout = "90s"\n' >>gfs2.toml
            IPMI_PASSWORD=secret understudy apply gfs2.toml --yes"#,
     );
+    anna.run("understudy resource stop shared-disk");
     cleo.run(
         "wipefs -a /dev/vdb; vgcreate --shared group /dev/vdb; lvcreate -y -L 8M -n volume group",
     );
@@ -51,5 +57,5 @@ fn gfs2_and_lvmlockd_continue_after_one_fencing() {
     bert.exits(5, "lvchange -aey group/volume", "locked by other host");
     anna.run("understudy node fence cleo --yes");
     bert.until("lvchange -aey group/volume");
-    assert_eq!(site.lab.fence_device().targets(), ["bert", "cleo", "cleo"]);
+    assert_eq!(site.lab.fence_device().targets(), ["cleo"]);
 }
