@@ -97,6 +97,8 @@ fn holder(device: &Path, processes: &Path) -> Option<String> {
     let is_first = |path: &Path| ["/dev/watchdog", "/dev/watchdog0"].map(Path::new).contains(&path);
     let is_same = |path: &Path| path == device || is_first(path) && is_first(&device);
     fs::read_dir(processes).ok()?.flatten().find_map(|process| {
+        // This also skips `thread-self`, which has the name of the calling thread.
+        process.file_name().to_str()?.parse::<u32>().ok().filter(|id| *id != std::process::id())?;
         let mut open = fs::read_dir(process.path().join("fd")).ok()?.flatten();
         open.find(|file| file.path().read_link().is_ok_and(|target| is_same(&target)))?;
         let name = fs::read_to_string(process.path().join("comm")).ok()?.trim().to_owned();
@@ -108,6 +110,16 @@ fn holder(device: &Path, processes: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_another_process_counts_as_a_holder() {
+        let device = tempfile::NamedTempFile::new().unwrap();
+        let processes = tempfile::tempdir().unwrap();
+        for (entry, is_holder) in [("thread-self", false), ("0", true)] {
+            std::os::unix::fs::symlink("/proc/thread-self", processes.path().join(entry)).unwrap();
+            assert_eq!(holder(device.path(), processes.path()).is_some(), is_holder);
+        }
+    }
 
     #[test]
     fn a_driver_must_accept_the_timeout_and_stop_only_on_request() {
