@@ -25,6 +25,21 @@ fn nfs_on_drbd_loses_no_write() {
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn nfs_moves_away_and_back_without_fencing() {
+    let site = vms::site();
+    site.follow("storage", "NFS on DRBD");
+    let client = &site.nodes[2];
+    client.run(&format!("mount -t nfs4 {FLOATING_ADDRESS}:/ /mnt"));
+    let writers = Writers::start(&site, &site.nodes[2..], "/mnt");
+    for _ in 0..2 {
+        client.run("understudy resource move nfs");
+        writers.progress(|_| true);
+    }
+    assert_eq!(site.lab.fence_device().history(), []);
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
 fn gfs2_continues_after_one_fencing() {
     let site = vms::site();
     site.follow("storage", "GFS2");
