@@ -132,7 +132,7 @@ pub(super) fn summary(cluster: &Cluster<'_>) -> String {
     let state = if cluster.status.facts.fencing_enabled { "enabled" } else { "disabled" };
     let mut text = format!("{state}, {}", counted(devices(cluster).len(), "device"));
     if let Some(timeout) = watchdog_timeout(cluster) {
-        text += &format!(", watchdog timeout {timeout}");
+        text += &format!(", by watchdog after {timeout}");
     }
     match cluster.facts.watchdog.known() {
         Some(Watchdog::Own(device)) => text += &format!("; {device} armed"),

@@ -89,6 +89,9 @@ fn delay(line: &str) -> Option<Event> {
         }
         ["Waiting", _, "for", target, "to", "self-fence", ..] => (target, watchdog()),
         ["Requesting", _, _, _, _, _, _, target, "using", "watchdog", ..] => (target, watchdog()),
+        ["Self-fencing", _, "by", target, ..] => {
+            (target, "it counted as fenced once its watchdog must have reset it".to_owned())
+        }
         // The second of two times is the watchdog's.
         ["Requesting", _, _, _, _, _, _, target, "|", .., first, _] if first.ends_with("s,") => {
             (target, watchdog())

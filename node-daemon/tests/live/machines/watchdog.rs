@@ -72,6 +72,7 @@ fn the_tutorial_survives_a_network_outage_and_a_pulled_plug() {
     victim.pull_plug();
     fetch();
     eprintln!("serving {:.1?} after a pulled plug", start.elapsed());
+    site.address_holder().exits(0, "understudy why", "its watchdog must have reset it");
 }
 
 #[test]
