@@ -11,7 +11,7 @@ use crate::name::AgentName;
 use crate::outcome::{ExecutionStatus, Outcome, exit};
 use crate::process::agents::{report, start_failure};
 use crate::process::child::{Ended, RunningAgent};
-use crate::process::program::Program;
+use crate::process::program::{Environment, Program};
 use crate::secret::{Parameters, Redactor};
 
 /// Time for `stonith` to list its plugins.
@@ -25,8 +25,27 @@ pub fn ask_agent(
     parameters: &Parameters,
     timeout: Duration,
 ) -> AgentReport {
+    ask_agent_with(directory, agent, parameters, timeout, &Vec::new())
+}
+
+/// The variables with which a cluster's fencer runs agents. For this service, the standard agents turn their own timeouts off.
+pub fn fencer_environment() -> Environment {
+    vec![
+        ("PCMK_service".to_owned(), Some("pacemaker-fenced".into())),
+        ("NOTIFY_SOCKET".to_owned(), None),
+    ]
+}
+
+/// [`ask_agent`], with variables that override the inherited ones.
+pub fn ask_agent_with(
+    directory: &Path,
+    agent: &AgentName,
+    parameters: &Parameters,
+    timeout: Duration,
+    environment: &Environment,
+) -> AgentReport {
     match Program::new(directory, agent, parameters) {
-        Ok(program) => run(&program, &parameters.redactor(), timeout),
+        Ok(program) => run(&program.with_environment(environment), &parameters.redactor(), timeout),
         Err(refusal) => refusal.into(),
     }
 }

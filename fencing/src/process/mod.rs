@@ -10,4 +10,6 @@ mod secrets;
 
 pub use agents::{AGENT_DIRECTORY, Finished, ProcessDriver, installed_agents};
 pub use ask::{ask_agent, installed_plugins};
+#[doc(hidden)]
+pub use ask::{ask_agent_with, fencer_environment};
 pub use secrets::{SECRETS_DIRECTORY, SecretError, SecretStore};

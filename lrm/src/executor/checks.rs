@@ -25,9 +25,10 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// The stop of any resource may release a file system that the check has open.
+    /// Any resource may release a file system that the check is reading.
     fn conflicts_with(&self, request: &Request) -> bool {
-        self.resource.as_ref() == Some(&request.resource) || request.action.is("stop")
+        self.resource.as_ref() == Some(&request.resource)
+            || ["stop", "demote", "migrate_to"].iter().any(|action| request.action.is(action))
     }
 }
 
@@ -171,9 +172,12 @@ mod tests {
 
     #[test]
     fn a_check_excludes_its_resources_actions_and_all_stops() {
-        for (id, action, conflicts) in
-            [("a", "start", true), ("b", "stop", true), ("b", "start", false)]
-        {
+        for (id, action, conflicts) in [
+            ("a", "start", true),
+            ("b", "stop", true),
+            ("b", "demote", true),
+            ("b", "start", false),
+        ] {
             let executor = &mut Executor::new(Config::default());
             check(executor).unwrap();
             execute(executor, id, action, Interval::ONCE);

@@ -161,8 +161,7 @@ pub fn run(
         Room::Fencer => {
             let secrets = SecretStore::new(settings::secrets_of(&node.state));
             let mut environment = node.environment.clone();
-            environment.push(("PCMK_service".to_owned(), Some("pacemaker-fenced".into())));
-            environment.push(("NOTIFY_SOCKET".to_owned(), None));
+            environment.extend(fencing::process::fencer_environment());
             let processes = ProcessDriver::new(&node.fence_agents, secrets, FIRST_TOKEN);
             let processes = processes.with_environment(environment);
             let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;

@@ -12,7 +12,7 @@ use fencing::device::{AgentKnowledge, Device, DeviceDefinition, HostCheck};
 use fencing::executor::AgentReport;
 use fencing::name::{AgentName, DeviceId, NodeName};
 use fencing::outcome::ExecutionStatus;
-use fencing::process::{SecretStore, ask_agent};
+use fencing::process::{SecretStore, ask_agent_with, fencer_environment};
 use fencing::secret::Parameters;
 use fencing::targets::parse_list;
 
@@ -171,11 +171,12 @@ impl<'s> Session<'s> {
     fn run(&self, parameters: &Parameters, own_timeout: Option<Seconds>) -> AgentReport {
         super::job::exit_if_cancelled();
         let configured = own_timeout.map(|it| it.duration()).or(self.question.timeout);
-        ask_agent(
+        ask_agent_with(
             &self.here.fence_agents,
             &self.device.definition.agent,
             parameters,
             self.terms.timeout_for(configured),
+            &fencer_environment(),
         )
     }
 

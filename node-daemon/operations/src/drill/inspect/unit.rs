@@ -118,7 +118,11 @@ pub(super) fn dormant(terms: &Terms, kind: &str) -> Option<String> {
 
 pub(super) fn runs_but_is_disabled(terms: &Terms, name: &str) -> bool {
     let units = Unit::show(terms, &[name]).unwrap_or_default();
-    units.iter().any(|unit| unit.is_active() && unit.get("UnitFileState") == "disabled")
+    // A disabled unit that has an alias is `indirect`. A runtime link is lost at boot.
+    units.iter().any(|unit| {
+        unit.is_active()
+            && matches!(unit.get("UnitFileState"), "disabled" | "indirect" | "enabled-runtime")
+    })
 }
 
 pub(super) fn inspect(

@@ -1,6 +1,6 @@
 //! A throw-away view of the host's files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::c_ulong;
 use std::fs::{self, File};
 use std::io;
@@ -8,8 +8,9 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
 use std::path::Path;
 
-use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_PRIVATE, MS_RDONLY, MS_REC, MS_REMOUNT};
+use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_PRIVATE, MS_RDONLY, MS_REC, MS_REMOUNT, MS_SLAVE};
 
+use super::super::agent::is_mounted_at_boot;
 use super::sys::{mount, pivot_root};
 
 /// Holds all changes. It exists on every host, and covers nothing that the view needs.
@@ -26,16 +27,19 @@ pub const DEVICES: [&str; 5] =
 
 /// Replaces the root of a new mount namespace. Returns the mount points that are missing or have become read-only.
 pub fn enter() -> io::Result<Vec<String>> {
-    mount("", "/", "", MS_REC | MS_PRIVATE, "")?;
+    // Until the old root is gone, an unmount on the host must reach this namespace too.
+    mount("", "/", "", MS_REC | MS_SLAVE, "")?;
     let table = fs::read_to_string("/proc/self/mounts")?;
     mount("drill", STAGE, "tmpfs", 0, "size=64m,nr_inodes=16k")?;
     fs::create_dir(ROOT)?;
     let (mut missing, mut read_only) = (vec!["/proc".to_owned(), "/sys".to_owned()], Vec::new());
-    for (index, (point, (kind, flags))) in mounts(&table).into_iter().enumerate() {
+    let mounts = mounts(&table);
+    let fixed = fixed(&mounts, &fs::read_to_string("/etc/fstab").unwrap_or_default());
+    for (index, (point, Mount { kind, flags, .. })) in mounts.into_iter().enumerate() {
         if missing.iter().any(|it| Path::new(&point).starts_with(it)) {
             continue;
         }
-        if point != "/" && !LOCAL.contains(&kind) {
+        if point != "/" && !(LOCAL.contains(&kind) && fixed.contains(&point)) {
             missing.push(point);
         } else if overlay(index, &point, flags).is_err() {
             let target = format!("{ROOT}{point}");
@@ -52,19 +56,54 @@ pub fn enter() -> io::Result<Vec<String>> {
     mount("proc", &format!("{ROOT}/proc"), "proc", MS_RDONLY, "")?;
     std::env::set_current_dir(ROOT)?;
     pivot_root()?;
+    mount("", "/", "", MS_REC | MS_PRIVATE, "")?;
     Ok([missing, read_only].concat())
 }
 
-/// The type and flags of the topmost mount on each point. Parents sort before their children.
-fn mounts(table: &str) -> BTreeMap<String, (&str, c_ulong)> {
+struct Mount<'t> {
+    source: &'t str,
+    kind: &'t str,
+    flags: c_ulong,
+}
+
+/// The mount points that belong to this host. Any other may move, and a view of it would outlast its unmount.
+fn fixed(mounts: &BTreeMap<String, Mount<'_>>, fstab: &str) -> BTreeSet<String> {
+    let is_own = |point: &str, mount: &Mount<'_>| {
+        let is_below =
+            |places: &[&str]| places.iter().any(|place| Path::new(point).starts_with(place));
+        matches!(mount.kind, "devtmpfs" | "ramfs" | "tmpfs" | "erofs" | "squashfs")
+            || matches!(point, "/" | "/etc" | "/tmp" | "/usr" | "/var" | "/var/lib" | "/var/log")
+            || mount.kind == "overlay" && is_below(&["/etc", "/usr"])
+            || is_mounted_at_boot(fstab, point.as_ref())
+    };
+    let own = mounts.iter().filter(|(point, mount)| is_own(point, mount));
+    // A bind mount or a subvolume has the device of its origin.
+    let devices = BTreeSet::from_iter(
+        own.map(|(_, mount)| mount.source).filter(|source| source.starts_with('/')),
+    );
+    let all = mounts
+        .iter()
+        .filter(|(point, mount)| is_own(point, mount) || devices.contains(mount.source));
+    all.map(|(point, _)| point.clone()).collect()
+}
+
+/// The topmost mount on each point. Parents sort before their children.
+fn mounts(table: &str) -> BTreeMap<String, Mount<'_>> {
     let entries = table.lines().filter_map(|line| {
-        let [_, point, kind, options, ..] = line.split(' ').collect::<Vec<_>>()[..] else {
+        let [source, point, kind, options, ..] = line.split(' ').collect::<Vec<_>>()[..] else {
             return None;
         };
         let escapes = [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")];
         let point = escapes.iter().fold(point.to_owned(), |it, (from, to)| it.replace(from, to));
         let flag = |name, flag| if options.split(',').any(|it| it == name) { flag } else { 0 };
-        Some((point, (kind, MS_NODEV | flag("ro", MS_RDONLY) | flag("noexec", MS_NOEXEC))))
+        Some((
+            point,
+            Mount {
+                source,
+                kind,
+                flags: MS_NODEV | flag("ro", MS_RDONLY) | flag("noexec", MS_NOEXEC),
+            },
+        ))
     });
     entries.collect()
 }
@@ -86,4 +125,12 @@ fn overlay(index: usize, point: &str, flags: c_ulong) -> io::Result<()> {
 pub fn bind_read_only(source: &str, target: &str, flags: c_ulong) -> io::Result<()> {
     mount(source, target, "", MS_BIND, "")?;
     mount("", target, "", MS_BIND | MS_REMOUNT | MS_RDONLY | flags, "")
+}
+
+#[test]
+fn storage_that_can_move_stays_out_of_the_view() {
+    let table = "/dev/sda1 / ext4 rw\n/dev/sda1 /srv/bound ext4 rw\n/dev/sda2 /opt ext4 rw\ntmpfs /run tmpfs rw\n\
+                 /dev/drbd0 /run/data ext4 rw\n/dev/sdb /usr/sap xfs rw\noverlay /srv/container overlay rw\n";
+    let fstab = "/dev/sda2 /opt ext4 defaults 0 0\n/dev/sdb /usr/sap xfs noauto 0 0\n";
+    assert_eq!(Vec::from_iter(fixed(&mounts(table), fstab)), ["/", "/opt", "/run", "/srv/bound"]);
 }

@@ -35,13 +35,15 @@ const CAPABILITIES: [CapabilitySet; 10] = [
     CapabilitySet::SETUID,
 ];
 /// Parts of error messages, and what the sandbox lacks if it has caused them.
-const SYMPTOMS: [(&str, &str); 8] = [
+const SYMPTOMS: [(&str, &str); 10] = [
     ("read-only file system", "write access"),
     ("no space left", "disk space"),
     ("not permitted", "privileges"),
     ("permission denied", "privileges"),
     ("no such process", "the host's processes"),
     ("not running", "the host's processes"),
+    (" route", "the host's routes"),
+    ("gateway", "the host's routes"),
     ("unreachable", "the network"),
     ("connection refused", "the host's services"),
 ];

@@ -1,6 +1,7 @@
 //! Unconnected copies of the host's interfaces and Unix sockets, which show whether a program tried to use them.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::os::unix::net::{SocketAddr, UnixListener};
@@ -26,20 +27,32 @@ static CONTACTED: OnceLock<String> = OnceLock::new();
 pub struct Network {
     interfaces: Vec<InterfaceAddress>,
     sockets: String,
+    /// The destination and interface of each route without a gateway.
+    routes: Vec<(String, String)>,
 }
 
 impl Network {
     pub fn of_host() -> io::Result<Network> {
-        Ok(Network { interfaces: getifaddrs()?.collect(), sockets: read_text("/proc/net/unix") })
+        let routes =
+            on_link_routes(&read_text("/proc/net/route"), &read_text("/proc/net/ipv6_route"));
+        Ok(Network {
+            interfaces: getifaddrs()?.collect(),
+            sockets: read_text("/proc/net/unix"),
+            routes,
+        })
     }
 
-    /// Copies the interfaces that have an address or occur in `settings`, and returns whether that succeeded.
+    /// Copies the interfaces that have an address or a route, or occur in `settings`, and returns whether that succeeded.
     pub fn copy_interfaces(&self, settings: &str, timeout: Duration) -> bool {
         let (mut script, mut made) = ("link set lo up\n".to_owned(), BTreeSet::from(["lo"]));
         for interface in &self.interfaces {
             let name = interface.interface_name.split(':').next().unwrap_or_default();
             let address = address(interface);
-            if (address.is_some() || settings.contains(name)) && made.insert(name) {
+            if (address.is_some()
+                || settings.contains(name)
+                || self.routes.iter().any(|(_, device)| device == name))
+                && made.insert(name)
+            {
                 let state =
                     if interface.flags.contains(InterfaceFlags::IFF_UP) { "up" } else { "down" };
                 let peer = format!("drill{}", made.len());
@@ -47,6 +60,13 @@ impl Network {
                 script += &format!("link set dev {peer} up\nlink set dev {name} {state}\n");
             }
             script.extend(address.map(|address| format!("address replace dev {name} {address}\n")));
+        }
+        // The metric keeps the routes that the addresses have created.
+        for (index, (destination, device)) in
+            self.routes.iter().enumerate().filter(|(_, (_, device))| made.contains(&**device))
+        {
+            script +=
+                &format!("route replace {destination} dev {device} metric {}\n", 2000 + index);
         }
         let arguments = &["ip", "-force", "-batch", "-"].map(str::to_owned);
         let command = Command {
@@ -82,6 +102,32 @@ impl Network {
         }
         Ok(())
     }
+}
+
+/// Parses `/proc/net/route` and `/proc/net/ipv6_route`. A default route would make connections time out instead of fail.
+fn on_link_routes(v4: &str, v6: &str) -> Vec<(String, String)> {
+    const ONLY_UP: u128 = 1;
+    let hex = |text| u128::from_str_radix(text, 16).ok();
+    let routes = v4.lines().chain(v6.lines()).filter_map(|line| {
+        let (network, bits, flags, device) = match Vec::from_iter(line.split_whitespace())[..] {
+            [device, network, _, flags, _, _, _, mask, _, _, _] => {
+                let network = IpAddr::from(u32::try_from(hex(network)?).ok()?.to_ne_bytes());
+                (
+                    network,
+                    hex(mask)?.count_ones().into(),
+                    hex(flags)? & !u128::from(libc::RTF_HOST),
+                    device,
+                )
+            }
+            [network, bits, _, _, _, _, _, _, flags, device] if !network.starts_with("fe80") => {
+                (IpAddr::from(hex(network)?.to_be_bytes()), hex(bits)?, hex(flags)?, device)
+            }
+            _ => return None,
+        };
+        (flags == ONLY_UP && bits > 0 && !network.is_multicast() && device != "lo")
+            .then(|| (format!("{network}/{bits}"), device.to_owned()))
+    });
+    routes.collect()
 }
 
 /// The kernel shows each NUL of an abstract name as `@`.
