@@ -167,7 +167,14 @@ impl<E: LocalExecutor> RemoteNode<E> {
                     let standing = if privileged { Standing::Local } else { Standing::Guest };
                     self.service.connected(ClientId(FIRST_PROGRAM + client), standing);
                 } else {
-                    self.open(client, &endpoint, pid, user);
+                    // The cluster knows privileged users by name, and this daemon's own user is one of them.
+                    let is_own = privileged && !cib_model::acl::is_exempt(&user);
+                    self.open(
+                        client,
+                        &endpoint,
+                        pid,
+                        if is_own { "hacluster".to_owned() } else { user },
+                    );
                 }
             }
             RelayedClient::Said { client, number, flags, text } => {

@@ -5,6 +5,7 @@ use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
 
+use super::authority::Right;
 use super::session::SessionId;
 use super::tag::Tag;
 use super::{Clients, Kind};
@@ -36,8 +37,7 @@ impl Clients {
             Some(user) => document.set_attribute(root, "attr_user", &user),
             None => drop(document.remove_attribute(root, "attr_user")),
         }
-        let privileged = session.access.privileged;
-        if task == "peer-remove" && !privileged {
+        if task == "peer-remove" && !session.has(Right::RemoveNode) {
             log::warn!(
                 "ipc: attrd: permission denied: user {} may not remove nodes",
                 session.access.user

@@ -8,6 +8,7 @@ use cluster_mailbox::{
     NodeId, Now, Outputs, PeerListing, Room, Scope,
 };
 
+use super::authority::{Permit, Right};
 use super::envelope::{Answerer, Request};
 use super::session::SessionId;
 use super::tag::Tag;
@@ -52,8 +53,13 @@ impl Clients {
             );
             return self.close(id);
         }
-        let changes = matches!(request.task.as_str(), "lrm_fail" | "probe_again" | "rm_node_cache");
-        if changes && !session.access.privileged {
+        let right = match request.task.as_str() {
+            "lrm_fail" | "probe_again" => Some(Right::DirectController),
+            "lrm_delete" => Some(Right::CleanUp),
+            "rm_node_cache" => Some(Right::RemoveNode),
+            _ => None,
+        };
+        if right.is_some_and(|right| session.permit(right) == Permit::Denied) {
             log::warn!(
                 "ipc: crmd: permission denied: user {} may not request {}; disconnecting the client",
                 session.access.user,
@@ -65,7 +71,7 @@ impl Clients {
             let is_complete = phase != "begin";
             session.is_cleaning_up = !is_complete;
             // Other users may pause the scheduler only once the ACLs have let them erase a history.
-            if is_complete || session.access.privileged {
+            if is_complete || session.has(Right::DirectController) {
                 out.send(ToController::Cleanup { session: id.0, is_complete });
             }
         }
@@ -141,7 +147,7 @@ impl Clients {
             ("probe_again", _) => {
                 ask(self, &|token| ControllerRequest::Reprobe { token, node: router.clone() });
             }
-            ("lrm_delete", Some(subject)) if !self.is_privileged(session) => {
+            ("lrm_delete", Some(subject)) if !self.has(session, Right::CleanUp) => {
                 let token = self.ask(id, message, Kind::Permission(call));
                 self.ask_permission(session, token, &subject, out);
             }

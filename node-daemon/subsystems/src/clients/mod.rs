@@ -6,6 +6,7 @@
 //! has too many pending requests, or does not read, is disconnected.
 
 mod attributes;
+mod authority;
 mod cib;
 mod controller;
 mod envelope;
@@ -376,10 +377,5 @@ impl Clients {
             .attribute("status", &status)
             .maybe("ipc-protocol-version", protocol);
         self.respond(id, question, &ack.closed());
-    }
-
-    /// Ends what its endpoint does not allow.
-    fn is_privileged(&self, id: SessionId) -> bool {
-        self.sessions.get(&id).is_some_and(|session| session.access.privileged)
     }
 }

@@ -17,6 +17,13 @@ impl Clients {
         match word {
             RelayedClient::Began => self.forget_proxied(),
             RelayedClient::Connected { client, endpoint, pid, user, privileged } => {
+                // The first announcement has the node's name and no privileges. The second has the user.
+                if let Some(session) =
+                    self.proxies.get(&client).and_then(|id| self.sessions.get_mut(id))
+                {
+                    session.access = Access { pid, user, privileged };
+                    return;
+                }
                 let known = Endpoint::ALL.into_iter().find(|known| known.name() == endpoint);
                 let Some(endpoint) = known.filter(|known| !self.relays(*known)) else {
                     return self.answers.push_back(RelayAnswer::Dismiss { client });

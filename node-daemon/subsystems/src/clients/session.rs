@@ -69,20 +69,4 @@ impl Session {
     pub fn name(&self) -> String {
         self.client.clone().unwrap_or_else(|| self.access.pid.to_string())
     }
-
-    /// The user on whose behalf a request runs. Only a privileged client may choose a different user with `wanted`.
-    pub fn user(&self, wanted: Option<&str>) -> Option<String> {
-        if let Some(remote) = &self.remote {
-            // Another machine's users are not those of this one, so its name stands for all of
-            // them.
-            return Some(remote.clone());
-        }
-        match (self.access.privileged, wanted) {
-            (false, _) => Some(self.access.user.clone()),
-            (true, Some(wanted)) if !matches!(wanted, "" | "root" | "hacluster") => {
-                Some(wanted.to_owned())
-            }
-            (true, _) => None,
-        }
-    }
 }

@@ -7,6 +7,7 @@ use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{ControllerRequest, Now, Outputs, Room};
 
+use super::authority::Right;
 use super::envelope::{Answerer, Request};
 use super::session::SessionId;
 use super::tag::Tag;
@@ -31,7 +32,7 @@ impl Clients {
             "ping" => {
                 self.acknowledge(id, message, 112);
                 let sender = document.root().attribute("crm_sys_from").unwrap_or_default();
-                if sender.contains("sbd") && self.is_privileged(id) {
+                if sender.contains("sbd") && self.has(id, Right::ActAsSbd) {
                     self.sbd.pinged(id);
                 }
                 let token = self.ask(id, message.clone(), Kind::Supervisor(request));
@@ -45,7 +46,7 @@ impl Clients {
             "quit" => {
                 self.acknowledge(id, message, 112);
                 // A remote daemon is its service manager's to end.
-                let allowed = self.is_privileged(id)
+                let allowed = self.has(id, Right::ShutDown)
                     && !self.on_remote_node
                     && !self.down.contains(&Room::Controller);
                 if allowed {

@@ -16,6 +16,8 @@ struct Visitor {
     node: String,
     /// What that node calls its session.
     session: String,
+    /// The endpoint, until the first request has named the user.
+    unidentified: Option<String>,
 }
 
 /// See the [module](self).
@@ -50,21 +52,34 @@ impl Visitors {
                 }
                 self.last += 1;
                 let client = self.last;
-                let visitor = Visitor { node: node.to_owned(), session };
-                self.table.insert(client, visitor);
                 let endpoint = service.name().to_owned();
-                // The other machine decides who may connect there, and answers for all with its name.
+                let visitor = Visitor {
+                    node: node.to_owned(),
+                    session,
+                    unidentified: Some(endpoint.clone()),
+                };
+                self.table.insert(client, visitor);
                 let user = node.to_owned();
                 let arrival =
-                    RelayedClient::Connected { client, endpoint, pid: 0, user, privileged: true };
+                    RelayedClient::Connected { client, endpoint, pid: 0, user, privileged: false };
                 out.here(Room::Clients, arrival);
                 None
             }
-            ProxyMessage::Request { session, id, flags, payload, .. } => {
+            ProxyMessage::Request { session, id, flags, payload, user, .. } => {
                 let (Some(client), Ok(number)) = (self.find(node, &session), i32::try_from(id))
                 else {
                     return Some(ProxyMessage::Close { session });
                 };
+                let endpoint =
+                    self.table.get_mut(&client).and_then(|visitor| visitor.unidentified.take());
+                // The remote daemon has this name from its kernel.
+                if let Some(endpoint) = endpoint.filter(|_| !user.is_empty()) {
+                    let privileged = cib_model::acl::is_exempt(&user);
+                    out.here(
+                        Room::Clients,
+                        RelayedClient::Connected { client, endpoint, pid: 0, user, privileged },
+                    );
+                }
                 // Answers find their way by their numbers.
                 let flags = flags & !flag::PROXIED;
                 let text = HiddenText(payload.as_str().to_owned());
@@ -95,18 +110,18 @@ impl Visitors {
         Some(match answer {
             RelayAnswer::Began => return None,
             RelayAnswer::Respond { client, number, text } => {
-                let Visitor { node, session } = self.table.get(&client)?;
+                let Visitor { node, session, .. } = self.table.get(&client)?;
                 let id = u32::try_from(number).ok()?;
                 let (session, payload) = (session.clone(), payload(&text)?);
                 (node.clone(), ProxyMessage::Response { session, id, payload })
             }
             RelayAnswer::Tell { client, text } => {
-                let Visitor { node, session } = self.table.get(&client)?;
+                let Visitor { node, session, .. } = self.table.get(&client)?;
                 let (session, payload) = (session.clone(), payload(&text)?);
                 (node.clone(), ProxyMessage::Event { session, payload })
             }
             RelayAnswer::Dismiss { client } => {
-                let Visitor { node, session } = self.table.remove(&client)?;
+                let Visitor { node, session, .. } = self.table.remove(&client)?;
                 (node, ProxyMessage::Close { session })
             }
         })
@@ -115,7 +130,7 @@ impl Visitors {
     /// Closes all sessions, because the clients subsystem has restarted and lost them.
     pub fn dismiss_all(&mut self) -> impl Iterator<Item = (String, ProxyMessage)> {
         let all = std::mem::take(&mut self.table).into_values();
-        all.map(|Visitor { node, session }| (node, ProxyMessage::Close { session }))
+        all.map(|Visitor { node, session, .. }| (node, ProxyMessage::Close { session }))
     }
 
     /// Closes the sessions of clients whose remote node is no longer connected.
@@ -139,7 +154,13 @@ mod tests {
 
     fn said(out: &mut Outputs) -> Vec<String> {
         let word = |body| match body {
-            Body::RelayedClient(RelayedClient::Connected { client, endpoint, user, .. }) => {
+            Body::RelayedClient(RelayedClient::Connected {
+                client,
+                endpoint,
+                user,
+                privileged: false,
+                ..
+            }) => {
                 format!("{client} of {user} at {endpoint}")
             }
             Body::RelayedClient(RelayedClient::Said { client, number, flags, text }) => {
@@ -168,7 +189,7 @@ mod tests {
             payload: Payload::new("<a/>").unwrap(),
         };
         assert_eq!(visitors.hear("r2", request("x"), &mut out), None);
-        assert_eq!(said(&mut out), ["2 #7 0x200 <a/>"]);
+        assert_eq!(said(&mut out), ["2 of u at attrd", "2 #7 0x200 <a/>"]);
         let closed = Some(ProxyMessage::Close { session: "y".to_owned() });
         assert_eq!(visitors.hear("r2", request("y"), &mut out), closed);
 

@@ -8,6 +8,7 @@ use cib_model::{Document, Element};
 
 pub(super) use self::answers::News;
 use self::answers::with_result;
+use super::authority::{Permit, Right};
 use super::session::{Session, SessionId};
 use super::tag::Tag;
 use super::{Clients, Kind};
@@ -124,10 +125,14 @@ impl Clients {
                 self.acknowledge(id, &message, 0);
             }
             "poke" => {}
-            _ => match orders::task(self.is_privileged(id), root, &call) {
-                Ok(task) if !self.is_privileged(id) && permission::is_needed(&task) => {
-                    self.ask_fence_permission(id, message, call, task, out);
-                }
+            _ => match orders::task(self.has(id, Right::ConfigureFencing), root, &call) {
+                Ok(task) if permission::is_needed(&task) => match self.permit(id, Right::Fence) {
+                    Permit::Granted => self.order(id, message, call, task, out),
+                    Permit::ByAcls => self.ask_fence_permission(id, message, call, task, out),
+                    Permit::Denied => {
+                        self.fence_reply(id, &message, &call, &orders::denied(), None, "")
+                    }
+                },
                 Ok(task) => self.order(id, message, call, task, out),
                 Err(result) => self.fence_reply(id, &message, &call, &result, None, ""),
             },

@@ -1,0 +1,65 @@
+//! Decides what a client may do. The answer depends on its user alone, not on its endpoint or its node.
+
+use cib_model::acl::is_exempt;
+
+use super::Clients;
+use super::session::{Session, SessionId};
+
+/// The requests that not every member of `haclient` may make. Those for the CIB run as [`Session::user`].
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Right {
+    /// To fence a node, confirm that it is down, or erase the fencing history.
+    Fence,
+    CleanUp,
+    /// To add or remove fence devices and levels outside the CIB.
+    ConfigureFencing,
+    /// To fail a resource, reprobe all resources, or pause the scheduler.
+    DirectController,
+    RemoveNode,
+    ShutDown,
+    ActAsSbd,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Permit {
+    Granted,
+    /// If the ACLs let the user make the same change to the CIB's status.
+    ByAcls,
+    Denied,
+}
+
+impl Session {
+    pub fn permit(&self, right: Right) -> Permit {
+        match right {
+            _ if self.access.privileged => Permit::Granted,
+            Right::Fence | Right::CleanUp => Permit::ByAcls,
+            Right::ConfigureFencing
+            | Right::DirectController
+            | Right::RemoveNode
+            | Right::ShutDown
+            | Right::ActAsSbd => Permit::Denied,
+        }
+    }
+
+    pub fn has(&self, right: Right) -> bool {
+        self.permit(right) == Permit::Granted
+    }
+
+    /// The user whose ACLs apply to a request. Only a privileged client may choose one with `wanted`.
+    pub fn user(&self, wanted: Option<&str>) -> Option<String> {
+        match self.access.privileged {
+            true => wanted.filter(|user| !is_exempt(user)).map(str::to_owned),
+            false => Some(self.access.user.clone()),
+        }
+    }
+}
+
+impl Clients {
+    pub(super) fn permit(&self, id: SessionId, right: Right) -> Permit {
+        self.sessions.get(&id).map_or(Permit::Denied, |session| session.permit(right))
+    }
+
+    pub(super) fn has(&self, id: SessionId, right: Right) -> bool {
+        self.permit(id, right) == Permit::Granted
+    }
+}
