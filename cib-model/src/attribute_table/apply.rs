@@ -154,8 +154,10 @@ impl AttributeManager {
             };
             self.broadcast(Message { update: ours, ..Message::new(Task::Update) });
         } else if differs {
-            let [old, new] =
-                [&value.current, &update.value].map(|v| v.as_deref().unwrap_or("(unset)"));
+            let [old, new] = [&value.current, &update.value].map(|text| {
+                text.as_deref()
+                    .map_or("(unset)".to_owned(), |text| cib_text::secret::mask_value(name, text))
+            });
             let level = if name == "#feature-set" { log::Level::Debug } else { log::Level::Info };
             log::log!(level, "attributes: Setting {name}[{host}]: {old} -> {new}");
             value.current.clone_from(&update.value);

@@ -245,7 +245,11 @@ fn word_length(text: &str) -> usize {
 /// Where the password is in `://user:password@host`.
 fn url_password(text: &str) -> Option<Range<usize>> {
     let start = "://".len();
-    let authority = text[start..].split(['/', ' ', '\t']).next()?;
+    let url = text[start..].split([' ', '\t']).next()?;
+    let first = url.split('/').next()?;
+    // A password may have an unescaped slash. A port or an IPv6 address is none.
+    let is_cut = !first.contains(['@', '[']) && first.split_once(':')?.1.parse::<u16>().is_err();
+    let authority = if is_cut { url } else { first };
     let end = authority.rfind('@')?;
     Some(start + authority[..end].find(':')? + 1..start + end)
 }
@@ -253,6 +257,12 @@ fn url_password(text: &str) -> Option<Range<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_password_in_a_url_may_have_a_slash() {
+        assert_eq!(mask("see pg://app:a/b@db/shop"), "see pg://app:****@db/shop");
+        assert_eq!(mask("see http://web:80/a@b"), "see http://web:80/a@b");
+    }
 
     #[test]
     fn secrets_are_masked_in_every_form() {

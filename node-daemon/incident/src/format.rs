@@ -2,6 +2,8 @@
 //!
 //! Each line is checked on its own, so a torn write or a damaged block loses only the lines that it touches.
 
+use serde_json::Value;
+
 use crate::event::Entry;
 
 const MAGIC: &str = "understudy-events ";
@@ -21,7 +23,31 @@ pub fn version(text: &str) -> Option<u32> {
 /// An entry's line, with the line break.
 pub fn encode(entry: &Entry) -> String {
     let json = serde_json::to_string(entry).expect("entries have no maps or floats");
+    with_checksum(&json)
+}
+
+fn with_checksum(json: &str) -> String {
     format!("{:08x} {json}\n", crc32fast::hash(json.as_bytes()))
+}
+
+/// A file in which every text has passed through `mask`. Intact lines stay intact, even if their event is unknown.
+pub fn masked(file: &str, mask: &dyn Fn(&str) -> String) -> String {
+    fn visit(value: &mut Value, mask: &dyn Fn(&str) -> String) {
+        match value {
+            Value::String(text) => *text = mask(text),
+            Value::Array(items) => items.iter_mut().for_each(|item| visit(item, mask)),
+            Value::Object(fields) => fields.values_mut().for_each(|field| visit(field, mask)),
+            _ => {}
+        }
+    }
+    let lines = file.lines().map(|line| match verify(line).map(serde_json::from_str) {
+        Some(Ok(mut entry)) => {
+            visit(&mut entry, mask);
+            with_checksum(&entry.to_string())
+        }
+        _ => mask(line) + "\n",
+    });
+    lines.collect()
 }
 
 /// The JSON of a line whose checksum is right.

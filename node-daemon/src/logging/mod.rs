@@ -124,7 +124,19 @@ impl Logger {
         self.plan.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Every line passes here, so no message can skip the mask.
     fn write(&self, record: &Record<'_>) {
+        let text = cib_text::secret::mask_sentence(&record.args().to_string());
+        let mut masked = Record::builder();
+        masked
+            .metadata(record.metadata().clone())
+            .module_path(record.module_path())
+            .file(record.file())
+            .line(record.line());
+        self.route(&masked.args(format_args!("{text}")).build());
+    }
+
+    fn route(&self, record: &Record<'_>) {
         let plan = self.plan();
         let now = Timestamp::now().to_zoned(plan.zone.clone());
         for (route, sink) in plan.outlets(record.target()) {

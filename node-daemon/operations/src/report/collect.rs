@@ -64,7 +64,8 @@ pub(super) fn node(
         Document::parse(&cib).map(|cib| crate::installed::secrets_in(&cib)).unwrap_or_default();
     let names = selection.secret_names().map_err(io::Error::other)?;
     let is_secret = |name: &str| private.names.contains(name) || names.is_match(name.as_bytes());
-    let mask = |text: &[u8]| mask_with(&String::from_utf8_lossy(text), &is_secret).into_bytes();
+    // This shadows the caller's function, so that no file can skip the mask.
+    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret)?);
 
     for (name, path) in files(state, EVENTS) {
         add(&name, &tail(&path).unwrap_or_else(|error| format!("{error}\n").into()))?;
@@ -74,21 +75,19 @@ pub(super) fn node(
             && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
             && let Ok(text) = cluster_input::read(&path)
         {
-            let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-            encoder.write_all(&mask(&text))?;
-            add(&name, &encoder.finish()?)?;
+            add(&name, &text)?;
         }
     }
 
-    let mut add_masked = |name: &str, text: &[u8]| add(name.as_ref(), &mask(text));
+    let mut add = |name: &str, text: &[u8]| add(name.as_ref(), text);
     let settings = read(config);
-    add_masked("corosync.conf", settings.as_bytes())?;
-    add_masked("cib.xml", cib.as_bytes())?;
-    add_masked("version.txt", concat!("understudy ", env!("CARGO_PKG_VERSION"), "\n").as_bytes())?;
+    add("corosync.conf", settings.as_bytes())?;
+    add("cib.xml", cib.as_bytes())?;
+    add("version.txt", concat!("understudy ", env!("CARGO_PKG_VERSION"), "\n").as_bytes())?;
     for (file, tool, arguments) in TOOLS {
         let mut command = Command::new("/proc/self/exe");
         command.arg0(tool).args(arguments).env("UNDERSTUDY_STATE_DIRECTORY", state);
-        add_masked(file, &output(&mut command))?;
+        add(file, &output(&mut command))?;
     }
     // The whole journal of the period: agents, services and the kernel log there too.
     let journal = format!(
@@ -96,7 +95,7 @@ pub(super) fn node(
         to.saturating_add(1)
     );
     for (file, line) in [("machine.txt", HOST), ("journal.log", &journal)] {
-        add_masked(file, &output(Command::new("sh").args(["-c", line])))?;
+        add(file, &output(Command::new("sh").args(["-c", line])))?;
     }
     let logs = settings.lines().filter_map(|line| line.trim().strip_prefix("logfile:"));
     for path in logs.map(str::trim).chain(selection.logs.iter().map(String::as_str)).map(Path::new)
@@ -104,10 +103,33 @@ pub(super) fn node(
         if let Some(name) = path.file_name().filter(|_| path.is_file())
             && let Ok(text) = tail(path)
         {
-            add_masked(&name.to_string_lossy(), &text)?;
+            add(&name.to_string_lossy(), &text)?;
         }
     }
     Ok(())
+}
+
+/// The content of a file without its secrets, in the form that its directory has.
+fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::Result<Vec<u8>> {
+    let text = String::from_utf8_lossy(content);
+    if name.starts_with(EVENTS) {
+        // A single word is a name, such as `secret-store:0`.
+        let mask = |text: &str| {
+            if text.contains([' ', '=', '@']) {
+                mask_with(text, is_secret)
+            } else {
+                text.to_owned()
+            }
+        };
+        return Ok(cluster_incident::format::masked(&text, &mask).into_bytes());
+    }
+    let text = mask_with(&text, is_secret).into_bytes();
+    if !name.starts_with(INPUTS) {
+        return Ok(text);
+    }
+    let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
+    encoder.write_all(&text)?;
+    encoder.finish()
 }
 
 /// The regular files of a subdirectory, each by its path below `state` and its full path.
@@ -129,4 +151,16 @@ fn output(command: &mut Command) -> Vec<u8> {
         Ok(output) => [output.stdout, output.stderr].concat(),
         Err(error) => format!("{}: {error}\n", command.get_program().display()).into(),
     }
+}
+
+#[test]
+fn a_masked_event_keeps_a_valid_checksum() {
+    let json = r#"{"reason":"refused licence=hush","resource":"secret-store:0"}"#;
+    let line = format!("ed1fb9e5 {json}\n");
+    let file =
+        masked("events/incidents".as_ref(), line.as_bytes(), &|name| name == "licence").unwrap();
+    assert_eq!(
+        cluster_incident::format::verify(str::from_utf8(&file).unwrap()),
+        Some(&*json.replace("hush", "****"))
+    );
 }
