@@ -6,6 +6,8 @@
 //! and logging.
 
 mod logging;
+#[doc(hidden)]
+pub mod mistake;
 mod nodes;
 mod quorum;
 mod resolve;

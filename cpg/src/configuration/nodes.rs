@@ -1,6 +1,7 @@
 //! Parses the nodelist and identifies the local node in it, first by node name and then by the addresses of the network
 //! interfaces.
 
+use super::mistake::Mistake;
 use super::{Blame, ConfigurationError, ConfigurationMap, WrittenAddress};
 use crate::identity::NodeId;
 use crate::wire::MAX_NODES;
@@ -160,10 +161,9 @@ pub(super) fn nodes(
     for node in written {
         let mut addresses = BTreeMap::new();
         for (link, name) in &node.addresses {
-            let resolved =
-                names.resolve(WrittenAddress::parse(name).host, version).ok_or_else(|| {
-                    ConfigurationError::Refused(format!("failed to parse node address '{name}'"))
-                });
+            let resolved = names
+                .resolve(WrittenAddress::parse(name).host, version)
+                .ok_or_else(|| Mistake::Unresolved(name).error());
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
             let resolved = resolved.blame(map, &[&key])?;
             addresses.insert(*link, resolved);
@@ -257,9 +257,10 @@ pub(super) fn check_links(nodes: &[ConfiguredNode]) -> Result<(), ConfigurationE
         for node in nodes {
             let Some((base, address)) = base.zip(node.addresses.get(&link)) else { continue };
             if base.is_ipv4() != address.is_ipv4() {
-                return invalid(format!(
-                    "Nodes for link {link} have different IP families (compared {address} with {base})"
-                ));
+                let addresses = format!("(compared {address} with {base})");
+                return Err(
+                    Mistake::MixedFamilies(&format!("Nodes for link {link}"), &addresses).error()
+                );
             }
         }
     }

@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 
 use cpg::configuration::WrittenAddress;
+use cpg::configuration::mistake::Mistake;
 use cpg::driver::{KeyFileError, LoadError};
 
 use crate::SettingsError;
@@ -31,55 +32,41 @@ pub fn next_step(error: &SettingsError) -> Option<String> {
             Some("run it as root".to_owned())
         }
         SettingsError::Key(LoadError::KeyFile(error)) => about_key(error),
-        _ if is_unlisted(error) => {
-            let host = crate::settings::host_name();
-            Some(format!(
-                "no nodelist entry matches this host: give its entry `name: {host}`, or an address of this host as ring0_addr, or select an entry with --name"
-            ))
-        }
-        SettingsError::Configuration(_) => about_configuration(error),
+        _ => about_node_list(mistake(error)?),
+    }
+}
+
+pub(crate) fn mistake(error: &SettingsError) -> Option<Mistake<'_>> {
+    match error {
+        SettingsError::Configuration(error) => error.mistake(),
         _ => None,
     }
 }
 
-/// Whether no entry of the node list is this host.
-pub(crate) fn is_unlisted(error: &SettingsError) -> bool {
-    error.to_string().starts_with("parse error in config: No valid name found for local host")
-}
-
-/// The address, as it is written, that could not be resolved.
-pub(crate) fn unresolved(error: &SettingsError) -> Option<String> {
-    let text = error.to_string();
-    Some(text.strip_prefix("failed to parse node address '")?.split_once("' (")?.0.to_owned())
-}
-
-fn about_configuration(error: &SettingsError) -> Option<String> {
-    if let Some(written) = unresolved(error) {
-        let step = match WrittenAddress::parse(&written).name() {
-            Some(_) => {
-                "this machine cannot resolve the name to an address that totem.ip_version allows: write an IP \
-                 address, or add the name to /etc/hosts on every node"
-            }
-            None => {
-                "write a host name, or an address that totem.ip_version allows, without quotes, prefix length, \
-                 port or comment"
-            }
-        };
-        return Some(step.to_owned());
-    }
-    let error = error.to_string();
-    if error.contains("have different IP families") {
-        let step =
-            "give each link addresses of one family; for host names, totem.ip_version selects it";
-        return Some(step.to_owned());
-    }
-    if error.starts_with("No interfaces defined") {
-        return Some(format!(
-            "list the nodes in a section nodelist; `{} check --example` shows one",
-            program::name()
-        ));
-    }
-    None
+fn about_node_list(mistake: Mistake<'_>) -> Option<String> {
+    Some(match mistake {
+        Mistake::Unlisted => format!(
+            "no nodelist entry matches this host: give its entry `name: {}`, or an address of this host as ring0_addr, or \
+             select an entry with --name",
+            crate::settings::host_name()
+        ),
+        Mistake::Unresolved(written) if WrittenAddress::parse(written).name().is_some() => {
+            "this machine cannot resolve the name to an address that totem.ip_version allows: write an IP address, or add \
+             the name to /etc/hosts on every node"
+                .to_owned()
+        }
+        Mistake::Unresolved(_) => {
+            "write a host name, or an address that totem.ip_version allows, without quotes, prefix length, port or comment"
+                .to_owned()
+        }
+        Mistake::MixedFamilies(..) => {
+            "give each link addresses of one family; for host names, totem.ip_version selects it".to_owned()
+        }
+        Mistake::NoNodes => {
+            format!("list the nodes in a section nodelist; `{} check --example` shows one", program::name())
+        }
+        _ => return None,
+    })
 }
 
 fn about_key(error: &KeyFileError) -> Option<String> {

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use cpg::configuration::WrittenAddress;
+use cpg::configuration::mistake::Mistake;
 use cpg::driver::{SystemNames, local_host};
 use cpg::endpoint::Endpoint;
 
-use crate::advice::{is_unlisted, unresolved};
+use crate::advice::mistake;
 use crate::settings::Places;
 use crate::{NodeSettings, SettingsError};
 
@@ -52,8 +53,8 @@ impl NodeSettings {
 
 /// Whether time may cure the error. A service gets no second try, so it waits even where a typo is the likelier cause.
 fn may_pass(error: &SettingsError, places: &Places, is_service: bool) -> bool {
-    if let Some(written) = unresolved(error) {
-        let name = WrittenAddress::parse(&written).name();
+    if let Some(Mistake::Unresolved(written)) = mistake(error) {
+        let name = WrittenAddress::parse(written).name();
         return name.is_some_and(|name| is_service || SystemNames.fails_temporarily(name));
     }
     let is_offline = || {
@@ -62,5 +63,7 @@ fn may_pass(error: &SettingsError, places: &Places, is_service: bool) -> bool {
             _ => address.is_loopback(),
         })
     };
-    is_unlisted(error) && places.name.is_none() && (is_service || is_offline())
+    mistake(error) == Some(Mistake::Unlisted)
+        && places.name.is_none()
+        && (is_service || is_offline())
 }
