@@ -9,6 +9,7 @@
 //! - Schemas: [`validate`] reports schema violations, and [`schema`] upgrades old documents.
 //! - Typed access: [`model`] is a read-only view of the whole CIB. [`configuration`] is an owned, editable
 //!   configuration with builders and a TOML format. [`status`] records node state and resource history.
+//!   [`settings`] reads and edits the options and attributes that are in force.
 //! - Changes: an [`operation`] modifies a CIB, subject to [`acl`] checks, and produces a [`patch`].
 //! - Replication: [`manager`] replicates the CIB across nodes, and [`attribute_table`] replicates transient node
 //!   attributes. Both are state machines without I/O.
@@ -43,6 +44,8 @@ pub mod schema;
 pub mod model;
 
 pub mod configuration;
+
+pub mod settings;
 
 pub mod status;
 

@@ -51,7 +51,8 @@ pub enum BlockError {
 #[derive(Debug, Clone, Default)]
 pub struct Blocks<'d> {
     blocks: Vec<Block<'d>>,
-    pairs: Vec<(&'d str, &'d str)>,
+    /// The name, the value and the element that has them.
+    pairs: Vec<(&'d str, &'d str, Element<'d>)>,
     problems: Vec<BlockError>,
 }
 
@@ -75,9 +76,18 @@ impl<'d> Blocks<'d> {
         references: &References<'d>,
         now: DateTime,
     ) -> Blocks<'d> {
+        Blocks::of(parent.children_named(block_name), first, references, now)
+    }
+
+    pub(crate) fn of(
+        children: impl Iterator<Item = Element<'d>>,
+        first: Option<&str>,
+        references: &References<'d>,
+        now: DateTime,
+    ) -> Blocks<'d> {
         let mut read = Blocks::default();
         let mut elements: Vec<(bool, Score, Element<'d>)> = Vec::new();
-        for child in parent.children_named(block_name) {
+        for child in children {
             match references.resolve(child) {
                 Ok(block) => {
                     let is_first = first.is_some() && block.xml_id() == first;
@@ -113,7 +123,10 @@ impl<'d> Blocks<'d> {
         let start = self.pairs.len();
         for pair in elements::Block(wrapper.unwrap_or(element)).pairs() {
             match references.resolve(*pair).map(elements::Nvpair) {
-                Ok(pair) => self.pairs.extend(pair.name().text().zip(pair.value().text())),
+                Ok(pair) => {
+                    let setting = pair.name().text().zip(pair.value().text());
+                    self.pairs.extend(setting.map(|(name, value)| (name, value, *pair)));
+                }
                 Err(error) => self.problems.push(error.into()),
             }
         }
@@ -129,7 +142,7 @@ impl<'d> Blocks<'d> {
         next_change: &mut NextChange,
     ) {
         for block in self.blocks.iter().filter(|block| block.applies(input, next_change)) {
-            for &(name, value) in &self.pairs[block.pairs.clone()] {
+            for &(name, value, _) in &self.pairs[block.pairs.clone()] {
                 if is_default(value) {
                     values.remove(name);
                 } else {
@@ -148,7 +161,7 @@ impl<'d> Blocks<'d> {
         next_change: &mut NextChange,
     ) {
         for block in self.blocks.iter().rev().filter(|block| block.applies(input, next_change)) {
-            for &(name, value) in &self.pairs[block.pairs.clone()] {
+            for &(name, value, _) in &self.pairs[block.pairs.clone()] {
                 if is_default(value) {
                     values.remove(name);
                 } else {
@@ -156,6 +169,22 @@ impl<'d> Blocks<'d> {
                 }
             }
         }
+    }
+
+    /// Drops the blocks that do not apply. Without an input, these are all that have a rule.
+    pub(crate) fn retain_active(&mut self, input: Option<&RuleInput<'_>>) {
+        self.blocks.retain(|block| match input {
+            Some(input) => block.applies(input, &mut NextChange::default()),
+            None => block.rule.is_none(),
+        });
+    }
+
+    /// The `nvpair` elements, in order of precedence.
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = Element<'d>> {
+        self.blocks
+            .iter()
+            .flat_map(|block| &self.pairs[block.pairs.clone()])
+            .map(|(.., pair)| *pair)
     }
 
     /// Whether there are no blocks.
@@ -186,7 +215,7 @@ impl Block<'_> {
 }
 
 /// The deprecated value that stands for "not set".
-fn is_default(value: &str) -> bool {
+pub(crate) fn is_default(value: &str) -> bool {
     value.eq_ignore_ascii_case("#default")
 }
 
