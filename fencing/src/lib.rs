@@ -30,6 +30,8 @@
 pub mod name;
 
 pub mod clock;
+#[doc(hidden)]
+pub mod delay;
 
 pub mod interval;
 

@@ -4,7 +4,8 @@ use crate::cluster::presumed;
 use crate::fence_devices::{self, FenceDevice};
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Answer, Decision, Delay, FenceRequest, Model, Partition};
-use cib_model::{DateTime, Document, Element};
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -29,11 +30,7 @@ impl Estimate {
     }
 
     fn of(cib: &Document, now: DateTime) -> Estimate {
-        let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
-        let has_watchdog = options.into_iter().flat_map(Element::descendants).any(|pair| {
-            pair.attribute("name") == Some("have-watchdog")
-                && cib_model::scalar::is_true(pair.attribute("value"))
-        });
+        let has_watchdog = Settings::at(cib, now).options().is_true("have-watchdog");
         let names: Vec<&str> = presumed::members(cib).filter_map(presumed::name).collect();
         let mut devices = BTreeMap::new();
         fence_devices::of_nodes(cib, &names, now, |node, usable| {

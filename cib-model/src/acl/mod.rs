@@ -32,7 +32,7 @@ pub use change::Refusal;
 pub use marks::Marks;
 pub use permissions::{Permissions, User, is_enabled, is_exempt};
 #[doc(hidden)]
-pub use visible::with_schema;
+pub use visible::{is_partial, with_schema};
 
 #[cfg(test)]
 mod tests;

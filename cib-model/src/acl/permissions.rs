@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::date::DateTime;
-use crate::document::{Document, Element, References};
+use crate::document::{Document, Element};
 use crate::elements::{Access, AclPermission, AclRole, AclSubject};
-use crate::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
-use crate::rule::{NextChange, RuleInput};
-use crate::scalar::is_true;
+use crate::settings::Settings;
 use crate::xpath::XPath;
 
 /// The user for whom access is decided.
@@ -32,15 +30,7 @@ pub fn is_exempt(user: &str) -> bool {
 
 /// Whether a CIB has access control switched on (cluster option `enable-acl`).
 pub fn is_enabled(document: &Document, now: DateTime) -> bool {
-    let crm_config =
-        document.root().child("configuration").and_then(|element| element.child("crm_config"));
-    let Some(crm_config) = crm_config else { return false };
-    let references = References::new(document);
-    let first = Some(BOOTSTRAP_OPTIONS);
-    let blocks = Blocks::read(crm_config, "cluster_property_set", first, &references, now);
-    let mut options = NameValues::default();
-    blocks.fill(&RuleInput::at(now), &mut options, &mut NextChange::default());
-    is_true(options.get("enable-acl"))
+    Settings::at(document, now).options().is_true("enable-acl")
 }
 
 impl Permissions {

@@ -3,11 +3,25 @@
 use super::marks::Marks;
 use super::permissions::Permissions;
 use crate::document::{Document, ElementId, NodeId};
+use crate::schema::claimed;
+use crate::validate::conforms;
 
-/// If ACLs hide a CIB's `validate-with` attribute, marks the CIB as not validated, so that it can still be interpreted.
+/// Whether ACLs have visibly removed something from a cluster's CIB: its schema's name, or a part that the schema requires
+/// or another refers to. The CIB manager accepts no invalid configuration.
+#[doc(hidden)]
+pub fn is_partial(cib: &Document) -> bool {
+    let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
+    let may_have_acls = options.is_some_and(|section| {
+        section.descendants().any(|pair| pair.attribute("name") == Some("enable-acl"))
+    });
+    cib.root().attribute("validate-with").is_none()
+        || may_have_acls && claimed(cib).is_ok_and(|schema| !conforms(cib, schema))
+}
+
+/// Marks a [partial](is_partial) CIB as not validated, so that it can still be interpreted.
 #[doc(hidden)]
 pub fn with_schema(mut cib: Document) -> Document {
-    if cib.root().attribute("validate-with").is_none() {
+    if is_partial(&cib) {
         cib.set_attribute(cib.root_id(), "validate-with", "none");
     }
     cib

@@ -86,7 +86,9 @@ pub(super) fn adopt<'c>(
         let old_sets = old_sets.flat_map(|owner| owner.children_named(parent.name()));
         let old_pairs = old_sets.flat_map(|set| set.children_named("nvpair"));
         for old in old_parent.into_iter().flat_map(Element::children).chain(old_pairs) {
-            if old.name() == "nvpair" || !state.includes(old) {
+            if (old.name() == "nvpair" || !state.includes(old))
+                && !super::run_time::is_temporary(old)
+            {
                 candidates.entry((old.name(), label(old))).or_default().push(old);
             }
         }

@@ -32,6 +32,8 @@ mod conflicts;
 mod constraint;
 mod error;
 mod ids;
+#[doc(hidden)]
+pub mod initial;
 mod keywords;
 #[doc(hidden)]
 pub mod ownership;

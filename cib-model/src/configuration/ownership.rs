@@ -126,7 +126,7 @@ pub(super) fn content<'d>(element: Element<'d>) -> BTreeSet<(&'d str, &'d str)> 
     all.filter(|pair| !matches!(pair, ("id", _) | ("boolean-op", "and"))).collect()
 }
 
-fn short_digest(text: &str) -> String {
+pub(super) fn short_digest(text: &str) -> String {
     md5_hex(text.as_bytes())[..12].to_owned()
 }
 

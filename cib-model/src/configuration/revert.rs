@@ -1,11 +1,11 @@
-//! Applies the undo patch of a trial without deleting or rewinding what agents have written since the commit.
+//! Applies the undo patch of a trial without deleting or rewinding what agents and operators have written since the commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ownership::{AGENTS, Key, Owners, content, entries};
+use super::ownership::{AGENTS, Key, Owners, content, entries, short_digest};
 use super::read::without_status;
 use super::rename::rename;
-use super::run_time::RunTimeState;
+use super::run_time::{RunTimeState, is_bookkeeping, keep_inherited};
 use super::trial::Baseline;
 use super::{conflicts, ids};
 use crate::patch::Patch;
@@ -25,6 +25,7 @@ pub(super) fn revert(
         log::warn!("part of the change on trial was overwritten and is not reverted: {error}");
     }
     merge_recreated(&mut cib);
+    keep_operators_state(&current, &mut cib, baseline);
     let state = keep_agent_state(current, &mut cib, baseline);
     // A move, a ban or an agent's constraint may name a resource that the revert deletes.
     let orphans = keys(&cib, |_, it| {
@@ -41,6 +42,44 @@ pub(super) fn revert(
 
 fn keys(cib: &Document, is_meant: impl Fn(&Key, Element<'_>) -> bool) -> BTreeSet<Key> {
     entries(cib).filter(|(key, it)| is_meant(key, *it)).map(|(key, _)| key).collect()
+}
+
+/// A digest of each stop, move, standby and maintenance.
+pub(super) fn operators_state(cib: &Document) -> BTreeMap<Key, String> {
+    let state = entries(cib)
+        .filter(|(_, entry)| RunTimeState::default().includes(*entry) && !is_bookkeeping(*entry));
+    let digests = state.map(|(key, entry)| {
+        let values = content(entry).into_iter().map(|(name, value)| format!(" {name}={value}"));
+        let digest = short_digest(&format!("{key}{}", String::from_iter(values)));
+        (key, digest)
+    });
+    digests.collect()
+}
+
+/// Repeats in `reverted` what operators have done since the commit. The patch may have deleted the set with their value,
+/// or recreated a resource with an older one.
+fn keep_operators_state(current: &Document, reverted: &mut Document, baseline: &Baseline) {
+    let Some(committed) = &baseline.state else { return };
+    let (now, patched) = (operators_state(current), operators_state(reverted));
+    let lifted = patched
+        .iter()
+        .filter(|(key, digest)| !now.contains_key(key) && committed.contains(*digest));
+    conflicts::remove(reverted, &lifted.map(|(key, _)| key.clone()).collect());
+    let mut later = current.clone();
+    let is_later = |key: &Key| now.get(key).is_some_and(|digest| !committed.contains(digest));
+    conflicts::remove(&mut later, &keys(current, |key, _| !is_later(key)));
+    let (mut state, mut owners) = (RunTimeState::default(), Owners::default());
+    baseline
+        .renames
+        .iter()
+        .for_each(|(old, new)| rename(&mut later, new, old, &mut state, &mut owners));
+    let differing = operators_state(&later)
+        .into_iter()
+        .filter(|(key, digest)| patched.get(key) != Some(digest));
+    conflicts::remove(reverted, &differing.map(|(key, _)| key).collect());
+    state.carry_over(&later, reverted);
+    ids::generate(reverted);
+    keep_inherited(&later, &Document::new("cib"), reverted);
 }
 
 /// A tool may have recreated a set or a pair that the patch restores, with the same id.

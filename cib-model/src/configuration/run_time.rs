@@ -2,14 +2,27 @@
 
 use std::collections::BTreeSet;
 
+use super::initial::is_initial_default;
 use super::ownership::{Key, is_record};
 use super::resource::is_resource;
 use super::sets::OPTION_SET;
 use crate::document::IdIndex;
+use crate::settings::hold::Holder;
+use crate::settings::{Editor, Scope, Settings};
 use crate::{Document, Element, ElementId};
 
-/// Whether a pair is written by the cluster and has no effect on scheduling.
+/// Whether a set, a pair or a constraint belongs to a running command.
+pub(super) fn is_temporary(element: Element<'_>) -> bool {
+    let id = element.xml_id().unwrap_or_default();
+    matches!(Holder::of_id(id), Some(Holder::Roll | Holder::Probe))
+        || id.starts_with("cli-") && id.ends_with(".temporary")
+}
+
+/// Whether the cluster or a running command has written a pair or constraint for its own use.
 pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
+    if is_temporary(pair) {
+        return true;
+    }
     let is_option = pair.parent().is_some_and(|set| set.name() == OPTION_SET);
     is_option
         && match pair.attribute("name") {
@@ -18,13 +31,6 @@ pub(super) fn is_bookkeeping(pair: Element<'_>) -> bool {
             Some("have-watchdog") => pair.attribute("value") == Some("false"),
             _ => pair.parent().is_some_and(is_record),
         }
-}
-
-/// Whether a pair is a default from `understudy init` that still has its value. Its id records both.
-fn is_initial_default(pair: Element<'_>) -> bool {
-    let id = pair.xml_id().and_then(|id| id.strip_prefix("understudy-default-"));
-    id.and_then(|id| id.rsplit_once('-'))
-        .is_some_and(|it| Some(it) == pair.attribute("name").zip(pair.attribute("value")))
 }
 
 /// Gives `new` a section for the initial resource defaults of `current`, in its usual place.
@@ -88,10 +94,7 @@ impl RunTimeState<'_> {
                         || parent.xml_id().is_some_and(is_listed)
                 }
                 ("node", "instance_attributes") => matches!(name, "standby" | "maintenance"),
-                (_, "meta_attributes") => {
-                    is_resource(owner)
-                        && matches!(name, "target-role" | "is-managed" | "maintenance")
-                }
+                (_, "meta_attributes") => is_resource(owner) && RESTRICTIONS.contains(&name),
                 _ => false,
             }
     }
@@ -114,7 +117,11 @@ impl RunTimeState<'_> {
             if let ("nvpair", Some(old_owner)) = (element.name(), parent.parent()) {
                 let name = element.attribute("name");
                 let Some(owner) = counterpart(old_owner) else { continue };
-                let mut pairs = owner.children_named(parent.name()).flat_map(Element::children);
+                let sets =
+                    owner.children_named(parent.name()).filter(|set| set.child("rule").is_none());
+                let mut pairs = sets
+                    .flat_map(Element::children)
+                    .filter(|pair| is_temporary(*pair) == is_temporary(element));
                 if !pairs.any(|pair| pair.attribute("name") == name) {
                     moves.push((element, owner.id()));
                     kept.extend(describe(element, old_owner));
@@ -144,6 +151,77 @@ impl RunTimeState<'_> {
         }
         kept
     }
+}
+
+/// Describes the standby and maintenance of some nodes.
+pub(super) fn of_nodes<'d>(cib: &'d Document, is_meant: impl Fn(&'d str) -> bool) -> Vec<String> {
+    let state = cib.root().descendants().filter(|pair| RunTimeState::default().includes(*pair));
+    let described = state.filter_map(|pair| {
+        let owner = pair.parent()?.parent()?;
+        describe(pair, owner).filter(|_| owner.attribute("uname").is_some_and(&is_meant))
+    });
+    described.collect()
+}
+
+/// The meta attributes with which an administrator stops a resource or leaves it alone.
+const RESTRICTIONS: [&str; 3] = ["target-role", "is-managed", "maintenance"];
+
+/// The value and the id of the resource that sets it, if it is one of the [`RESTRICTIONS`].
+fn restriction<'d>(
+    settings: &Settings<'d>,
+    resource: Element<'d>,
+    name: &str,
+) -> Option<(&'d str, &'d str)> {
+    let values = settings.meta_of(resource);
+    let (value, owner) = (values.get(name)?, values.source(name)?.parent()?.parent()?);
+    let restricts = match name {
+        "target-role" => {
+            ["Stopped", "Unpromoted"].iter().any(|role| role.eq_ignore_ascii_case(value))
+        }
+        _ => values.is_true(name) == (name == "maintenance"),
+    };
+    Some((value, owner.xml_id()?)).filter(|_| restricts && is_resource(owner))
+}
+
+/// Keeps the stop or maintenance of resources that leave the group or clone from which they inherit it. `stated` is `new`
+/// without the state that was carried over. Returns descriptions of the kept settings.
+pub(super) fn keep_inherited(
+    current: &Document,
+    stated: &Document,
+    new: &mut Document,
+) -> Vec<String> {
+    let [before, stated, after] = [current, stated, new].map(Settings::unconditional);
+    let mut lost = Vec::new();
+    for old in before
+        .resources()
+        .filter(|old| old.name() == "primitive" && old.parent().is_some_and(is_resource))
+    {
+        for name in RESTRICTIONS {
+            let (Some(id), Some((value, from))) = (old.xml_id(), restriction(&before, old, name))
+            else {
+                continue;
+            };
+            let is_free = |settings: &Settings<'_>, id| {
+                settings
+                    .resource(id)
+                    .is_some_and(|found| restriction(settings, found, name).is_none())
+            };
+            let is_lifted = |id| {
+                let owner = stated.meta(id).source(name).and_then(|pair| pair.parent()?.parent());
+                owner.is_some_and(is_resource) && is_free(&stated, id)
+            };
+            if is_free(&after, id) && !is_lifted(id) && !is_lifted(from) {
+                lost.push([id, name, value].map(str::to_owned));
+            }
+        }
+    }
+    if lost.is_empty() {
+        return Vec::new();
+    }
+    let mut editor = Editor::unconditional(new);
+    lost.retain(|[id, name, value]| editor.set(Scope::Resource(id), name, value).is_ok());
+    *new = editor.into_cib();
+    lost.iter().map(|[id, name, value]| format!("{name}={value} of {id}")).collect()
 }
 
 /// The owner's set that stands for `old`; a new one in the same place among the sets if there is none.

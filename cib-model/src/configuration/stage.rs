@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::records;
-use crate::scalar::parse_boolean;
+use crate::settings::Settings;
 use crate::{Document, Element, ElementId};
 
 pub const ID: &str = "understudy-stage";
@@ -58,10 +58,12 @@ fn parameters(cib: &Document) -> BTreeMap<&str, BTreeSet<(&str, &str)>> {
 /// The primitives and bundles that `after` deletes or gives another agent, or whose agent and parameters it hands to
 /// another id. Fence devices are left out, because a stopped one cannot fence.
 pub fn retired(before: &Document, after: &Document) -> BTreeSet<String> {
-    let leaves_running = section(after, "crm_config").any(|pair| {
-        matches!(pair.attribute("name"), Some("stop-orphan-resources" | "stop-removed-resources"))
-            && pair.attribute("value").and_then(parse_boolean) == Some(false)
-    });
+    retired_by(before, &Settings::unconditional(after))
+}
+
+/// [`retired`], with the options that are in force after the change.
+pub fn retired_by(before: &Document, after: &Settings<'_>) -> BTreeSet<String> {
+    let (leaves_running, after) = (!after.options().is_true("stop-removed-resources"), after.cib());
     let (new, [old_values, new_values]) = (agents(after), [before, after].map(parameters));
     let changed = new_values.iter().filter(|(id, values)| old_values.get(*id) != Some(values));
     let taken = BTreeSet::from_iter(changed.map(|(id, values)| (new.get(id), Some(values))));

@@ -96,6 +96,8 @@ pub struct Baseline {
     /// The new ids of renamed resources, by their old ones.
     pub(super) renames: BTreeMap<String, String>,
     members: BTreeSet<String>,
+    /// Digests of the stops, moves, standby and maintenance after the commit. Release 0.3.0 records none.
+    pub(super) state: Option<BTreeSet<String>>,
 }
 
 /// The DC's progress with a trial that has failed.
@@ -167,6 +169,11 @@ impl Baseline {
             ("members", joined(&self.members)),
         ];
         append(cib, pairs);
+        let state = self
+            .state
+            .clone()
+            .unwrap_or_else(|| revert::operators_state(cib).into_values().collect());
+        append(cib, [("state", joined(&state))]);
     }
 
     pub fn read(cib: &Document) -> Option<Baseline> {
@@ -182,6 +189,7 @@ impl Baseline {
             exempt: words(set, "exempt")?,
             renames: table("renames")?,
             members: words(set, "members")?,
+            state: words(set, "state"),
         })
     }
 }
@@ -297,6 +305,15 @@ impl Trial {
     pub fn revert(&self, cib: &Document) -> Result<Document, String> {
         let undo = Patch::read(self.undo.root()).map_err(|error| error.to_string())?;
         revert::revert(cib, &undo, &Baseline::read(cib).unwrap_or_default())
+    }
+
+    /// The CIB in which the trial has failed for this cause, so that the DC reverts it. `now` is in seconds since 1970.
+    pub fn aborted(&self, cib: &Document, cause: &str, now: i64) -> Document {
+        let changes = Patch::read(self.undo.root()).map(|patch| patch.changes).unwrap_or_default();
+        let mut aborted = cib.clone();
+        let revert = Revert { cause: cause.to_owned(), phase: Phase::Stopping, since: now };
+        self.write_failed(cib, &mut aborted, changes, &revert);
+        aborted
     }
 
     /// The CIB with the stop stage of a revert.

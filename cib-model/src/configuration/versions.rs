@@ -4,13 +4,17 @@ use std::collections::BTreeSet;
 
 use super::ownership::{Key, Owners, entries};
 use super::read::without_status;
-use super::run_time::is_bookkeeping;
+use super::run_time::{RunTimeState, is_bookkeeping};
 use super::sets::OPTION_SET;
 use crate::digest::md5_hex;
+use crate::settings::hold::Holder;
 use crate::{Document, Element};
 
 fn without(cib: &Document, is_agents: impl Fn(&Key) -> bool) -> Document {
     let mut cib = without_status(cib);
+    Vec::from_iter(Holder::Probe.sets(&cib).map(Element::id))
+        .into_iter()
+        .for_each(|set| cib.remove(set));
     let state = entries(&cib).filter(|(key, it)| is_agents(key) || is_bookkeeping(*it));
     Vec::from_iter(state.map(|(_, it)| it.id())).into_iter().for_each(|it| cib.remove(it));
     let referenced = BTreeSet::from_iter(cib.elements().filter_map(|it| it.attribute("id-ref")));
@@ -27,13 +31,19 @@ fn text(cib: &Document) -> String {
     cib.root().child("configuration").map(|it| it.to_xml_compact()).unwrap_or_default()
 }
 
-/// A digest of the configuration without agents' state, bookkeeping, a trial and a stop stage.
+/// A digest of the configuration without all that a rollback leaves as it is: run-time state, bookkeeping, a trial
+/// and a stop stage.
 pub fn digest(cib: &Document) -> String {
-    let state = Owners::of(cib).agent_state(cib);
+    let mut state = Owners::of(cib).agent_state(cib);
+    state.extend(
+        entries(cib)
+            .filter(|(_, entry)| RunTimeState::default().includes(*entry))
+            .map(|(key, _)| key),
+    );
     md5_hex(text(&without(cib, |key| state.contains(key))))
 }
 
-/// Two versions without all that [`digest`] leaves out; `None` if they are then equal. The record of the `current` CIB
+/// Two versions without agents' state and bookkeeping; `None` if they are then equal. The record of the `current` CIB
 /// counts too, because an agent's write is recorded only afterwards.
 pub fn differing(old: &Document, new: &Document, current: &Document) -> Option<[Document; 2]> {
     let [before, after] = [old, new].map(|cib| Owners::of(cib).agent_state(cib));

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::records;
 use crate::Document;
 use crate::scalar::{is_true, parse_interval_ms};
+use crate::settings::Settings;
 
 /// The id of the set.
 pub const ID: &str = "understudy-watchdog";
@@ -69,15 +70,20 @@ impl Setting {
 /// Whether the nodes have the set, and rely on their watchdogs. Reads a CIB or its `configuration`.
 pub fn is_on(cib: &Document) -> bool {
     let configuration = cib.root().child("configuration").unwrap_or(cib.root());
-    let options = records::find_in(configuration, ID).and_then(|set| set.parent());
-    let wait =
-        ["fencing-watchdog-timeout", "stonith-watchdog-timeout"].into_iter().find_map(|name| {
-            options?
-                .descendants()
-                .find(|pair| pair.attribute("name") == Some(name))?
-                .attribute("value")
-        });
-    wait.is_some_and(|time| !matches!(parse_interval_ms(time), Ok(0)))
+    records::find_in(configuration, ID).is_some()
+        && wait(cib).is_some_and(|(_, time)| !matches!(parse_interval_ms(time), Ok(0)))
+}
+
+/// The name and value of the timeout for watchdog fencing. Rules are not evaluated for it, because no clock may decide
+/// whether the nodes rely on each other's watchdogs: a value under a rule counts if there is no other.
+pub fn wait(cib: &Document) -> Option<(&'static str, &str)> {
+    const NAMES: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
+    let anywhere = |name| {
+        let pair = cib.root().descendants().find(|pair| pair.attribute("name") == Some(name))?;
+        Some((name, pair.attribute("value")?))
+    };
+    let options = Settings::unconditional(cib).options();
+    options.configured(NAMES[0]).or_else(|| NAMES.into_iter().find_map(anywhere))
 }
 
 /// Adds the default set to a simulated CIB that has none.

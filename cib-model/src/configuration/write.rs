@@ -164,8 +164,22 @@ impl Configuration {
         let mut applied = &writer.keys() - &state.agents;
         // An agent's constraint that comes back with its resource is still the agent's.
         applied.retain(|key| !owners.reserves(key) || conflicts.contains(key));
-        let kept = state.carry_over(&base, &mut writer.cib);
+        // On an empty cluster, the file may be a backup. It must not take over what `init` and agents had set.
+        if current.is_some()
+            && !owners.is_recorded()
+            && base.elements().all(|element| element.name() != "primitive")
+        {
+            super::initial::mark(&mut writer.cib);
+            if on_conflict == OnConflict::Keep {
+                applied = &applied - &owners.agent_state(&writer.cib);
+            }
+        }
+        let stated = writer.cib.clone();
+        let mut kept = state.carry_over(&base, &mut writer.cib);
+        let is_listed = |node| self.nodes.iter().chain(self.node.keys()).any(|name| name == node);
+        kept.extend(super::run_time::of_nodes(&base, |node| !is_listed(node)));
         ids::generate(&mut writer.cib);
+        kept.extend(super::run_time::keep_inherited(&base, &stated, &mut writer.cib));
         let dropped = entries(&base).filter(|(key, it)| {
             it.name() != "nvpair"
                 && state.agents.contains(key)

@@ -4,6 +4,7 @@
 //! [`upgrade_to`] takes an explicit maximum. Most steps only change `validate-with`; the steps to 2.0, 3.0 and 4.0 also
 //! transform the content.
 
+mod notes;
 mod to_2_0;
 mod to_3_0;
 mod to_4_0;
@@ -11,6 +12,8 @@ mod too_large;
 mod upgrade;
 
 pub use crate::schema_version::{Schema, SchemaSet, UnknownSchema};
+#[doc(hidden)]
+pub use upgrade::losses;
 pub use upgrade::{
     UpgradeError, UpgradeReport, VALIDATION_DISABLED, Walk, WalkError, claimed, upgrade, upgrade_to,
 };

@@ -2,9 +2,10 @@
 
 use super::too_large::TooLarge;
 use crate::document::{Document, ElementId};
+use crate::schema::notes::Notes;
 
 /// Converts a document that conforms to 1.3.
-pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) -> Result<(), TooLarge> {
+pub(super) fn convert(document: &mut Document, notes: &mut Notes) -> Result<(), TooLarge> {
     let sections: Vec<ElementId> = document
         .root()
         .children_named("configuration")
@@ -25,7 +26,7 @@ pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) -> Resul
 }
 
 /// `read`, `write` and `deny` become `acl_permission`, `role_ref` becomes `role`.
-fn permissions(document: &mut Document, entry: ElementId, notes: &mut Vec<String>) {
+fn permissions(document: &mut Document, entry: ElementId, notes: &mut Notes) {
     let children: Vec<ElementId> =
         document.element(entry).children().map(|child| child.id()).collect();
     for child in children {
@@ -40,7 +41,7 @@ fn permissions(document: &mut Document, entry: ElementId, notes: &mut Vec<String
     }
 }
 
-fn permission(document: &mut Document, id: ElementId, kind: &str, notes: &mut Vec<String>) {
+fn permission(document: &mut Document, id: ElementId, kind: &str, notes: &mut Notes) {
     let attribute = document.remove_attribute(id, "attribute");
     let reference = document.remove_attribute(id, "ref");
     let tag = document.remove_attribute(id, "tag");

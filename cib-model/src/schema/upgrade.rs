@@ -1,5 +1,6 @@
 //! Upgrades a document one schema version at a time.
 
+use super::notes::Notes;
 use super::too_large::TooLarge;
 use super::{Schema, SchemaSet, to_2_0, to_3_0, to_4_0};
 use crate::document::Document;
@@ -145,6 +146,21 @@ pub fn upgrade_to(
     max: Schema,
     transforms: bool,
 ) -> Result<Walk, UpgradeError> {
+    walk(document, max, transforms, &mut Vec::new())
+}
+
+/// Those notes of [`upgrade`] that are about dropped or disabled settings.
+pub fn losses(document: &Document) -> Vec<String> {
+    let mut losses = Vec::new();
+    walk(&mut document.clone(), Schema::NEWEST, true, &mut losses).map_or(Vec::new(), |_| losses)
+}
+
+fn walk(
+    document: &mut Document,
+    max: Schema,
+    transforms: bool,
+    losses: &mut Vec<String>,
+) -> Result<Walk, UpgradeError> {
     let from = claimed(document)?;
     let max = max.min(Schema::NEWEST);
     let mut walk = Walk {
@@ -173,14 +189,15 @@ pub fn upgrade_to(
             continue;
         }
         let mut copy = document.clone();
-        let mut notes = Vec::new();
+        let mut notes = Notes::default();
         let converted = convert(&mut copy, &mut notes).is_ok();
         let conforms_now = conforming(&copy);
         if converted && conforms_now.contains(next) {
             *document = copy;
             good = conforms_now;
             walk.report.transformed = true;
-            walk.report.notes.append(&mut notes);
+            walk.report.notes.append(&mut notes.all);
+            losses.append(&mut notes.losses);
         } else {
             walk.error = Some(WalkError::Transform(schema));
         }
@@ -192,7 +209,7 @@ pub fn upgrade_to(
     Ok(walk)
 }
 
-type Conversion = fn(&mut Document, &mut Vec<String>) -> Result<(), TooLarge>;
+type Conversion = fn(&mut Document, &mut Notes) -> Result<(), TooLarge>;
 
 /// The conversion that leads to `schema`, for the three that changed what older ones accept.
 fn conversion_to(schema: Schema) -> Option<Conversion> {

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use crate::agent::{Action, Metadata};
 use crate::clock::{Seconds, Timers};
+use crate::delay::Delays;
 use crate::device::Registry;
 use crate::name::{AgentName, DeviceId, NodeName, OperationId};
 use crate::outcome::Outcome;
@@ -125,6 +126,7 @@ pub struct Executor {
     next_number: u64,
     rng: fastrand::Rng,
     effects: VecDeque<Effect>,
+    pub(crate) delays: Delays,
 }
 
 impl Executor {
@@ -150,6 +152,7 @@ impl Executor {
             next_number: 1,
             rng,
             effects: VecDeque::new(),
+            delays: Delays::default(),
         }
     }
 

@@ -135,6 +135,9 @@ impl Executor {
         };
         let total = Seconds(requested).plus(delay.base).plus(Seconds(random));
         if total > Seconds::ZERO {
+            if let Some(target) = target {
+                self.delays.push(target, crate::delay::Delay::Configured(id.clone(), total));
+            }
             let whom = target.map(|target| format!(" targeting {target}")).unwrap_or_default();
             self.log(
                 Level::Info,

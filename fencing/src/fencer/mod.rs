@@ -140,6 +140,12 @@ impl Fencer {
         self.outputs.pop_front()
     }
 
+    /// The waits that have begun or ended since the last call, each with its target.
+    #[doc(hidden)]
+    pub fn take_delays(&mut self) -> Vec<(NodeName, crate::delay::Delay)> {
+        self.executor.delays.take()
+    }
+
     /// When to call [`Fencer::handle`] with [`Input::Tick`], at the latest.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {

@@ -121,6 +121,11 @@ impl Fencer {
     }
 
     fn log_conduct(&mut self, id: OperationId) {
+        for (target, delay) in
+            self.conducts.get_mut(&id).into_iter().flat_map(|conduct| conduct.delays.take())
+        {
+            self.executor.delays.push(&target, delay);
+        }
         let lines = self.conducts.get_mut(&id).map(Conduct::take_log).unwrap_or_default();
         self.outputs.extend(lines.into_iter().map(crate::fencer::Output::Log));
     }

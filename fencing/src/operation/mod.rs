@@ -13,6 +13,7 @@ use log::Level;
 
 use crate::agent::Action;
 use crate::clock::Seconds;
+use crate::delay::Delays;
 use crate::device::Registry;
 use crate::executor::LogLine;
 use crate::message::{ActionTerms, Offer};
@@ -108,6 +109,7 @@ pub struct Conduct {
     last: Option<Outcome>,
     delegate: Option<NodeName>,
     log: Vec<LogLine>,
+    pub(crate) delays: Delays,
 }
 
 /// The parameters of a fencing operation, as requested by a client.
@@ -168,6 +170,7 @@ impl Conduct {
             last: None,
             delegate: None,
             log: Vec::new(),
+            delays: Delays::default(),
         };
         conduct.select_level(0);
         conduct

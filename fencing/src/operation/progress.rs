@@ -6,6 +6,7 @@ use log::Level;
 
 use crate::agent::Action;
 use crate::clock::Seconds;
+use crate::delay::Delay;
 use crate::fault::{Fault, planted};
 use crate::message::FenceReply;
 use crate::message::FenceRequest;
@@ -139,6 +140,9 @@ impl Conduct {
         self.watchdog_waiting = watchdog.is_some();
         self.watchdog_used |= watchdog.is_some();
         self.current = Some(Current { peer: node.clone(), attempt: self.attempts });
+        if watchdog.is_some() {
+            self.delays.push(&self.target, Delay::Watchdog);
+        }
         self.say_request(&node, action, device.as_ref(), timer, watchdog);
         let request = FenceRequest {
             operation: self.operation,
@@ -237,6 +241,7 @@ impl Conduct {
             self.target, self.action, self.client
         );
         self.say(Level::Info, text);
+        self.delays.push(&self.target, Delay::Watchdog);
         Next::Watchdog { wait }
     }
 
@@ -437,6 +442,7 @@ impl Conduct {
             self.operation.short()
         );
         self.say(Level::Info, text);
+        self.delays.push(&self.target, Delay::WatchdogExpired);
         let of_device = self.current.take().is_some();
         if of_device {
             self.delegate = Some(self.target.clone());

@@ -1,5 +1,6 @@
 //! Finds the running resources, the failures and the pending actions in a CIB. The client that starts a trial change
-//! (`apply --try`) and the DC that evaluates it share this code, so that their counts agree.
+//! (`apply --try`) and the DC that evaluates it share this code, so that their counts agree. Commands also share the loop
+//! in which they wait, and the account of what has happened meanwhile.
 //!
 //! **Internal to `node-daemon`.**
 
@@ -7,15 +8,18 @@
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
+mod account;
 mod pending;
+pub mod wait;
 
+pub use account::{Account, Unannounced};
 pub use pending::{Pending, in_flight, scheduled, summary};
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use cib_model::configuration::trial::{Census, Instances};
-use cib_model::{DateTime, Document, Element};
+use cib_model::{DateTime, Document, Element, ElementId};
 use lrm::history::{expected_exit, is_failure};
 use lrm::outcome::{ExecStatus, OcfExit};
 use policy_engine::status::{NodeState, Role, Status};
@@ -58,6 +62,7 @@ pub struct Failure<'c> {
     pub primitive: &'c str,
     /// False if the node was unreachable, or a probe has only found that the resource cannot run there.
     pub counts: bool,
+    pub element: ElementId,
     operation: &'c str,
 }
 
@@ -74,6 +79,7 @@ pub struct FailureAttribute<'c> {
     pub primitive: &'c str,
     pub name: &'c str,
     pub value: &'c str,
+    pub element: ElementId,
 }
 
 impl FailureAttribute<'_> {
@@ -113,6 +119,7 @@ pub fn failures(cib: &Document) -> impl Iterator<Item = Failure<'_>> {
             primitive: resource.split(':').next()?,
             counts: !(is_unreachable
                 || is_probe && matches!(exit, NotInstalled | InvalidParameter)),
+            element: entry.id(),
             operation: if is_probe { "probe" } else { operation },
         })
     })
@@ -122,7 +129,13 @@ pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribu
     per_node(cib, "nvpair").filter_map(|(node, pair)| {
         let (name, value) = (pair.attribute("name")?, pair.attribute("value")?);
         let rest = name.strip_prefix("fail-count-").or(name.strip_prefix("last-failure-"))?;
-        Some(FailureAttribute { node, primitive: rest.split([':', '#']).next()?, name, value })
+        Some(FailureAttribute {
+            node,
+            primitive: rest.split([':', '#']).next()?,
+            name,
+            value,
+            element: pair.id(),
+        })
     })
 }
 

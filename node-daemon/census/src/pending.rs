@@ -20,6 +20,39 @@ pub enum Pending {
     InFlight { key: String, node: String },
 }
 
+impl Pending {
+    /// The primitive and the action. The key of an operation is `RESOURCE_ACTION_INTERVAL`.
+    fn operation(&self) -> Option<(&str, &str)> {
+        let (Pending::Scheduled { key, .. } | Pending::InFlight { key, .. }) = self else {
+            return None;
+        };
+        let (rest, interval) = key.rsplit_once('_')?;
+        let (resource, action) = match rest.rsplit_once('_')? {
+            (resource, "monitor") if interval == "0" => (resource, "probe"),
+            (resource, "to" | "from") => (resource.strip_suffix("_migrate")?, "migrate"),
+            other => other,
+        };
+        Some((policy_engine::status::without_number(resource), action))
+    }
+
+    pub fn primitive(&self) -> Option<&str> {
+        Some(self.operation()?.0)
+    }
+
+    /// Such as `start`, `monitor` or `probe`.
+    pub fn action(&self) -> Option<&str> {
+        Some(self.operation()?.1)
+    }
+
+    pub fn node(&self) -> Option<&str> {
+        match self {
+            Pending::Election => None,
+            Pending::Scheduled { node, .. } => node.as_deref(),
+            Pending::InFlight { node, .. } => Some(node),
+        }
+    }
+}
+
 /// The actions that the scheduler calculates from a CIB of the current schema, without those that can never run.
 pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
     let planned = plan_live(cib, now, &Options::default());

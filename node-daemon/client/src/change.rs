@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use cib_model::Element;
+use cib_model::settings::Settings;
 use policy_engine::status::State;
 
 use crate::{Failure, Node, NodeState, Role, Status};
@@ -102,12 +102,7 @@ fn roles(status: &Status) -> BTreeMap<(&str, &str), Role> {
 
 fn is_only_hidden(status: &Status, node: &str, attribute: &str) -> bool {
     let Some(node) = status.node(node).filter(|node| !node.is_online()) else { return false };
-    let nodes = status.cib().root().child("configuration").and_then(|all| all.child("nodes"));
-    let entry = nodes.and_then(|all| all.children().find(|it| it.xml_id() == Some(&node.id)));
-    entry
-        .into_iter()
-        .flat_map(Element::descendants)
-        .any(|it| it.attribute("name") == Some(attribute))
+    Settings::at(status.cib(), crate::now()).permanent(&node.name).get(attribute).is_some()
 }
 
 fn attributes(node: Option<&Node>) -> BTreeMap<&String, &String> {

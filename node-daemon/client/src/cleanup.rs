@@ -198,6 +198,21 @@ impl Cleanup {
     }
 }
 
+impl Cluster {
+    /// Erases the history of these primitives on these nodes, so that they are probed there. Fail counts stay.
+    #[doc(hidden)]
+    pub fn reprobe(&self, places: &BTreeSet<(String, String)>) -> Result<()> {
+        let mut waiter = Waiter::new(self, TIMEOUT)?;
+        let before = waiter.status().clone();
+        let erased = Vec::from_iter(histories(before.cib()).filter(|history| {
+            places.contains(&(without_number(history.resource).to_owned(), history.node.to_owned()))
+        }));
+        let mut pause = SchedulerPause::begin(self)?;
+        Cleanup::all().erase(&mut pause.0, &before, None, &erased)?;
+        waiter.eventually("the CIB to show the erased history", |now| are_erased(&erased, now))
+    }
+}
+
 /// While this exists, the DC does not run the scheduler, which therefore sees all of a cleanup or none of it.
 struct SchedulerPause(Controller);
 

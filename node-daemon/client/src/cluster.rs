@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
-use cib_model::operation::Operation;
+use cib_model::settings::{Scope, Settings};
 use cib_model::{Document, Element};
 
 use crate::attributes::{self, Attributes};
-use crate::cib::{Cib, CibError};
+use crate::cib::Cib;
 use crate::controller::Controller;
-use crate::edit::attribute::{self, Selector, Setting};
-use crate::edit::{location, resource};
+use crate::edit::{self, location, resource};
 use crate::history::histories;
 use crate::wait::Waiter;
 use crate::{
-    Cleaned, Cleanup, Constraint, Error, ErrorKind, Fence, Node, Place, Result, Status, TIMEOUT,
-    Watch,
+    Cleaned, Cleanup, Constraint, Error, ErrorKind, Fence, Place, Result, Status, TIMEOUT, Watch,
 };
 
 const STANDBY: &str = "standby";
@@ -178,7 +176,12 @@ impl Cluster {
         if standby {
             self.set_attribute(node, STANDBY, "on", Lifetime::Permanent)?;
         } else {
-            self.delete_attribute(node, STANDBY, Lifetime::Permanent)?;
+            let (mut cib, status) = self.open()?;
+            let scope = Scope::Node(&status.known_node(node)?.name);
+            cib.apply(&edit::settings(status.cib(), |editor| {
+                editor.unset(scope, STANDBY)?;
+                editor.reset(scope, STANDBY, "off")
+            })?)?;
         }
         // A transient value would override the permanent one.
         if self.attribute(node, STANDBY, Lifetime::Transient)?.is_some() {
@@ -192,10 +195,16 @@ impl Cluster {
 
     /// The value of a node attribute, if it is set.
     pub fn attribute(&self, node: &str, name: &str, lifetime: Lifetime) -> Result<Option<String>> {
-        let (mut cib, status) = self.open()?;
+        let status = self.status()?;
         let node = status.known_node(node)?;
         Ok(match lifetime {
-            Lifetime::Permanent => permanent(&mut cib, node, name)?.map(|setting| setting.value),
+            Lifetime::Permanent => {
+                check_name(name)?;
+                Settings::at(status.cib(), crate::now())
+                    .permanent(&node.name)
+                    .get(name)
+                    .map(str::to_owned)
+            }
             Lifetime::Transient => {
                 self.query_transient(name, Some(&node.name))?.pop().map(|(_, value)| value)
             }
@@ -240,19 +249,10 @@ impl Cluster {
         if lifetime == Lifetime::Transient {
             return self.update_transient(&attributes::Update::literal(node, name, value)?);
         }
-        let old = permanent(&mut cib, node, name)?;
-        let mut selector = Selector::of_node(&node.id, name);
-        while old.is_none() && status.cib().get_by_id(&selector.new_id(name)).is_some() {
-            selector.id = Some(selector.new_id(name) + "-1");
-        }
-        let edits = match value {
-            Some(value) => {
-                let entry =
-                    attribute::missing_entry(status.cib(), &node.id).filter(|_| node.remote);
-                entry.into_iter().chain(selector.assign(old.as_slice(), value)).collect::<Vec<_>>()
-            }
-            None => old.iter().map(|old| selector.unset(old)).collect(),
-        };
+        let edits = edit::settings(status.cib(), |editor| match value {
+            Some(value) => editor.set(Scope::Node(&node.name), name, value),
+            None => editor.unset(Scope::Node(&node.name), name),
+        })?;
         Ok(cib.apply(&edits)?)
     }
 
@@ -346,23 +346,4 @@ fn check_name(name: &str) -> Result<()> {
         return Err(Error::new(ErrorKind::InvalidInput, message));
     }
     Ok(())
-}
-
-fn permanent(cib: &mut Cib, node: &Node, name: &str) -> Result<Option<Setting>> {
-    check_name(name)?;
-    let xpath = Selector::of_node(&node.id, name).xpath();
-    let mut found = match cib.call(Operation::Query, &attribute::query(&xpath)) {
-        Err(CibError::Refused { code: -6, .. }) => Vec::new(),
-        answer => answer?.iter().flat_map(Setting::in_answer).collect(),
-    };
-    if found.len() > 1 {
-        let subject = format!("attribute '{name}' of node {}", node.name);
-        return Err(ambiguous(&subject, found.iter().map(|setting| &*setting.id)));
-    }
-    Ok(found.pop())
-}
-
-pub(crate) fn ambiguous<'a>(subject: &str, ids: impl Iterator<Item = &'a str>) -> Error {
-    let ids = ids.collect::<Vec<_>>().join(", ");
-    Error::new(ErrorKind::Ambiguous, format!("{subject} is set more than once: {ids}"))
 }

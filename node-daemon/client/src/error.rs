@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use cib_model::settings::EditError;
 use cluster_census::Pending;
 use cluster_ipc::client::ClientError;
 use cluster_ipc::handshake::HandshakeError;
@@ -35,7 +36,7 @@ pub enum ErrorKind {
     PermissionDenied,
     /// There is no such resource, node or other object in the CIB.
     NotFound,
-    /// Several settings match, such as the same name in two sets with rules.
+    /// The name is also set elsewhere, and that would override the change. The message says where.
     Ambiguous,
     /// An argument is invalid, so the request was not sent.
     InvalidInput,
@@ -105,6 +106,17 @@ impl From<ClientError> for Error {
             _ => ErrorKind::Unavailable,
         };
         Error::new(kind, error.to_string()).caused_by(Cause::Connection(error))
+    }
+}
+
+impl From<EditError> for Error {
+    fn from(error: EditError) -> Error {
+        let kind = match error {
+            EditError::Unknown(_) => ErrorKind::NotFound,
+            EditError::Invalid(_) => ErrorKind::InvalidInput,
+            _ => ErrorKind::Ambiguous,
+        };
+        Error::new(kind, error.to_string())
     }
 }
 

@@ -52,7 +52,7 @@ pub use cluster_ipc::client::ClientError;
 
 #[doc(hidden)]
 pub use {
-    cluster_census::{Pending, in_flight, scheduled, summary},
+    cluster_census::{Account, Pending, in_flight, scheduled, summary, wait::poll},
     error::Cause,
     policy_engine::{report::snapshot::leaves, status::without_number},
 };

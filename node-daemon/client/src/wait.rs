@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use cluster_census::wait::follow;
 use cluster_census::{Pending, in_flight, scheduled, summary};
 
 use crate::error::Cause;
@@ -16,18 +17,16 @@ const BATCH: Duration = Duration::from_millis(50);
 /// Keeps the deadline representable for `Duration::MAX`.
 const LONGEST: Duration = Duration::from_secs(u32::MAX as u64);
 
-/// Follows the CIB until a deadline.
+/// Follows the CIB by its notifications. Each wait has the same timeout.
 pub(crate) struct Waiter<'c> {
     cluster: &'c Cluster,
     replica: Replica,
     timeout: Duration,
-    deadline: Instant,
 }
 
 impl<'c> Waiter<'c> {
     pub fn new(cluster: &'c Cluster, timeout: Duration) -> Result<Waiter<'c>> {
-        let deadline = Instant::now() + timeout.min(LONGEST);
-        Ok(Waiter { cluster, replica: Replica::open(cluster)?, timeout, deadline })
+        Ok(Waiter { cluster, replica: Replica::open(cluster)?, timeout })
     }
 
     pub fn status(&self) -> &Status {
@@ -36,7 +35,7 @@ impl<'c> Waiter<'c> {
 
     /// Whether a new version came in this time. Reconnects once, because the node drops slow readers.
     fn advance(&mut self, within: Duration) -> Result<bool> {
-        match self.replica.advance(self.deadline.min(Instant::now() + within)) {
+        match self.replica.advance(Instant::now() + within.min(LONGEST)) {
             Ok(step) => Ok(step.is_some()),
             Err(_) => {
                 self.replica = Replica::open(self.cluster)?;
@@ -45,42 +44,8 @@ impl<'c> Waiter<'c> {
         }
     }
 
-    fn expired(&self, goal: impl fmt::Display) -> Option<Error> {
-        let message = || format!("timed out after {:?} waiting for {goal}", self.timeout);
-        (Instant::now() >= self.deadline).then(|| Error::new(ErrorKind::Timeout, message()))
-    }
-
-    /// Waits until the cluster status satisfies `holds`, checking every version of the CIB. `goal` describes the
-    /// condition in the timeout error.
-    pub fn until(mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<Status> {
-        while !holds(self.status()) {
-            loop {
-                if let Some(error) = self.expired(goal) {
-                    return Err(error);
-                }
-                if self.advance(LONGEST)? {
-                    break;
-                }
-            }
-        }
-        Ok(self.status().clone())
-    }
-
-    /// Waits until the cluster status satisfies `holds`, with a fresh timeout. It may skip versions of the CIB, which
-    /// suits a condition that is expensive to check.
-    pub fn eventually(&mut self, goal: &str, mut holds: impl FnMut(&Status) -> bool) -> Result<()> {
-        self.deadline = Instant::now() + self.timeout.min(LONGEST);
-        while !holds(self.status()) {
-            if let Some(error) = self.expired(goal) {
-                return Err(error);
-            }
-            self.advance_batch()?;
-        }
-        Ok(())
-    }
-
-    fn advance_batch(&mut self) -> Result<()> {
-        self.advance(RECHECK)?;
+    fn advance_batch(&mut self, within: Duration) -> Result<()> {
+        self.advance(RECHECK.min(within))?;
         let end = Instant::now() + BATCH;
         while let Some(left) = end.checked_duration_since(Instant::now())
             && self.advance(left)?
@@ -88,16 +53,48 @@ impl<'c> Waiter<'c> {
         Ok(())
     }
 
+    fn expired(&self, goal: impl fmt::Display) -> Error {
+        Error::new(
+            ErrorKind::Timeout,
+            format!("timed out after {:?} waiting for {goal}", self.timeout),
+        )
+    }
+
+    /// `goal` describes the condition in the timeout error.
+    fn wait(
+        &mut self,
+        goal: &str,
+        advance: fn(&mut Self, Duration) -> Result<()>,
+        mut holds: impl FnMut(&Status) -> bool,
+    ) -> Result<()> {
+        let is_reached = follow(self, self.timeout, advance, |waiter| {
+            let is_reached = holds(waiter.status());
+            Ok((is_reached, is_reached))
+        })?;
+        if is_reached { Ok(()) } else { Err(self.expired(goal)) }
+    }
+
+    /// Checks every version of the CIB.
+    pub fn until(mut self, goal: &str, holds: impl FnMut(&Status) -> bool) -> Result<Status> {
+        self.wait(goal, |waiter, left| waiter.advance(left).map(drop), holds)?;
+        Ok(self.status().clone())
+    }
+
+    /// May skip versions of the CIB, which suits a condition that is expensive to check.
+    pub fn eventually(&mut self, goal: &str, holds: impl FnMut(&Status) -> bool) -> Result<()> {
+        self.wait(goal, Waiter::advance_batch, holds)
+    }
+
     pub fn until_idle(mut self) -> Result<Status> {
-        loop {
-            let pending = outstanding(self.status())?;
-            if pending.is_empty() {
-                return Ok(self.status().clone());
-            }
-            if let Some(error) = self.expired(summary(&pending)) {
-                return Err(error.caused_by(Cause::NotIdle(pending)));
-            }
-            self.advance_batch()?;
+        let timeout = self.timeout;
+        let pending = follow(&mut self, timeout, Waiter::advance_batch, |waiter| {
+            let pending = outstanding(waiter.status())?;
+            let is_idle = pending.is_empty();
+            Ok((pending, is_idle))
+        })?;
+        match pending.is_empty() {
+            true => Ok(self.status().clone()),
+            false => Err(self.expired(summary(&pending)).caused_by(Cause::NotIdle(pending))),
         }
     }
 }

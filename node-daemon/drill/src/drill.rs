@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::model::CibVersion;
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::{Environment, Votes};
 use policy_engine::lint::{Code, NoAgents, lint};
@@ -121,7 +122,9 @@ impl Drill {
         let fences = seen.facts.fencing_enabled.then(|| {
             Fences::read(Arc::clone(&baseline.stable.cib), now, environment, &scenarios, off)
         });
-        let timeout = |id: &String| Some((id.clone(), settings::timeout(cib, id, "validate-all")?));
+        let in_force = Settings::at(cib, now);
+        let timeout =
+            |id: &String| Some((id.clone(), settings::timeout(&in_force, id, "validate-all")?));
         let heading = Report {
             time: now.epoch(),
             node: node.to_owned(),
@@ -131,7 +134,7 @@ impl Drill {
             findings: Vec::new(),
         };
         let (times, action_limit, skipped) =
-            (Times::read(cib, &hosts), settings::action_limit(cib), skipped.to_vec());
+            (Times::read(cib, &hosts), settings::action_limit(&in_force), skipped.to_vec());
         Ok(Drill {
             heading,
             discoverable: settings::discoverable(&baseline.stable.cib, now),

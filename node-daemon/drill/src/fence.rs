@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::{Attempt, Environment, Fencers, Reach as Tested};
 use fencing::agent::Action;
@@ -63,8 +64,12 @@ impl Fences {
                     .collect(),
                 targets: Vec::new(),
                 action: self.action.as_str().to_owned(),
-                timeout: settings::timeout(&self.cib, device.id().as_str(), "monitor")
-                    .max(Some(self.timeout(device))),
+                timeout: settings::timeout(
+                    &Settings::at(&self.cib, self.now),
+                    device.id().as_str(),
+                    "monitor",
+                )
+                .max(Some(self.timeout(device))),
             });
             question.targets.push(target.clone());
         }
@@ -73,7 +78,8 @@ impl Fences {
 
     fn timeout(&self, device: &Device) -> Duration {
         let own = device.options.timeout(self.action);
-        own.map_or_else(|| settings::fencing_timeout(&self.cib), |it| it.duration())
+        let general = || Settings::at(&self.cib, self.now).options().duration("fencing-timeout");
+        own.map(|timeout| timeout.duration()).or_else(general).unwrap_or_default()
     }
 
     pub fn with<'f>(&'f self, hosts: &'f Hosts, answers: &'f Answers) -> Judge<'f> {

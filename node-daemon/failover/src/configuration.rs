@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cib_model::settings::{Editor, Scope, Settings};
 use cib_model::{Document, Element, schema, validate};
 use cluster_member::Cluster;
 use fencing::fencer::Configuration;
@@ -90,33 +91,23 @@ pub(crate) fn fencing(cib: &Document, node: &str) -> Result<Configuration, Error
     Ok(fencing)
 }
 
-fn options<'d>(cib: &'d Document, name: &str) -> impl Iterator<Item = Element<'d>> {
-    let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
-    let all = section.into_iter().flat_map(|section| section.descendants());
-    all.filter(move |pair| pair.attribute("name") == Some(name))
-}
-
 pub(crate) fn set_option(cib: &mut Document, name: &str, value: &str) {
-    let mut pairs: Vec<_> = options(cib, name).map(Element::id).collect();
-    let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
-    if let Some(section) = section.map(Element::id).filter(|_| pairs.is_empty()) {
-        let set = cib.append_element(section, "cluster_property_set");
-        cib.set_attribute(set, "id", &format!("failover-{name}"));
-        let pair = cib.append_element(set, "nvpair");
-        cib.set_attribute(pair, "id", &format!("failover-{name}-value"));
-        cib.set_attribute(pair, "name", name);
-        pairs.push(pair);
+    // Every replica must get the same result, whatever its clock.
+    let mut editor = Editor::unconditional(cib);
+    match editor.set(Scope::Cluster, name, value) {
+        Ok(()) => *cib = editor.into_cib(),
+        Err(error) => log::warn!("failed to set the option {name}: {error}"),
     }
-    pairs.into_iter().for_each(|pair| cib.set_attribute(pair, "value", value));
 }
 
-fn no_quorum_policies(cib: &Document) -> impl Iterator<Item = String> {
-    options(cib, "no-quorum-policy").filter_map(|it| it.attribute("value")).map(str::to_lowercase)
+fn no_quorum_policy(cib: &Document) -> Option<String> {
+    let (_, policy) = Settings::at(cib, now()).options().configured("no-quorum-policy")?;
+    Some(policy.to_lowercase())
 }
 
 /// False if `no-quorum-policy` is not set, so that an upgrade from release 0.2.0 stops nothing.
 pub(crate) fn acts_without_quorum(cib: &Document) -> bool {
-    no_quorum_policies(cib).any(|policy| !matches!(&*policy, "freeze" | "ignore"))
+    no_quorum_policy(cib).is_some_and(|policy| !matches!(&*policy, "freeze" | "ignore"))
 }
 
 /// A warning for each setting that does not have its usual effect, and for mistakes such as a missing fence device.
@@ -127,7 +118,7 @@ pub(crate) fn warnings(cib: &Document) -> Vec<String> {
     };
     let device = all().filter_map(|it| it.attribute("type")).find(|it| *it == "fence_watchdog");
     let ignored = IGNORED.into_iter().filter(is_set).chain(device);
-    let policies = no_quorum_policies(cib).filter_map(|policy| match &*policy {
+    let policies = no_quorum_policy(cib).and_then(|policy| match &*policy {
         "stop" | "demote" | "freeze" => None,
         "ignore" => Some("no-quorum-policy=ignore is treated as freeze".to_owned()),
         _ => Some(format!("no-quorum-policy={policy} is treated as stop")),

@@ -12,9 +12,7 @@ pub use watchdog::{check_watchdog, remotes_with_watchdog};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cib_model::document::References;
-use cib_model::nvpair::{Blocks, NameValues};
-use cib_model::rule::{NextChange, RuleInput};
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use fencing::device::DeviceDefinition;
 use fencing::fencer::Configuration;
@@ -54,11 +52,9 @@ pub fn without_devices(
 ) -> Configuration {
     let root = document.root();
     let own = (root.name() == "configuration").then_some(root);
-    let reader = own.or_else(|| root.child("configuration")).map(|configuration| Reader {
-        configuration,
-        references: References::new(document),
-        now,
-    });
+    let reader = own
+        .or_else(|| root.child("configuration"))
+        .map(|configuration| Reader { configuration, settings: Settings::at(document, now) });
     let (attributes, node_ids) = reader.as_ref().map(Reader::nodes).unwrap_or_default();
     Configuration {
         devices: Vec::new(),
@@ -85,33 +81,19 @@ pub fn definition(device: FenceDevice) -> Option<DeviceDefinition> {
     })
 }
 
-/// The names of the time for watchdog fencing, the one that counts first.
-const WATCHDOG_OPTIONS: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
-
-/// The configured watchdog fencing timeout: the first value of the cluster option, ignoring rules.
+/// The configured watchdog fencing timeout. Rules do not apply to it.
 pub fn watchdog_option(document: &Document) -> Option<&str> {
-    WATCHDOG_OPTIONS.iter().find_map(|name| {
-        let mut pairs = document.root().descendants().filter(|pair| pair.name() == "nvpair");
-        pairs.find(|pair| pair.attribute("name") == Some(name))?.attribute("value")
-    })
+    cib_model::configuration::watchdog::wait(document).map(|(_, value)| value)
 }
 
 struct Reader<'d> {
     configuration: Element<'d>,
-    references: References<'d>,
-    now: DateTime,
+    settings: Settings<'d>,
 }
 
 type Nodes = (BTreeMap<NodeName, BTreeMap<String, String>>, BTreeMap<u32, NodeName>);
 
-impl<'d> Reader<'d> {
-    fn values(&self, owner: Element<'d>, block: &str) -> NameValues<'d> {
-        let mut values = NameValues::default();
-        let blocks = Blocks::read(owner, block, None, &self.references, self.now);
-        blocks.fill(&RuleInput::at(self.now), &mut values, &mut NextChange::default());
-        values
-    }
-
+impl Reader<'_> {
     fn nodes(&self) -> Nodes {
         let (mut attributes, mut ids) = Nodes::default();
         for element in
@@ -121,7 +103,7 @@ impl<'d> Reader<'d> {
             if let Some(id) = element.xml_id().and_then(|id| id.parse().ok()) {
                 ids.insert(id, name.clone());
             }
-            let values = self.values(element, "instance_attributes");
+            let values = self.settings.permanent(name.as_str());
             let own = values.iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
             attributes.insert(name, own);
         }

@@ -1,10 +1,7 @@
 //! Decides the fence race of two nodes that both keep quorum in a split.
 
-use cib_model::document::References;
-use cib_model::scalar::parse_interval_ms;
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
-
-use crate::Reader;
 
 const OPTION: &str = "understudy-fence-race-delay";
 
@@ -15,23 +12,13 @@ pub struct RaceDelay(u16);
 impl RaceDelay {
     /// Reads a CIB or its `configuration`. Any other fencing delay turns this one off, because they could cancel out.
     pub fn read(document: &Document, now: DateTime) -> RaceDelay {
-        let configuration = document.root().child("configuration").unwrap_or(document.root());
-        let has_option =
-            |it: &Element<'_>| it.descendants().any(|it| it.attribute("name") == Some(OPTION));
-        let Some(section) = configuration.child("crm_config").filter(has_option) else {
-            return RaceDelay(0);
-        };
-        let reader = Reader { configuration, references: References::new(document), now };
-        let options = reader.values(section, "cluster_property_set");
-        let seconds =
-            |name| options.get(name).and_then(|it| parse_interval_ms(it).ok()).unwrap_or(0) / 1000;
-        let is_device = |it: &Element<'_>| {
-            let template = it.attribute("template").and_then(|id| document.get_by_id(id));
-            template.unwrap_or(*it).attribute("class") == Some("stonith")
-        };
-        let mut parameters =
-            configuration.descendants().filter(is_device).flat_map(Element::descendants);
-        if seconds("priority-fencing-delay") > 0 || parameters.any(is_delay) {
+        let settings = Settings::at(document, now);
+        let options = settings.options();
+        let seconds = |name| options.duration(name).unwrap_or_default().as_secs();
+        if seconds(OPTION) == 0
+            || seconds("priority-fencing-delay") > 0
+            || has_delay(document, &settings)
+        {
             return RaceDelay(0);
         }
         RaceDelay(seconds(OPTION).try_into().unwrap_or(u16::MAX))
@@ -43,7 +30,20 @@ impl RaceDelay {
     }
 }
 
-fn is_delay(pair: Element<'_>) -> bool {
-    matches!(pair.attribute("name"), Some("pcmk_delay_base" | "pcmk_delay_max" | "delay"))
-        && !matches!(pair.attribute("value"), None | Some("" | "0" | "0s"))
+/// Whether a fence device has a delay on any node.
+fn has_delay(cib: &Document, settings: &Settings<'_>) -> bool {
+    let named = |name| cib.root().descendants().filter(move |element| element.name() == name);
+    let nodes = Vec::from_iter(named("node").map(Element::xml_id).chain([None]));
+    let devices = named("primitive").filter(|primitive| {
+        let template = primitive.attribute("template").and_then(|id| cib.get_by_id(id));
+        template.unwrap_or(*primitive).attribute("class") == Some("stonith")
+    });
+    let ids = devices.filter_map(Element::xml_id);
+    ids.flat_map(|id| nodes.iter().map(move |node| settings.parameters(id, *node))).any(
+        |parameters| {
+            let delays =
+                ["pcmk_delay_base", "pcmk_delay_max", "delay"].map(|name| parameters.get(name));
+            delays.iter().any(|delay| !matches!(delay, None | Some("" | "0" | "0s")))
+        },
+    )
 }

@@ -137,7 +137,8 @@ impl Finding {
     }
 
     pub(crate) fn fix(self, advice: impl Into<String>, words: &[&str]) -> Finding {
-        let command = shlex::try_join(words.iter().copied()).ok();
+        let command =
+            crate::standalone::command(words).and_then(|words| shlex::try_join(words).ok());
         Finding { fix: command.map(|command| Fix { advice: advice.into(), command }), ..self }
     }
 }

@@ -11,6 +11,7 @@ mod checks;
 mod code;
 mod facts;
 pub mod serving;
+mod standalone;
 #[cfg(test)]
 mod tests;
 
@@ -21,6 +22,8 @@ pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
+#[doc(hidden)]
+pub use standalone::STANDALONE;
 
 /// The tolerance in the words that all commands use.
 pub fn describe_tolerance(tolerance: std::time::Duration) -> String {

@@ -7,8 +7,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use cib_model::configuration::watchdog::Setting;
-use cib_model::scalar::{is_true, parse_interval_ms};
-use cib_model::{DateTime, Document, Element};
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document};
 use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::clock::{Moment, Seconds};
@@ -85,21 +85,13 @@ impl Fencers {
                 entry.or_insert_with(|| (parse(), BTreeSet::new())).1.insert(node.to_owned());
             }
         });
-        let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
-        let option = |name| {
-            options
-                .into_iter()
-                .flat_map(Element::descendants)
-                .find(|it| it.attribute("name") == Some(name))
-        };
-        let timeout = option("fencing-timeout").or(option("stonith-timeout")).and_then(|pair| {
-            u32::try_from(parse_interval_ms(pair.attribute("value")?).ok()? / 1000)
-                .ok()
-                .filter(|it| *it > 0)
-        });
+        let options = Settings::at(cib, now).options();
+        let timeout =
+            options.duration("fencing-timeout").and_then(|time| u32::try_from(time.as_secs()).ok());
+        let timeout = timeout.filter(|seconds| *seconds > 0);
         let mut common = cluster_fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
         if environment.watchdog == Some(false)
-            || option("have-watchdog").is_some_and(|pair| !is_true(pair.attribute("value")))
+            || options.configured("have-watchdog").is_some() && !options.is_true("have-watchdog")
         {
             common.watchdog_timeout = None;
         }
@@ -182,13 +174,11 @@ impl Fencers {
             })
         });
         let assumed = match used.is_empty() {
-            true => {
-                "a lost node's watchdog resets it in time (`check` compares the timeouts on a node)"
-            }
+            true => "a lost node's watchdog resets it in time",
             false if self.needs_power(request) => {
-                "the fence devices work (`drill` tests them), and a failed node's management board still has power"
+                "the fence devices work, and a failed node's management board still has power"
             }
-            false => "the fence devices work (`drill` tests them)",
+            false => "the fence devices work",
         };
         let may_race = (may_share_quorum || self.shares_quorum())
             && self.nodes.iter().any(|it| it == request.target);

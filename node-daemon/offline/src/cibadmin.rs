@@ -72,6 +72,16 @@ impl Store for Cibadmin {
         Ok(())
     }
 
+    fn clean_up(&mut self, resource: &str, node: Option<&str>) -> Result<(), String> {
+        // Without --force, it would clean up the whole group.
+        let mut arguments = vec!["--cleanup", "--force", "--resource", resource];
+        arguments.extend(node.into_iter().flat_map(|node| ["--node", node]));
+        run("crm_resource", &arguments)
+            .and_then(Output::success)
+            .map(drop)
+            .map_err(|error| error.to_string())
+    }
+
     fn activity(&mut self, cib: &Document) -> Option<Activity> {
         Target::of(cib).pacemaker()?;
         let mut nodes = cib.root().child("status")?.children_named("node_state");

@@ -25,7 +25,6 @@ mod tool;
 pub mod votes;
 
 // Options, output and the terminal.
-mod advice;
 pub mod duration;
 pub mod exit;
 pub mod interrupt;

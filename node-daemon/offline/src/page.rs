@@ -82,8 +82,7 @@ pub fn open(
     agents: &AgentsArguments,
 ) -> Result<Arc<Board>, Error> {
     let board = Board::of_file(&path.file_name().unwrap_or(path.as_os_str()).to_string_lossy());
-    let board =
-        if host.has_daemon() { board } else { board.without_daemon(crate::advice::without_daemon) };
+    let board = if host.has_daemon() { board } else { board.standalone() };
     let board = with_agents(board, agents.saved(Some(path)).map_err(Error::Agents)?);
     let (time, failed) = (changed_at(path), |error| Error::File(path.to_owned(), error));
     // An invalid file is an error at the start, and only a notice later.

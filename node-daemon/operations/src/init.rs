@@ -23,19 +23,6 @@ pub const DEFAULT_PORT: u16 = 5405;
 /// In milliseconds. Covers a stall of 1 s, the hold of an idle token and one retransmission.
 const TOKEN_TIMEOUT: u32 = 2000;
 
-/// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
-/// yields to preferences.
-const DEFAULTS: [[&str; 5]; 2] = [
-    ["rsc_defaults", "meta_attributes", "rsc_defaults-meta_attributes", "resource-stickiness", "1"],
-    [
-        "crm_config",
-        "cluster_property_set",
-        "cib-bootstrap-options",
-        "understudy-fence-race-delay",
-        "10s",
-    ],
-];
-
 #[derive(Debug)]
 pub struct Options {
     /// The cluster's name.
@@ -155,22 +142,8 @@ fn finish(
 }
 
 fn set_defaults(host: &Host, cib: &cib_model::Document) -> Result<(), CibError> {
-    let mut data = cib_model::Document::new("configuration");
-    for [section, kind, set_id, name, value] in DEFAULTS {
-        // An administrator may have set it since an interrupted run.
-        if cib.elements().any(|it| it.attribute("name") == Some(name)) {
-            continue;
-        }
-        let section = data.append_element(data.root_id(), section);
-        let set = data.append_element(section, kind);
-        data.set_attribute(set, "id", set_id);
-        // `apply` recognizes a default by this id.
-        let id = format!("understudy-default-{name}-{value}");
-        let pair = data.append_element(set, "nvpair");
-        for (key, text) in [("id", &*id), ("name", name), ("value", value)] {
-            data.set_attribute(pair, key, text);
-        }
-    }
+    // An administrator may have set one since an interrupted run.
+    let data = cib_model::configuration::initial::missing_in(cib);
     Cib::connect(&runner::place(host), "init")?.apply(&[Edit::new(
         Operation::Modify,
         "configuration",

@@ -90,19 +90,6 @@ impl Answers {
 
     /// Answers a request.
     pub fn answer(&self, request: &Request) -> Response {
-        let response = self.route(request);
-        let Some(reword) = self.board.reword else { return response };
-        let (advice, data) = response.body.split_at(match &*request.path {
-            "/" | "/api/advice" | "/api/health" | "/api/survey" | "/api/survival"
-            | "/api/what-if" => response.body.len(),
-            // Only the opening comment.
-            "/api/policy" => response.body.find("\n\n").unwrap_or(0),
-            _ => return response,
-        });
-        Response { body: (reword(advice) + data).into(), ..response }
-    }
-
-    fn route(&self, request: &Request) -> Response {
         let read: fn(&Answers, &Request) -> Result<Response, Response> = match &*request.path {
             "/" => |answers, _| Ok(assets::page(answers.board.source())),
             "/api/state" => Answers::state,
@@ -154,15 +141,7 @@ impl Answers {
     fn health(&self, request: &Request) -> Result<Response, Response> {
         match health::of_node(&self.board, &self.health) {
             Some(assessment) => Ok(json(&*assessment)),
-            None => {
-                let mut assessment = health::of_cib(&*self.seen(request)?).clone();
-                if let Some(reword) = self.board.reword {
-                    for finding in &mut assessment.findings {
-                        finding.fix.take_if(|fix| reword(&fix.command).starts_with("understudy "));
-                    }
-                }
-                Ok(json(&assessment))
-            }
+            None => Ok(json(health::of_cib(&*self.seen(request)?, self.board.program))),
         }
     }
 
@@ -232,8 +211,8 @@ impl Answers {
                     .map_err(refused)
             }
             "/api/policy" => {
-                let text =
-                    policy::export(&seen.cib, &question.changes, &secrets()).map_err(unreadable)?;
+                let text = policy::export(&seen, &question.changes, &secrets(), self.board.program)
+                    .map_err(unreadable)?;
                 Ok(download("application/toml", "what-if.toml", text))
             }
             _ => export(&seen, &question.changes, &secrets()).map_err(refused),
@@ -286,7 +265,7 @@ fn export(
     changes: &[Change],
     secrets: &Secrets,
 ) -> Result<Response, whatif::WhatIfError> {
-    let (cib, _) = whatif::changed(&seen.cib, changes)?;
+    let (cib, _) = whatif::changed_from(seen, changes)?;
     Ok(download("application/xml", "cib.xml", masked(&cib, secrets)))
 }
 

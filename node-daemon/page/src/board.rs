@@ -73,7 +73,8 @@ impl Seen {
 pub struct Board {
     title: String,
     is_file: bool,
-    pub(crate) reword: Option<fn(&str) -> String>,
+    /// The binary whose commands advice names.
+    pub(crate) program: &'static str,
     pub(crate) assess: Option<Assess>,
     pub(crate) records: Option<ReadRecords>,
     state: Mutex<State>,
@@ -119,7 +120,7 @@ impl Board {
         Board {
             title: title.to_owned(),
             is_file: false,
-            reword: None,
+            program: "understudy",
             assess: None,
             records: None,
             state: Mutex::new(state),
@@ -139,12 +140,18 @@ impl Board {
         Board { is_file: true, ..Board::new(name) }
     }
 
-    /// For a user who lacks `understudy`. `reword` replaces its commands in advice, and adds nothing that JSON or a URL
-    /// must escape. A fix that it does not replace is left out.
+    /// For a user who lacks `understudy`.
     #[doc(hidden)]
     #[must_use]
-    pub fn without_daemon(self, reword: fn(&str) -> String) -> Board {
-        Board { reword: Some(reword), ..self }
+    pub fn standalone(self) -> Board {
+        Board { program: cluster_health::STANDALONE, ..self }
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `standalone`"]
+    #[must_use]
+    pub fn without_daemon(self, _: fn(&str) -> String) -> Board {
+        self.standalone()
     }
 
     /// Where the state comes from: `live`, `file` or `report`.

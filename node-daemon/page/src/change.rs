@@ -1,7 +1,7 @@
 //! Hypothetical events and configuration changes for what-if simulations.
 
-use cib_model::document::ElementId;
-use cib_model::{Document, Element};
+use cib_model::settings::{EditError, Editor, Scope, Settings};
+use cib_model::{DateTime, Document, Element};
 use policy_engine::simulate::{Event, TicketChange};
 use serde::{Deserialize, Serialize};
 
@@ -80,6 +80,9 @@ pub enum ChangeError {
     /// The name is not a valid XML name, or is reserved.
     #[error("'{0}' cannot be set: the name is invalid or reserved")]
     Name(String),
+    /// The value would not be in force.
+    #[error(transparent)]
+    Edit(EditError),
 }
 
 impl Change {
@@ -106,27 +109,8 @@ impl Change {
                 let change = if *granted { TicketChange::Grant } else { TicketChange::Revoke };
                 Ok(Some(Event::Ticket { ticket: ticket.clone(), change }))
             }
-            Change::Standby { node, on } => {
-                let owner = known_node(cib, node)?;
-                forget_transient(cib, node, "standby");
-                set_pair(
-                    cib,
-                    owner,
-                    "instance_attributes",
-                    "standby",
-                    Some(if *on { "on" } else { "off" }),
-                )?;
-                Ok(None)
-            }
-            Change::Option { name, value } => {
-                let section = section(cib, "crm_config");
-                set_pair(cib, section, "cluster_property_set", name, value.as_deref())?;
-                Ok(None)
-            }
-            Change::Meta { resource, name, value } => {
-                let owner = known_resource(cib, resource)?.id();
-                set_pair(cib, owner, "meta_attributes", name, value.as_deref())?;
-                Ok(None)
+            Change::Standby { .. } | Change::Option { .. } | Change::Meta { .. } => {
+                self.edit(cib, None).map(|_| None)
             }
             Change::Constraint { id, set } => {
                 let found =
@@ -147,7 +131,70 @@ impl Change {
         }
     }
 
-    /// The shell command that makes this change in a running cluster; `None` for events such as failures.
+    /// Makes the change if it is to a setting, and returns the commands with exactly that effect. Without a time, no rule
+    /// is active.
+    pub(crate) fn edit(
+        &self,
+        cib: &mut Document,
+        now: Option<DateTime>,
+    ) -> Result<Option<Vec<String>>, ChangeError> {
+        let (scope, owner, name, value) = match self {
+            Change::Standby { node, on } => (
+                Scope::Node(node),
+                Some(known_node(cib, node)?),
+                "standby",
+                Some(if *on { "on" } else { "off" }),
+            ),
+            Change::Option { name, value } => {
+                let section =
+                    cib.root().descendants().find(|element| element.name() == "crm_config");
+                (Scope::Cluster, section, &**name, value.as_deref())
+            }
+            Change::Meta { resource, name, value } => (
+                Scope::Resource(resource),
+                Some(known_resource(cib, resource)?),
+                &**name,
+                value.as_deref(),
+            ),
+            _ => return Ok(None),
+        };
+        if name.is_empty() || name.chars().any(char::is_control) {
+            return Err(ChangeError::Name(name.to_owned()));
+        }
+        let mut editor = now.map_or_else(|| Editor::unconditional(cib), |now| Editor::at(cib, now));
+        let result = match value {
+            Some(value) => editor.set(scope, name, value),
+            None => editor.unset(scope, name),
+        };
+        result.map_err(ChangeError::Edit)?;
+        let lines = editor.command_lines();
+        let mut commands =
+            match lines.len() <= 1 && owner.is_some_and(|owner| is_plain(owner, name)) {
+                true => Vec::from_iter(self.command(cib)),
+                false => lines
+                    .iter()
+                    .map(|line| command(&Vec::from_iter(line.iter().map(String::as_str))))
+                    .collect(),
+            };
+        if let Scope::Node(node) = scope
+            && editor.forget_transient(node, name)
+        {
+            commands.push(command(&[
+                "crm_attribute",
+                "--node",
+                node,
+                "--name",
+                name,
+                "--lifetime",
+                "reboot",
+                "--delete",
+            ]));
+        }
+        *cib = editor.into_cib();
+        Ok(Some(commands))
+    }
+
+    /// The usual shell command for this change in a running cluster; `None` for events such as failures.
     pub fn command(&self, after: &Document) -> Option<String> {
         let words: Vec<&str> = match self {
             Change::Standby { node, on } => {
@@ -207,114 +254,48 @@ pub fn command(words: &[&str]) -> String {
     quoted.collect::<Vec<_>>().join(" ")
 }
 
-fn section(cib: &mut Document, name: &str) -> ElementId {
-    let root = cib.root_id();
-    let configuration = child(cib, root, "configuration");
-    child(cib, configuration, name)
+/// Whether `crm_attribute` and `crm_resource` change the same pair as the editor. They know nothing of rules, references,
+/// precedence and former names.
+fn is_plain(owner: Element<'_>, name: &str) -> bool {
+    let canonical = |name| cib_model::settings::options::present_name(name).unwrap_or(name);
+    let whole =
+        owner.ancestors().find(|outer| matches!(outer.name(), "clone" | "master")).unwrap_or(owner);
+    let mut pairs = whole
+        .descendants()
+        .filter(|pair| pair.attribute("name").map(canonical) == Some(canonical(name)));
+    let is_direct = |pair: Element<'_>| {
+        pair.attribute("name") == Some(name)
+            && pair.parent().and_then(Element::parent) == Some(owner)
+            && whole == owner
+    };
+    let is_shared =
+        |id| owner.document().elements().any(|other| other.attribute("id-ref") == Some(id));
+    pairs.next().is_none_or(is_direct)
+        && pairs.next().is_none()
+        && whole
+            .descendants()
+            .all(|part| part.name() != "rule" && part.attribute("id-ref").is_none())
+        && !whole.children().filter_map(Element::xml_id).any(is_shared)
 }
 
-/// The first child of this name, made if there is none.
-fn child(cib: &mut Document, parent: ElementId, name: &str) -> ElementId {
-    match cib.element(parent).child(name).map(|child| child.id()) {
-        Some(child) => child,
-        None => cib.append_element(parent, name),
-    }
-}
-
-fn known_node(cib: &Document, name: &str) -> Result<ElementId, ChangeError> {
+fn known_node<'d>(cib: &'d Document, name: &str) -> Result<Element<'d>, ChangeError> {
     let nodes = cib.root().child("configuration").and_then(|c| c.child("nodes"));
     let mut nodes = nodes.into_iter().flat_map(|nodes| nodes.children_named("node"));
     let found = nodes.find(|node| node.attribute("uname") == Some(name));
     let unknown = || ChangeError::Unknown { kind: "node", id: name.to_owned() };
-    found.map(Element::id).ok_or_else(unknown)
+    found.ok_or_else(unknown)
 }
 
 /// A resource by its id, with or without the number of an instance.
 fn known_resource<'d>(cib: &'d Document, id: &str) -> Result<Element<'d>, ChangeError> {
-    let is_resource = |e: &Element<'_>| {
-        ["primitive", "group", "clone", "master", "bundle"].contains(&e.name())
-            && e.ancestors().any(|a| a.name() == "resources")
-    };
-    let by_id = |id: &str| cib.get_by_id(id).filter(is_resource);
     let unknown = || ChangeError::Unknown { kind: "resource", id: id.to_owned() };
-    by_id(id).or_else(|| by_id(id.rsplit_once(':')?.0)).ok_or_else(unknown)
+    Settings::unconditional(cib).resource(id).ok_or_else(unknown)
 }
 
 /// In ms; 0 if it has no recurring monitor.
-fn monitor_interval(cib: &Document, resource: &str) -> Result<u64, ChangeError> {
-    let resource = known_resource(cib, resource)?;
-    let operations = resource.child("operations").into_iter().flat_map(|o| o.children_named("op"));
-    let monitors = operations.filter(|op| op.attribute("name") == Some("monitor"));
-    let interval = |op: Element<'_>| {
-        cib_model::scalar::parse_interval_ms(op.attribute("interval")?).ok().filter(|ms| *ms > 0)
-    };
-    Ok(monitors.filter_map(interval).next().map_or(0, u64::from))
-}
-
-/// A transient attribute would hide the permanent one.
-fn forget_transient(cib: &mut Document, node: &str, name: &str) {
-    let status = cib.root().child("status");
-    let state = status.and_then(|status| {
-        status.children_named("node_state").find(|state| state.attribute("uname") == Some(node))
-    });
-    let pair = state.and_then(|state| state.child("transient_attributes")).and_then(|attributes| {
-        attributes.descendants().find(|e| e.name() == "nvpair" && e.attribute("name") == Some(name))
-    });
-    if let Some(pair) = pair.map(Element::id) {
-        cib.remove(pair);
-    }
-}
-
-/// Sets or removes a pair in the blocks of this name.
-fn set_pair(
-    cib: &mut Document,
-    owner: ElementId,
-    block: &str,
-    name: &str,
-    value: Option<&str>,
-) -> Result<(), ChangeError> {
-    if name.is_empty() || name.chars().any(char::is_control) {
-        return Err(ChangeError::Name(name.to_owned()));
-    }
-    let pair = {
-        let blocks = cib.element(owner).children_named(block);
-        let mut pairs = blocks.flat_map(|block| block.children_named("nvpair"));
-        pairs.find(|pair| pair.attribute("name") == Some(name)).map(Element::id)
-    };
-    match (pair, value) {
-        (Some(pair), Some(value)) => cib.set_attribute(pair, "value", value),
-        (Some(pair), None) => cib.remove(pair),
-        (None, None) => {}
-        (None, Some(value)) => {
-            // Ids of nodes are numbers, with which no other id may begin.
-            let owner_id = match (cib.element(owner).name(), cib.element(owner).xml_id()) {
-                ("node", Some(id)) => format!("nodes-{id}"),
-                (_, id) => id.unwrap_or("cib-bootstrap").to_owned(),
-            };
-            let block = match cib.element(owner).child(block).map(|block| block.id()) {
-                Some(block) => block,
-                None => {
-                    let made = cib.append_element(owner, block);
-                    let id = unused(cib, &format!("{owner_id}-{block}"));
-                    cib.set_attribute(made, "id", &id);
-                    made
-                }
-            };
-            let safe: String =
-                name.chars().map(|c| if c.is_alphanumeric() { c } else { '-' }).collect();
-            let id = unused(cib, &format!("{owner_id}-{safe}"));
-            let pair = cib.append_element(block, "nvpair");
-            for (attribute, value) in [("id", id.as_str()), ("name", name), ("value", value)] {
-                cib.set_attribute(pair, attribute, value);
-            }
-        }
-    }
-    Ok(())
-}
-
-/// This id, or the first one with a number that nobody has.
-fn unused(cib: &Document, id: &str) -> String {
-    let numbered = (1..).map(|number| format!("{id}-{number}"));
-    let mut ids = std::iter::once(id.to_owned()).chain(numbered);
-    ids.find(|id| cib.get_by_id(id).is_none()).unwrap_or_default()
+fn monitor_interval(cib: &Document, resource: &str) -> Result<u128, ChangeError> {
+    known_resource(cib, resource)?;
+    let mut operations = Settings::unconditional(cib).operations(resource).into_iter();
+    let monitor = operations.find(|(name, interval)| *name == "monitor" && !interval.is_zero());
+    Ok(monitor.map_or(0, |(_, interval)| interval.as_millis()))
 }

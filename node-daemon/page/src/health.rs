@@ -16,12 +16,12 @@ pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<As
 }
 
 /// The health that a CIB alone shows.
-pub(crate) fn of_cib(seen: &Seen) -> &Assessment {
+pub(crate) fn of_cib<'s>(seen: &'s Seen, program: &'static str) -> &'s Assessment {
     seen.assessed.get_or_init(|| {
         let cib = Probe::Known(with_masked_reasons(&seen.cib));
         masked(assess(&Facts {
             environment: seen.environment.clone(),
-            ..Facts::of_cib(cib, seen.now, "understudy")
+            ..Facts::of_cib(cib, seen.now, program)
         }))
     })
 }

@@ -1,6 +1,7 @@
 //! The view model of a cluster: a table with nodes as columns and resources as rows.
 
 use crate::secrets::{MASK, mask, mask_value};
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_policy::post_mortem::node_state;
 use policy_engine::report::monitor::{Failure, Monitored, TicketStatus, monitor_with_status};
@@ -160,7 +161,7 @@ impl Picture {
         let options = Options { sanitized, ..Options::default() };
         let status = monitor_with_status(cib, now);
         let annex = Annex::of(&status.0, sanitized);
-        let mut picture = Picture::of_status(cib, status, plan(cib, now, &options).summary);
+        let mut picture = Picture::of_status(cib, now, status, plan(cib, now, &options).summary);
         if sanitized {
             let notice =
                 "passwords are masked: a restart for a changed definition may come from that alone";
@@ -171,10 +172,15 @@ impl Picture {
 
     /// Like [`Picture::of`], but with a next transition that is already known.
     pub fn before(cib: &Document, now: DateTime, next: Summary) -> Picture {
-        Picture::of_status(cib, monitor_with_status(cib, now), next)
+        Picture::of_status(cib, now, monitor_with_status(cib, now), next)
     }
 
-    fn of_status(cib: &Document, (status, typed): (Monitored, Status), next: Summary) -> Picture {
+    fn of_status(
+        cib: &Document,
+        now: DateTime,
+        (status, typed): (Monitored, Status),
+        next: Summary,
+    ) -> Picture {
         let Monitored { facts, snapshot, details, messages, .. } = status;
         let notices = [
             (
@@ -208,7 +214,11 @@ impl Picture {
                 .flat_map(|constraints| constraints.children())
                 .filter_map(Constraint::of)
                 .collect(),
-            options: section("crm_config").map(options).unwrap_or_default(),
+            options: Settings::at(cib, now)
+                .options()
+                .iter()
+                .filter_map(|(name, value)| setting(name, value))
+                .collect(),
             next,
             findings: messages.into_iter().filter_map(Finding::of).collect(),
         }
@@ -236,11 +246,6 @@ pub(crate) fn is_masked(cib: &Document) -> bool {
 fn version(cib: &Document) -> String {
     let number = |name| cib.root().attribute(name).unwrap_or("0");
     format!("{}.{}.{}", number("admin_epoch"), number("epoch"), number("num_updates"))
-}
-
-fn options(section: Element<'_>) -> Vec<Setting> {
-    let pairs = section.children().flat_map(|set| set.children_named("nvpair"));
-    pairs.filter_map(|pair| setting(pair.attribute("name")?, pair.attribute("value")?)).collect()
 }
 
 fn setting(name: &str, value: &str) -> Option<Setting> {

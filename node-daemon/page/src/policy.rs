@@ -1,26 +1,29 @@
 //! Exports the configuration of a what-if as a policy file for `verify`, `plan`, `apply` and `simulate`.
 
+use crate::board::Seen;
 use crate::change::{Change, command};
 use crate::secrets::mask_sentence;
-use crate::whatif::changed;
-use cib_model::Document;
+use crate::whatif::changed_at;
 use cib_model::configuration::{Configuration, ExportOptions, Secrets, is_secret_name};
 use std::fmt::Write;
 
 /// The whole configuration after the changes. A secret is a reference to an environment variable, so that applying the
 /// file leaves it as it is.
 pub(crate) fn export(
-    cib: &Document,
+    seen: &Seen,
     changes: &[Change],
     secrets: &Secrets,
+    program: &str,
 ) -> Result<String, String> {
-    let (changed, _) = changed(cib, changes).map_err(|error| error.to_string())?;
+    let mut commands = Vec::new();
+    let (changed, _) = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)
+        .map_err(|error| error.to_string())?;
     let mut options = ExportOptions::default();
     options.hide_secrets = true;
     let export = Configuration::export_with(&changed, options, secrets)
         .map_err(|error| error.to_string())?;
     let toml = export.configuration.to_toml();
-    let mut notes = introduction(&changed, changes);
+    let mut notes = introduction(changes, &commands, program);
     notes.extend(export.notes);
     let mut text = String::new();
     for note in notes {
@@ -30,10 +33,11 @@ pub(crate) fn export(
     Ok(format!("{text}\n{toml}"))
 }
 
-fn introduction(changed: &Document, changes: &[Change]) -> Vec<String> {
+/// `commands` has those of each change.
+fn introduction(changes: &[Change], commands: &[Vec<String>], program: &str) -> Vec<String> {
     let mut notes = vec![
         "The configuration after a what-if in the web UI. To see what applying it would do:".into(),
-        "  understudy plan what-if.toml".into(),
+        format!("  {program} plan what-if.toml"),
     ];
     let failures = changes.iter().filter_map(|change| match change {
         Change::NodeFails { node } => Some(["-f", node.as_str()]),
@@ -44,13 +48,17 @@ fn introduction(changed: &Document, changes: &[Change]) -> Vec<String> {
         notes.push(
             "A failure is not part of a configuration. To simulate the nodes' failure:".into(),
         );
-        notes.push(format!("  understudy simulate what-if.toml {}", command(&failures)));
+        notes.push(format!("  {program} simulate what-if.toml {}", command(&failures)));
     }
-    let is_public = |change: &&Change| match change {
+    let is_public = |change: &Change| match change {
         Change::Option { name, .. } | Change::Meta { name, .. } => !is_secret_name(name),
         _ => true,
     };
-    let commands = changes.iter().filter(is_public).filter_map(|change| change.command(changed));
+    let commands = changes
+        .iter()
+        .zip(commands)
+        .filter(|(change, _)| is_public(change))
+        .flat_map(|(_, lines)| lines);
     let commands: Vec<String> = commands.map(|command| format!("  {command}")).collect();
     if !commands.is_empty() {
         notes.push(

@@ -3,7 +3,7 @@
 use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::is_masked;
-use crate::whatif::{BOUNDS, WhatIfError, changed, simulate};
+use crate::whatif::{BOUNDS, WhatIfError, changed_from, simulate};
 use cib_model::Document;
 use policy_engine::simulate::{Bounds, Ending, Step};
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Synapse};
@@ -35,7 +35,7 @@ pub(crate) fn of(seen: &Seen, changes: &[Change]) -> Result<Vec<Steps>, WhatIfEr
         all.push(steps(transition_of(&seen.cib, is_masked(&seen.cib)).synapses(), &|_| true));
     } else {
         let bounds = |transitions| Bounds { transitions, ..BOUNDS };
-        let (cib, events) = changed(&seen.cib, changes)?;
+        let (cib, events) = changed_from(seen, changes)?;
         let mut simulation = simulate(seen, cib, &events, &bounds(0)).0;
         while matches!(simulation.ending, Ending::TransitionBound(_)) && all.len() < MAX_TRANSITIONS
         {

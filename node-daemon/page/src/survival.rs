@@ -137,7 +137,7 @@ impl Survey {
         let members = seen.picture.nodes.iter().filter(|node| node.kind == "member").count();
         let depth = if members > MAX_NODES_FOR_PAIRS { Depth::Single } else { Depth::Pairs };
         let surveyor = whatif::surveyor(
-            whatif::changed(&seen.cib, &changes)?,
+            whatif::changed_from(seen, &changes)?,
             seen.now,
             depth,
             &seen.environment,

@@ -74,7 +74,7 @@ pub enum WhatIfError {
     Invalid(String),
     /// The number of node failure scenarios to simulate exceeds [`MOST_FAILURES`].
     #[error(
-        "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); 'node-daemon survey' has no limit"
+        "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); the survey command has no limit"
     )]
     TooManyFailures(usize),
 }
@@ -85,13 +85,35 @@ pub enum WhatIfError {
 /// # Errors
 /// When a change names an object that is not configured, or the resulting configuration is invalid.
 pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Event>), WhatIfError> {
+    changed_at(cib, None, changes, &mut Vec::new())
+}
+
+pub(crate) fn changed_from(
+    seen: &Seen,
+    changes: &[Change],
+) -> Result<(Document, Vec<Event>), WhatIfError> {
+    changed_at(&seen.cib, Some(seen.now), changes, &mut Vec::new())
+}
+
+/// [`changed`] with the rules that are active at `now`. It adds the commands for each change to `commands`.
+pub(crate) fn changed_at(
+    cib: &Document,
+    now: Option<DateTime>,
+    changes: &[Change],
+    commands: &mut Vec<Vec<String>>,
+) -> Result<(Document, Vec<Event>), WhatIfError> {
     if changes.len() > MOST_CHANGES {
         return Err(WhatIfError::TooMany(changes.len()));
     }
     let mut changed = cib.clone();
     let mut events = Vec::new();
     for change in changes {
-        events.extend(change.apply(&mut changed)?);
+        if let Some(lines) = change.edit(&mut changed, now)? {
+            commands.push(lines);
+        } else {
+            events.extend(change.apply(&mut changed)?);
+            commands.push(Vec::from_iter(change.command(&changed)));
+        }
     }
     if events.len() < changes.len()
         && let Ok(claimed) = schema::claimed(&changed)
@@ -109,8 +131,8 @@ pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Even
 /// # Errors
 /// As [`changed`].
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
-    let (cib, events) = changed(&seen.cib, changes)?;
-    let commands = changes.iter().filter_map(|change| change.command(&cib)).collect();
+    let mut commands = Vec::new();
+    let (cib, events) = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)?;
     let (simulation, basis) = simulate(seen, cib, &events, &BOUNDS);
     let stable = simulation.ending == Ending::Stable;
     let after = match stable {
@@ -134,7 +156,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
         moved: moved.collect(),
         plan: simulation.rounds.into_iter().map(|round| round.summary).collect(),
         skipped: simulation.skipped.into_iter().chain(basis.unknown).collect(),
-        commands,
+        commands: commands.concat(),
         after,
     })
 }
@@ -144,7 +166,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
 /// # Errors
 /// As [`changed`].
 pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
-    let (cib, events) = changed(&seen.cib, changes)?;
+    let (cib, events) = changed_from(seen, changes)?;
     let (simulation, _) = simulate(seen, cib, &events, &BOUNDS);
     Ok(Seen::new(seen.number, Document::clone(&simulation.cib), seen.now, seen.environment.clone()))
 }
@@ -248,7 +270,12 @@ pub(crate) fn survey_in(
     now: DateTime,
     changes: &[Change],
 ) -> Result<Vec<Failure>, WhatIfError> {
-    let surveyor = surveyor(changed(cib, changes)?, now, Depth::Pairs, environment);
+    let surveyor = surveyor(
+        changed_at(cib, Some(now), changes, &mut Vec::new())?,
+        now,
+        Depth::Pairs,
+        environment,
+    );
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {
         return Err(WhatIfError::TooManyFailures(scenarios.len()));

@@ -9,6 +9,7 @@ use policy_engine::lint::Code;
 
 use crate::assume::Assumed;
 use crate::effects::{Effects, departures};
+use crate::outcome::record;
 use crate::plan::absence;
 use crate::store::{commit, epoch};
 use crate::{Applied, Error, Plan, Store};
@@ -117,15 +118,16 @@ impl Plan {
         self.check_applicable(options.trial.is_some())?;
         let mut applied = Applied {
             required: self.expected.clone(),
-            ran_before: self.running()?,
-            deadline: None,
-            utc_offset: options.utc_offset,
-            later_transitions: 0,
+            cleared: self.cleared.clone(),
+            ..Applied::new(self.running()?, options.utc_offset)
         };
         applied.required.resources.retain(|resource| resource.active > 0);
         let Some(planned) = &self.forecast else { return Ok(applied) };
         applied.later_transitions = planned.transitions().saturating_sub(1);
-        let departures = departures(planned, &self.replan(&store.query()?)?.forecast);
+        let current = store.query()?;
+        applied.account.announce(planned);
+        record(&mut applied.account, &current, self.proposal.now())?;
+        let departures = departures(planned, &self.replan(&current)?.forecast);
         if !departures.is_empty() {
             return Err(Error::OtherEffects(departures));
         }
@@ -146,7 +148,9 @@ impl Plan {
             })
         };
         match stop_stage {
-            Some(stage) => self.stop_then(store, stage, planned, options, &mut finish)?,
+            Some(stage) => {
+                self.stop_then(store, stage, planned, options, &mut applied.account, &mut finish)?
+            }
             None => finish(store)?,
         }
         Ok(applied)

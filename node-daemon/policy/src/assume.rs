@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::configuration::Assumptions as Table;
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::Environment;
 use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, predict, settle};
@@ -20,13 +21,13 @@ pub(crate) struct Assumed {
     pub now: DateTime,
     environment: Environment,
     pub is_real: bool,
+    pub retry: crate::retry::Retry,
     table: Table,
 }
 
-/// The pair of a cluster option.
-pub(crate) fn option<'d>(cib: &'d Document, name: &str) -> Option<Element<'d>> {
-    let mut pairs = cib.root().child("configuration")?.child("crm_config")?.descendants();
-    pairs.find(|pair| pair.attribute("name") == Some(name))
+/// An option that the cluster writes itself, such as `dc-version`.
+pub(crate) fn recorded<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
+    Settings::unconditional(cib).options().configured(name).map(|(_, value)| value)
 }
 
 /// Each transient attribute, with the name of its node.
@@ -48,7 +49,7 @@ impl Assumed {
     ) -> Assumed {
         let has_status =
             current.root().child("status").is_some_and(|it| it.child("node_state").is_some());
-        let version = option(current, "dc-version").and_then(|it| it.attribute("value"));
+        let version = recorded(current, "dc-version");
         let is_real = has_status && version.is_some_and(|it| !it.ends_with(ASSUMED));
         let mut table = proposal.policy.configuration.assume.clone().unwrap_or_default();
         let mut environment = proposal.environment.clone();
@@ -61,7 +62,7 @@ impl Assumed {
             let running = active(current, now, &table.promotion.keys().cloned().collect());
             table.promotion.retain(|resource, _| !running.contains(resource));
             table.tickets.clear();
-            environment.watchdog.take_if(|_| option(current, "have-watchdog").is_some());
+            environment.watchdog.take_if(|_| recorded(current, "have-watchdog").is_some());
         }
         // A renamed resource's agent is taken to set the same scores again.
         for (node, pair) in transient(current) {
@@ -75,7 +76,7 @@ impl Assumed {
                     .insert(format!("master-{new}"), value.into());
             }
         }
-        Assumed { now, environment, is_real, table }
+        Assumed { now, environment, is_real, retry: proposal.retry, table }
     }
 
     /// Votes and watchdogs, and nothing about the status.

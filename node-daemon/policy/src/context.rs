@@ -20,6 +20,7 @@ pub struct Context<'c> {
     pub(crate) votes: Option<Votes>,
     pub(crate) ring: Vec<IpAddr>,
     pub(crate) on_conflict: OnConflict,
+    pub(crate) clears_failures: bool,
 }
 
 impl<'c> Context<'c> {
@@ -33,6 +34,7 @@ impl<'c> Context<'c> {
             votes: None,
             ring: Vec::new(),
             on_conflict: OnConflict::Refuse,
+            clears_failures: false,
         }
     }
 
@@ -48,6 +50,14 @@ impl<'c> Context<'c> {
     #[must_use]
     pub fn ring_addresses(self, ring: Vec<IpAddr>) -> Context<'c> {
         Context { ring, ..self }
+    }
+
+    /// Sets whether [`Applied::wait`](crate::Applied::wait) clears the failures of redefined resources.
+    /// The store must support that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clear_failures(self, clears_failures: bool) -> Context<'c> {
+        Context { clears_failures, ..self }
     }
 
     /// Sets what a plan does if the policy contradicts an agent. By default it cannot be applied.

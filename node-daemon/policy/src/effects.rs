@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::configuration::stage::{self, Stage};
 use cib_model::scalar::parse_boolean;
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use policy_engine::forecast::{Change, ChangeKind, Forecast, predict, settle};
 use policy_engine::status::{Instance, Status};
@@ -11,6 +12,7 @@ use serde::Serialize;
 
 use crate::Error;
 use crate::assume::Assumed;
+use crate::retry::{self, Failures};
 
 /// The first stage of a change that deletes or replaces running resources. They stop under their old definitions, and
 /// only then is the new configuration committed.
@@ -29,6 +31,8 @@ pub(crate) struct Effects {
     pub stop_stage: Option<StopStage>,
     /// The deleted or replaced resources that the stage cannot stop.
     pub unstoppable: BTreeSet<String>,
+    /// The failures that are cleared after the commit.
+    pub cleared: Failures,
 }
 
 /// Those of `resources` that may be running.
@@ -69,15 +73,37 @@ impl Effects {
         renames: &BTreeMap<String, String>,
         assumed: &Assumed,
     ) -> Result<Effects, Error> {
+        let mut effects = Effects::of_stages(before, after, renames, assumed)?;
+        effects.cleared = assumed.retry.select(before, effects.forecast.cib(), assumed.now);
+        if !effects.cleared.is_empty() {
+            let cib = retry::cleared(effects.forecast.cib(), &effects.cleared);
+            effects.forecast = effects.forecast.followed_by(assumed.predict(&cib, &cib)?);
+        }
+        Ok(effects)
+    }
+
+    fn of_stages(
+        before: &Document,
+        after: &Document,
+        renames: &BTreeMap<String, String>,
+        assumed: &Assumed,
+    ) -> Result<Effects, Error> {
         let direct = assumed.predict(before, after)?;
-        let (now, replaced) = (assumed.now, stage::retired(before, after));
+        let (now, replaced) =
+            (assumed.now, stage::retired_by(before, &Settings::at(after, assumed.now)));
         let retired = &replaced | &restarted_primaries(before, after, &direct);
         let mut running = active(before, now, &retired);
         if running.is_empty() && !retired.is_empty() {
             running = active(settle(before, now, &assumed.facts())?.cib(), now, &retired);
         }
-        let one_commit =
-            |unstoppable| Ok(Effects { forecast: direct, stop_stage: None, unstoppable });
+        let one_commit = |unstoppable| {
+            Ok(Effects {
+                forecast: direct,
+                stop_stage: None,
+                unstoppable,
+                cleared: Failures::new(),
+            })
+        };
         if running.is_empty() {
             return one_commit(running);
         }
@@ -110,7 +136,12 @@ impl Effects {
         let stage =
             StopStage { resources: &retired - &unstoppable, transitions: first.transitions() };
         let second = assumed.predict(first.cib(), after)?;
-        Ok(Effects { forecast: first.followed_by(second), stop_stage: Some(stage), unstoppable })
+        Ok(Effects {
+            forecast: first.followed_by(second),
+            stop_stage: Some(stage),
+            unstoppable,
+            cleared: Failures::new(),
+        })
     }
 }
 
@@ -158,7 +189,12 @@ pub(crate) fn after_maintenance(cib: &Document, assumed: &Assumed) -> Result<Vec
             )
     };
     let pairs = Vec::from_iter(cib.elements().filter(suspends).map(Element::id));
-    if pairs.is_empty() {
+    let is_paused = |status: Status| {
+        status.instances().any(|instance| !instance.managed)
+            || status.nodes().iter().any(|node| node.maintenance)
+            || status.in_maintenance()
+    };
+    if pairs.is_empty() || !is_paused(Status::of_current(cib, assumed.now)) {
         return Ok(Vec::new());
     }
     let mut managed = cib.clone();

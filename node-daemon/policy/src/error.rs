@@ -49,8 +49,8 @@ pub enum Error {
     Busy,
     /// An earlier trial change (`apply --try`) has not yet been kept or reverted.
     #[error(
-        "an earlier change is still on trial; wait for its deadline, or keep it with: \
-         cibadmin --delete --xpath \"//cluster_property_set[@id='{}']\"",
+        "an earlier change is still on trial; wait for its deadline, revert it with `understudy rollback --unfinished`, \
+         or keep it with: cibadmin --delete --xpath \"//cluster_property_set[@id='{}']\"",
         trial::ID
     )]
     TrialPending,

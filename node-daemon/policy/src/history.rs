@@ -10,6 +10,7 @@ use cib_model::configuration::{
     Configuration, Difference, DifferenceKind, ExportOptions, OnConflict, trial, versions,
 };
 use cib_model::model::CibVersion;
+use cib_model::settings::Settings;
 use serde::{Serialize, Serializer};
 
 use crate::{Error, Policy};
@@ -155,7 +156,10 @@ impl History {
         options.omit_run_time_state = true;
         // The cluster keeps its present name.
         let mut cib = revision.cib.clone();
-        crate::assume::option(&revision.cib, "cluster-name").inspect(|pair| cib.remove(pair.id()));
+        Settings::unconditional(&revision.cib)
+            .options()
+            .source("cluster-name")
+            .inspect(|pair| cib.remove(pair.id()));
         let mut restored = Configuration::export(&cib, options)?.configuration;
         let today = Configuration::from_cib(&self.current)?;
         let mut old = Configuration::from_cib(&revision.cib)?;
@@ -177,7 +181,9 @@ impl History {
         restored.node.retain(|name, _| exists(name));
         restored.resource.extend(old.resource);
         restored.location.extend(old.location);
-        Ok(restored.into())
+        let mut policy = Policy::from(restored);
+        policy.is_rollback = true;
+        Ok(policy)
     }
 }
 

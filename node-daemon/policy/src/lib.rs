@@ -18,6 +18,7 @@ mod policy;
 #[doc(hidden)]
 pub mod post_mortem;
 mod proposal;
+mod retry;
 mod stop;
 mod store;
 #[doc(hidden)]
@@ -37,7 +38,11 @@ pub use stop::undo_stop_stage;
 pub use store::{Store, StoreError};
 pub use verify::{Finding, Verification, verify};
 #[doc(hidden)]
-pub use wait::{Activity, poll};
+pub use {
+    outcome::Report,
+    trial::abort_trial,
+    wait::{Activity, poll},
+};
 
 // Crates whose types appear in public signatures.
 #[cfg(target_os = "linux")]

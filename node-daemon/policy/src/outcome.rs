@@ -1,13 +1,16 @@
 //! Waits for the outcome of a change.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
-use cluster_census::{census, summary};
+use cluster_census::{Account, Pending, Unannounced, census, summary};
+use policy_engine::status::Status;
 
 use crate::policy::for_scheduler;
+use crate::retry::{Failures, clearable};
 use crate::store::{epoch, wall_clock};
 use crate::wait::{Activity, follow, pending};
 use crate::{Error, Store};
@@ -22,6 +25,35 @@ pub struct Applied {
     pub(crate) utc_offset: i32,
     /// How many transitions are predicted after the first.
     pub(crate) later_transitions: usize,
+    /// The failures that end with this change.
+    pub(crate) cleared: Failures,
+    pub(crate) account: Account,
+}
+
+/// An [`Outcome`], with the facts that a summary must not leave out.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Report {
+    /// As from [`Applied::wait`].
+    pub outcome: Outcome,
+    /// What has happened besides the plan, unless the outcome names it.
+    pub unannounced: Option<Unannounced>,
+    /// The enabled primitives that run nowhere.
+    pub down: BTreeSet<String>,
+    /// Whether the cluster has nothing left to do.
+    pub is_idle: bool,
+}
+
+/// Adds a version of the CIB to the account. Returns it in the current schema, with its status.
+pub(crate) fn record(
+    account: &mut Account,
+    cib: &Document,
+    now: DateTime,
+) -> Result<(Document, Status), Error> {
+    let cib = for_scheduler(cib)?;
+    let status = Status::of_current(&cib, now);
+    account.observe(&cib, &status);
+    Ok((cib, status))
 }
 
 /// The outcome of an applied change.
@@ -31,8 +63,8 @@ pub struct Applied {
 pub enum Outcome {
     /// The change was kept, and all resources that were predicted to run are running.
     Running,
-    /// The change was kept, but the resources named in the text are not running as predicted, or Pacemaker has
-    /// unplanned actions left.
+    /// The change was kept, but the resources named in the text are not running as predicted, a node was fenced
+    /// during one of its operations, or Pacemaker has unplanned actions left.
     Degraded(String),
     /// The DC has reverted the trial change; the text gives the reason, and says whether the resources that ran before
     /// run again.
@@ -45,6 +77,18 @@ pub enum Outcome {
 }
 
 impl Applied {
+    pub(crate) fn new(ran_before: Census, utc_offset: i32) -> Applied {
+        Applied {
+            required: Census::default(),
+            ran_before,
+            deadline: None,
+            utc_offset,
+            later_transitions: 0,
+            cleared: Failures::new(),
+            account: Account::default(),
+        }
+    }
+
     pub(crate) fn now(&self) -> DateTime {
         wall_clock(self.utc_offset)
     }
@@ -55,12 +99,92 @@ impl Applied {
     /// # Errors
     /// When the CIB cannot be read. The change stays committed, and the DC still keeps or reverts a trial change.
     pub fn wait(&self, store: &mut dyn Store, timeout: Duration) -> Result<Outcome, Error> {
+        Ok(self.report(store, timeout, &|| false)?.outcome)
+    }
+
+    /// [`Applied::wait`], which also ends as by its timeout once `is_cancelled` returns true.
+    #[doc(hidden)]
+    pub fn report(
+        &self,
+        store: &mut dyn Store,
+        timeout: Duration,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Report, Error> {
         let trial_left =
             self.deadline.and_then(|deadline| u64::try_from(deadline - epoch(Duration::ZERO)).ok());
         let limit = timeout.saturating_add(Duration::from_secs(trial_left.unwrap_or(0)));
-        follow(store, limit, self.later_transitions, self.utc_offset, |cib, activity| {
-            self.observe(cib, activity)
+        let (started, mut account) = (Instant::now(), self.account.clone());
+        let uncleared = self.clear_failures(store, limit, &mut account, is_cancelled)?;
+        let limit = limit.saturating_sub(started.elapsed());
+        let observe = |cib: &Document, activity| {
+            let (upgraded, _) = record(&mut account, cib, self.now())?;
+            let (outcome, is_idle) = self.observe(cib, activity)?;
+            Ok::<_, Error>(((outcome, is_idle, upgraded), is_idle || is_cancelled()))
+        };
+        let (mut outcome, is_idle, mut cib) =
+            follow(store, limit, self.later_transitions, self.utc_offset, observe)?;
+        // A revert stops and restarts resources by design.
+        let is_reverted = matches!(outcome, Outcome::Reverted(_));
+        let mut unannounced =
+            account.unannounced().filter(|events| events.has_cost_a_node || !is_reverted);
+        if let Some(events) =
+            unannounced.take_if(|events| events.has_cost_a_node && outcome == Outcome::Running)
+        {
+            outcome = Outcome::Degraded(format!("not as planned: {events}"));
+        }
+        outcome = match (outcome, uncleared) {
+            (Outcome::Running, Some(failure)) => Outcome::Degraded(failure),
+            (Outcome::Degraded(cause), Some(failure)) => {
+                Outcome::Degraded(format!("{cause}; {failure}"))
+            }
+            (outcome, _) => outcome,
+        };
+        stage::remove(&mut cib);
+        let down = census(&cib, self.now()).resources.into_iter().filter(|found| found.active == 0);
+        Ok(Report {
+            outcome,
+            unannounced,
+            down: down.map(|found| found.resource).collect(),
+            is_idle,
         })
+    }
+
+    /// Waits until the resources have their new definitions, which an earlier cleanup would hide from the scheduler. Failures
+    /// that have recurred meanwhile stay. Returns the description of a cleanup that has failed.
+    fn clear_failures(
+        &self,
+        store: &mut dyn Store,
+        limit: Duration,
+        account: &mut Account,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Option<String>, Error> {
+        let ids = BTreeSet::from_iter(self.cleared.keys().map(|(id, _)| id.as_str()));
+        if ids.is_empty() {
+            return Ok(None);
+        }
+        let left =
+            follow(store, limit, self.later_transitions, self.utc_offset, |cib, activity| {
+                let (cib, status) = record(account, cib, self.now())?;
+                let pending = pending(&cib, self.now(), activity);
+                let is_ready = pending
+                    .iter()
+                    .map(Pending::primitive)
+                    .all(|id| id.is_some_and(|id| !ids.contains(id)));
+                let left = if is_ready { clearable(&cib, &status) } else { Failures::new() };
+                Ok::<_, Error>((left, is_ready || is_cancelled()))
+            })?;
+        let failed = ids.into_iter().find_map(|id| {
+            let own = left.iter().filter(|((resource, _), _)| resource == id);
+            let (old, new): (Vec<_>, Vec<_>) =
+                own.partition(|(place, counts)| self.cleared.get(place) == Some(counts));
+            // With one request, the resource starts on its best node.
+            let result = match new.is_empty() && !old.is_empty() {
+                true => store.clean_up(id, None),
+                false => old.iter().try_for_each(|((_, node), _)| store.clean_up(id, Some(node))),
+            };
+            result.err().map(|cause| format!("the cleanup of {id} failed: {cause}"))
+        });
+        Ok(failed)
     }
 
     /// The outcome so far, and whether there is nothing left to wait for.
@@ -152,10 +276,8 @@ mod tests {
         let plan = plan(&policy("resource.web.agent = 'lsb:web'"), &empty, &context).unwrap();
         let applied = Applied {
             required: plan.expected.clone(),
-            ran_before: Census::default(),
-            deadline: None,
-            utc_offset: 0,
             later_transitions: 1,
+            ..Applied::new(Census::default(), 0)
         };
         let outcome = applied.wait(&mut Idle(plan.cib().clone()), Duration::from_secs(60));
         assert_eq!(outcome.unwrap(), Outcome::Running);

@@ -6,15 +6,18 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
+use cib_model::settings::Settings;
 use cluster_census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Forecast};
 use policy_engine::lint::{self, Code, lint_all};
+use policy_engine::status::Status;
 use serde::Serialize;
 
-use crate::assume::{Assumed, option};
+use crate::assume::Assumed;
 use crate::effects::{Effects, StopStage, after_maintenance};
 use crate::proposal::Proposal;
+use crate::retry::Failures;
 use crate::verify::mask;
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
@@ -53,6 +56,8 @@ pub struct Plan {
     pub(crate) expected: Census,
     #[serde(skip)]
     pub(crate) proposal: Proposal,
+    #[serde(skip)]
+    pub(crate) cleared: Failures,
 }
 
 /// An enabled resource that is predicted not to run after the configuration change.
@@ -90,6 +95,7 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         rendered,
         expected: Census::default(),
         proposal,
+        cleared: Failures::new(),
     };
     let expectations = checks::expectations(&policy.configuration);
     let before = plan.proposal.target.for_scheduler(current)?;
@@ -150,6 +156,20 @@ impl Plan {
         &self.rendered.cib
     }
 
+    /// Whether the change ends the maintenance of a node or resource, or makes one managed.
+    #[doc(hidden)]
+    pub fn ends_maintenance(&self) -> bool {
+        let unwatched = |cib: &Document| {
+            let status = Status::of(cib, self.proposal.now());
+            let nodes =
+                status.nodes().iter().filter(|node| node.maintenance).map(|node| node.name.clone());
+            let resources =
+                status.instances().filter(|part| !part.managed).map(|part| part.primitive.clone());
+            BTreeSet::from_iter(nodes.chain(resources))
+        };
+        !unwatched(&self.current).is_subset(&unwatched(self.cib()))
+    }
+
     pub(crate) fn has_pending_trial(&self) -> bool {
         self.current.root().child("configuration").and_then(trial::deadline).is_some()
     }
@@ -204,9 +224,13 @@ impl Plan {
         after: &Document,
         assumed: &Assumed,
     ) -> Result<Forecast, Error> {
-        let Effects { forecast, stop_stage, unstoppable } =
+        let Effects { forecast, stop_stage, unstoppable, cleared } =
             Effects::of(before, after, &self.rendered.renames, assumed)?;
-        (self.stop_stage, self.unstoppable) = (stop_stage, unstoppable);
+        let retried = BTreeSet::from_iter(cleared.keys().map(|(id, _)| id));
+        self.verification
+            .notes
+            .extend(retried.iter().map(|id| format!("the earlier failures of {id} are cleared")));
+        (self.stop_stage, self.unstoppable, self.cleared) = (stop_stage, unstoppable, cleared);
         self.after_maintenance = after_maintenance(forecast.cib(), assumed)?;
         self.verification.notes.extend(self.rendered.notes.iter().cloned());
         let [old, new] = [&self.current, &self.rendered.cib]
@@ -245,11 +269,11 @@ fn secrets_left_behind(rendered: &Rendered) -> impl Iterator<Item = lint::Findin
 }
 
 fn other_cluster(before: &Document, after: &Document) -> Option<lint::Finding> {
-    let option = |cib| option(cib, "cluster-name");
-    let (old, new) = (option(before)?.attribute("value")?, option(after)?.attribute("value")?);
+    let [before, after] = [before, after].map(|cib| Settings::unconditional(cib).options());
+    let (old, new) = (before.get("cluster-name")?, after.get("cluster-name")?);
     let text = format!("the policy is for the cluster '{new}', but this is '{old}'");
     let mut finding = lint::Finding::new(Code::OtherCluster, "cluster-name", text);
-    finding.element = option(after)?.xml_id().map(str::to_owned);
+    finding.element = after.source("cluster-name")?.xml_id().map(str::to_owned);
     (old != new).then_some(finding)
 }
 

@@ -18,6 +18,7 @@ pub struct Policy {
     pub(crate) notes: Vec<String>,
     /// The codes and subjects that are suppressed without being stored.
     accepted: Vec<(String, String)>,
+    pub(crate) is_rollback: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -37,7 +38,13 @@ pub fn is_xml(bytes: &[u8]) -> bool {
 
 impl From<Configuration> for Policy {
     fn from(configuration: Configuration) -> Policy {
-        Policy { configuration, source: Source::Built, notes: Vec::new(), accepted: Vec::new() }
+        Policy {
+            configuration,
+            source: Source::Built,
+            notes: Vec::new(),
+            accepted: Vec::new(),
+            is_rollback: false,
+        }
     }
 }
 
@@ -83,6 +90,7 @@ impl Policy {
             source: Source::Xml(Box::new(cib)),
             notes: export.notes,
             accepted: Vec::new(),
+            is_rollback: false,
         })
     }
 

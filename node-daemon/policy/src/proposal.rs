@@ -7,6 +7,7 @@ use cib_model::configuration::{OnConflict, Rendered, ValueSource};
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
 
+use crate::retry::Retry;
 use crate::target::Target;
 use crate::{Context, Error, Policy};
 
@@ -16,6 +17,7 @@ pub(crate) struct Proposal {
     pub target: Target,
     pub environment: Environment,
     pub on_conflict: OnConflict,
+    pub retry: Retry,
     secrets: Vec<(ValueSource, String)>,
     planned_at: (DateTime, Instant),
 }
@@ -42,6 +44,11 @@ impl Proposal {
             target,
             environment: policy.environment_in(&rendered.cib, context)?,
             on_conflict: context.on_conflict,
+            retry: match (context.clears_failures, policy.is_rollback) {
+                (false, _) => Retry::Never,
+                (true, false) => Retry::Redefined,
+                (true, true) => Retry::RedefinedOrDown,
+            },
             secrets: secrets.into_inner(),
             planned_at: (context.now, Instant::now()),
         };

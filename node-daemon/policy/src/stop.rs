@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::configuration::stage::{self, Stage};
-use cluster_census::{Pending, summary};
+use cluster_census::{Account, Pending, summary};
 use policy_engine::forecast::{Forecast, settle};
 use policy_engine::status::Status;
 
 use crate::assume::transient;
 use crate::effects::{active, unplanned_harm};
+use crate::outcome::record;
 use crate::policy::for_scheduler;
 use crate::store::commit;
 use crate::wait::{Activity, follow, pending};
@@ -46,6 +47,7 @@ impl Plan {
         stop: &StopStage,
         planned: &Forecast,
         options: &ApplyOptions<'_>,
+        account: &mut Account,
         finish: &mut dyn FnMut(&mut dyn Store) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let (node, command) = options.resume.clone().unwrap_or_default();
@@ -63,7 +65,8 @@ impl Plan {
                 } else if Stage::read(cib).as_ref() != Some(&stage) {
                     return Err(Error::Outdated);
                 }
-                let pending = self.outstanding(&for_scheduler(cib)?, activity, stop, planned)?;
+                let (cib, _) = record(account, cib, self.proposal.now())?;
+                let pending = self.outstanding(&cib, activity, stop, planned)?;
                 let is_done = pending.is_empty();
                 Ok((pending, is_done))
             };

@@ -64,6 +64,12 @@ pub trait Store {
         (None, None)
     }
 
+    /// Cleans up the failures of a primitive on one node or on all.
+    #[doc(hidden)]
+    fn clean_up(&mut self, _resource: &str, _node: Option<&str>) -> Result<(), String> {
+        Err("this connection does not support it".to_owned())
+    }
+
     /// What the DC of `cib` is doing, if it has another scheduler than ours and can be asked.
     #[doc(hidden)]
     fn activity(&mut self, _cib: &Document) -> Option<Activity> {

@@ -10,7 +10,7 @@ use cib_model::{Document, Element, Version};
 use policy_engine::lint::{Code, Finding, Severity};
 
 use crate::Error;
-use crate::assume::option;
+use crate::assume::recorded;
 
 /// Releases of Pacemaker, each with a feature set that no older one has, and its newest schema.
 const RELEASES: [(&str, &str, Schema); 10] = [
@@ -120,7 +120,7 @@ impl Target {
     }
 
     fn of_dc(cib: &Document) -> Option<Target> {
-        let version = option(cib, "dc-version")?.attribute("value")?;
+        let version = recorded(cib, "dc-version")?;
         if version.contains("understudy") {
             return Some(Target::default());
         }
@@ -147,7 +147,7 @@ impl Target {
     pub(crate) fn mark(&self, cib: &mut Document) {
         let options = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
         if let (Some(version), Some(options), None) =
-            (self.pacemaker(), options, option(cib, "dc-version"))
+            (self.pacemaker(), options, recorded(cib, "dc-version"))
         {
             let set = cib.append_element(options.id(), OPTION);
             cib.set_attribute(set, "id", "understudy-target");
@@ -330,10 +330,7 @@ impl Target {
                 findings.push(Finding::new(Code::InvalidValue, owner, text));
             }
         }
-        let notes = schema::upgrade(&mut source.clone()).into_iter().flat_map(|it| it.notes);
-        // The other notes are about rewrites that keep the meaning.
-        let lost = notes.filter(|it| it.contains(" is dropped") || it.contains(" is disabled"));
-        findings.extend(lost.map(|note| {
+        findings.extend(schema::losses(source).into_iter().map(|note| {
             let mut text = format!("in the upgrade to the current schema, {note}");
             if self.is_before("3.0.0") {
                 text += &format!("; {self} still reads it, but the prediction does not");

@@ -1,17 +1,42 @@
 //! Prepares the record from which the DC decides a trial change.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use cib_model::configuration::Secrets;
-use cib_model::configuration::trial::{Baseline, Census, Trial};
+use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
 use cib_model::{Document, Element, Version};
 use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::status::{InstanceKind, Resource, Status};
 
-use crate::assume::option;
+use crate::assume::recorded;
 use crate::policy::for_scheduler;
-use crate::{Error, Plan};
+use crate::store::{commit, epoch};
+use crate::{Applied, Error, Plan, Store};
+
+/// Makes the DC revert the change that is on trial. `None` if there is none.
+///
+/// # Errors
+/// When the CIB cannot be read or changed.
+pub fn abort_trial(store: &mut dyn Store, utc_offset: i32) -> Result<Option<Applied>, Error> {
+    let mut applied = None;
+    commit(store, |current| {
+        applied = None;
+        let Some(trial) = Trial::read(current) else { return Ok(current.clone()) };
+        applied = Some(Applied {
+            deadline: Some(trial.deadline),
+            ..Applied::new(Census::default(), utc_offset)
+        });
+        Ok(match Revert::read(current) {
+            Some(_) => current.clone(),
+            None => {
+                trial.aborted(current, "an administrator ended the trial", epoch(Duration::ZERO))
+            }
+        })
+    })?;
+    Ok(applied)
+}
 
 impl Plan {
     pub(crate) fn trial(
@@ -20,7 +45,7 @@ impl Plan {
         proposed: &Document,
         deadline: i64,
     ) -> Result<Trial, Error> {
-        let version = option(current, "dc-version").and_then(|pair| pair.attribute("value"));
+        let version = recorded(current, "dc-version");
         let release = version.and_then(|version| version.split_once("-understudy-"));
         if release.is_none_or(|(_, release)| Version(release) < Version("0.2.0")) {
             return Err(Error::NoTrial("only a DC that runs Understudy 0.2.0 or later reverts it"));

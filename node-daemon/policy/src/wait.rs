@@ -3,18 +3,16 @@
 use std::time::{Duration, Instant};
 
 use cib_model::model::CibVersion;
-use cib_model::scalar::parse_interval_ms;
-use cib_model::{DateTime, Document, Element};
+use cib_model::settings::{Editor, Scope, Settings};
+use cib_model::{DateTime, Document};
 use cluster_census::{Pending, in_flight, scheduled};
 
-use crate::assume::option;
 use crate::policy::for_scheduler;
 use crate::store::{epoch, patch_for, wall_clock};
 use crate::{Error, Store};
 
 /// A DC that leaves the CIB unchanged for this long, although operations are due, is taken to be idle.
 const STALL: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long an idle DC gets to notice a change, besides its `transition-delay`.
 const NOTICE: Duration = Duration::from_secs(10);
 
@@ -70,9 +68,8 @@ pub(crate) fn follow<T, E: From<Error>>(
     mut observe: impl FnMut(&Document, Option<Activity>) -> Result<(T, bool), E>,
 ) -> Result<T, E> {
     let version_of = |cib: &Document| Some(CibVersion::of(cib.root(), 0));
-    let started = Instant::now();
-    let (mut version, mut changed, mut prompted) = (None, started, 0);
-    loop {
+    let (mut version, mut changed, mut prompted) = (None, Instant::now(), 0);
+    cluster_census::wait::poll(limit, || {
         let cib = store.query().map_err(Error::from)?;
         let (latest, mut activity) = (version_of(&cib), store.activity(&cib));
         if activity.is_some_and(|it| it != Activity::Busy)
@@ -87,23 +84,19 @@ pub(crate) fn follow<T, E: From<Error>>(
         // Another scheduler may need a transition more than ours. It is prompted only while ours finds actions too,
         // because Pacemaker 2.1.5 restarts some clones at every run.
         let may_prompt = prompted < prompts + usize::from(is_due);
-        if is_due && quiet >= NOTICE + transition_delay(&cib) {
+        if is_due && quiet >= NOTICE + transition_delay(&cib, wall_clock(utc_offset)) {
             activity = Some(Activity::Stalled);
         }
         let (observed, is_final) = observe(&cib, activity)?;
-        if is_final || started.elapsed() >= limit {
-            return Ok(observed);
-        }
-        if may_prompt && quiet >= STALL {
+        if !is_final && may_prompt && quiet >= STALL {
             prompted += usize::from(prompt_scheduler(store, &cib, wall_clock(utc_offset))?);
         }
-        std::thread::sleep(POLL_INTERVAL);
-    }
+        Ok((observed, is_final))
+    })
 }
 
-fn transition_delay(cib: &Document) -> Duration {
-    let text = option(cib, "transition-delay").and_then(|pair| pair.attribute("value"));
-    Duration::from_millis(text.and_then(|it| parse_interval_ms(it).ok()).map_or(0, u64::from))
+fn transition_delay(cib: &Document, now: DateTime) -> Duration {
+    Settings::at(cib, now).options().duration("transition-delay").unwrap_or_default()
 }
 
 /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If
@@ -114,26 +107,11 @@ fn prompt_scheduler(store: &mut dyn Store, cib: &Document, now: DateTime) -> Res
     if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, now).is_empty() {
         return Ok(false);
     }
-    let options = cib.root().child("configuration").and_then(|parent| parent.child("crm_config"));
-    let Some(set) = options.and_then(|options| options.children().next()) else {
+    let mut editor = Editor::unconditional(cib);
+    if editor.set(Scope::Cluster, OPTION, &epoch(Duration::ZERO).to_string()).is_err() {
         return Ok(false);
-    };
-    let mut touched = cib.clone();
-    let known = options
-        .into_iter()
-        .flat_map(Element::descendants)
-        .find(|pair| pair.attribute("name") == Some(OPTION));
-    let pair = known.map(Element::id).unwrap_or_else(|| {
-        let pair = touched.append_element(set.id(), "nvpair");
-        touched.set_attribute(
-            pair,
-            "id",
-            &format!("{}-{OPTION}", set.xml_id().unwrap_or_default()),
-        );
-        touched.set_attribute(pair, "name", OPTION);
-        pair
-    });
-    touched.set_attribute(pair, "value", &epoch(Duration::ZERO).to_string());
+    }
+    let touched = editor.into_cib();
     // It is refused if the CIB has changed meanwhile, and then the DC is not idle.
     Ok(patch_for(cib, &touched, now).is_some_and(|patch| store.patch(patch.to_document()).is_ok()))
 }

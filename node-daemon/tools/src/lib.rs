@@ -180,11 +180,7 @@ pub fn run(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
     Some(ExitCode::from((tool.run)(arguments)))
 }
 
-/// A cluster option as configured.
+/// A cluster option as it is in force now.
 fn cluster_option<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
-    let config = cib.root().child("configuration")?.child("crm_config")?;
-    let pairs = config.children().flat_map(|set| set.children_named("nvpair"));
-    pairs
-        .filter(|pair| pair.attribute("name") == Some(name))
-        .find_map(|pair| pair.attribute("value"))
+    cib_model::settings::Settings::at(cib, source::now()).options().get(name)
 }

@@ -11,6 +11,7 @@ use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{DifferenceKind, OnConflict, trial};
 use clap::Args;
 use cluster_configuration::{directories, program};
+use cluster_policy::Outcome;
 use cluster_policy::history::{History, Revision, Version};
 use understudy_policy::host::Connection;
 use understudy_policy::policy::arguments::{CheckArguments, CommitArguments, PolicyArguments};
@@ -39,7 +40,7 @@ pub struct RollbackArguments {
     /// Print the list as JSON
     #[arg(long, conflicts_with = "action")]
     json: bool,
-    /// Undo the stop stage of an interrupted `apply` or `rollback`, without asking
+    /// Revert a change on trial, or undo the stop stage of an interrupted `apply` or `rollback`, without asking
     #[arg(long, group = "action")]
     unfinished: bool,
     /// Show what would happen, and change nothing
@@ -75,8 +76,12 @@ enum Error {
         "the previous configuration, version {0}, did not pass its trial; name the version that you want"
     )]
     FailedTrial(Version),
-    #[error("the DC is reverting a change on trial, and finishes that itself")]
-    Reverting,
+    #[error(
+        "the change on trial is reverted, but these resources are enabled and not running: {0}"
+    )]
+    Down(String),
+    #[error("the revert is not complete, and the DC goes on with it: {0}")]
+    Reverting(String),
 }
 
 impl From<cluster_policy::Error> for Error {
@@ -99,7 +104,11 @@ type ReadVersions<E> = fn(&Path) -> io::Result<(Vec<Document>, Vec<E>)>;
 pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>) -> ExitCode {
     let run = || {
         let (source, current) = connect(&Native)?;
-        if arguments.unfinished {
+        if arguments.unfinished
+            && current.root().child("configuration").and_then(trial::deadline).is_some()
+        {
+            return arguments.end_trial(source).map(|()| ExitCode::SUCCESS);
+        } else if arguments.unfinished {
             return undo(source, &current, arguments.dry_run).map(|()| ExitCode::SUCCESS);
         }
         let history = arguments.history(&current, read)?;
@@ -115,6 +124,37 @@ pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>)
 }
 
 impl RollbackArguments {
+    fn end_trial(&self, mut source: Box<dyn Connection>) -> Result<(), Error> {
+        if !source.is_live() {
+            return Err(CommandError::TrialOnFile.into());
+        } else if self.dry_run {
+            println!("The DC would revert the change on trial.");
+            return Ok(());
+        }
+        let Some(applied) =
+            cluster_policy::abort_trial(&mut *source, crate::source::now().offset())?
+        else {
+            return Err(cluster_policy::Error::Outdated.into());
+        };
+        let started = std::time::Instant::now();
+        let is_late = || started.elapsed() >= self.commit.timeout;
+        let report = applied.report(&mut *source, self.commit.timeout, &is_late)?;
+        match (report.outcome, report.unannounced) {
+            (Outcome::Reverted(cause) | Outcome::TimedOut(cause), _) if !report.is_idle => {
+                Err(Error::Reverting(cause))
+            }
+            (Outcome::Reverted(_), None) if report.down.is_empty() => {
+                println!("The change on trial is reverted, and all enabled resources are running.");
+                Ok(())
+            }
+            (Outcome::Reverted(_), None) => Err(Error::Down(text::listed(&report.down))),
+            (outcome, events) => {
+                events.inspect(|events| eprintln!("note: {events}"));
+                Err(CommandError::Outcome { outcome, program: program::name() }.into())
+            }
+        }
+    }
+
     fn history(
         &self,
         current: &Document,
@@ -182,11 +222,6 @@ fn undo(
     is_dry_run: bool,
 ) -> Result<(), Error> {
     let mut resources = Stage::read(current).map(|stage| stage.resources).unwrap_or_default();
-    if !resources.is_empty()
-        && current.root().child("configuration").and_then(trial::deadline).is_some()
-    {
-        return Err(Error::Reverting);
-    }
     if !is_dry_run && Stage::read(current).is_some() {
         resources = cluster_policy::undo_stop_stage(&mut *source)?;
         source.save().map_err(|error| CommandError::Io("save the CIB", error))?;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use cib_model::Document;
 use cib_model::operation::{CallOptions, Operation, Request};
+use cluster_client::Cleanup;
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
@@ -214,6 +215,14 @@ impl Connection for Source {
 impl Store for Source {
     fn is_live(&self) -> bool {
         Source::is_live(self)
+    }
+
+    fn clean_up(&mut self, resource: &str, node: Option<&str>) -> Result<(), String> {
+        let request = node.into_iter().fold(Cleanup::resource(resource), Cleanup::on);
+        crate::local_node::cluster("apply")
+            .cleanup(request)
+            .map(drop)
+            .map_err(|error| error.to_string())
     }
 
     fn author(&self) -> (Option<String>, Option<String>) {

@@ -286,6 +286,11 @@ impl<'d> Cluster<'d> {
         self.notes.message(level, text);
     }
 
+    fn invalid_value(&mut self, level: Level, resource: ResourceId, text: String) {
+        let subject = self.resource(resource).base_id.clone();
+        self.notes.invalid_value(level, &subject, text);
+    }
+
     /// Asks for a new calculation at this time (epoch seconds).
     fn recheck(&mut self, epoch: i64) {
         self.notes.recheck(epoch, self.now);

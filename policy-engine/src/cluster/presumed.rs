@@ -1,5 +1,6 @@
 //! Supplies a default status section, with all cluster nodes online, for a CIB that has no status.
 
+use cib_model::settings::{Editor, Scope, Settings};
 use cib_model::{Document, Element};
 
 /// The `node` elements of cluster nodes.
@@ -62,19 +63,13 @@ pub fn all_up(document: &Document) -> Document {
 
 /// With watchdog fencing, a node starts only if it has a watchdog, and the DC then sets `have-watchdog`.
 fn presume_watchdog(cib: &mut Document) -> Option<()> {
-    let options = cib.root().child("configuration")?.child("crm_config")?;
-    let pair = |name| options.descendants().find(|pair| pair.attribute("name") == Some(name));
-    let timeout = pair("fencing-watchdog-timeout").or_else(|| pair("stonith-watchdog-timeout"))?;
-    let is_off =
-        cib_model::scalar::parse_interval_ms(timeout.attribute("value")?).is_ok_and(|ms| ms == 0);
-    if is_off || pair("have-watchdog").is_some() {
+    let (_, timeout) = cib_model::configuration::watchdog::wait(cib)?;
+    let is_off = cib_model::scalar::parse_interval_ms(timeout).is_ok_and(|ms| ms == 0);
+    if is_off || Settings::unconditional(cib).options().configured("have-watchdog").is_some() {
         return None;
     }
-    let set = timeout.parent()?;
-    let id = format!("{}-have-watchdog", set.xml_id()?);
-    let added = cib.append_element(set.id(), "nvpair");
-    for (name, value) in [("id", &*id), ("name", "have-watchdog"), ("value", "true")] {
-        cib.set_attribute(added, name, value);
-    }
+    let mut editor = Editor::unconditional(cib);
+    editor.set(Scope::Cluster, "have-watchdog", "true").ok()?;
+    *cib = editor.into_cib();
     Some(())
 }

@@ -160,3 +160,14 @@ fn apply_takes_no_cluster_option_for_an_agents_property() {
         }
     }
 }
+
+#[test]
+fn the_documented_defaults_and_former_names_are_those_in_force() {
+    let empty = cib_model::Document::new("cib");
+    let in_force = cib_model::settings::Settings::unconditional(&empty).options();
+    for option in cluster() {
+        for name in option.former.into_iter().chain([&*option.name]) {
+            assert_eq!(in_force.get(name), option.default.as_deref(), "{name}");
+        }
+    }
+}

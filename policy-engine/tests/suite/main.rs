@@ -9,4 +9,5 @@ mod policy;
 mod properties;
 mod random;
 mod recorded;
+mod settings;
 mod small_clusters;

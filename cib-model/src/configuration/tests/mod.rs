@@ -3,3 +3,5 @@ mod conversion;
 mod json_schema;
 #[cfg(feature = "toml")]
 mod revert;
+#[cfg(feature = "toml")]
+mod run_time;

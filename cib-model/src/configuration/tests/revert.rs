@@ -5,11 +5,11 @@ use crate::configuration::{Configuration, Rendered};
 
 const DB: &str = "nodes = ['a']\n[resource.db]\nagent = 'lsb:db'\n";
 
-fn render(toml: &str, current: Option<&Document>) -> Rendered {
+pub(super) fn render(toml: &str, current: Option<&Document>) -> Rendered {
     Configuration::from_toml(toml).unwrap().render(current, &|_| Ok(None)).unwrap()
 }
 
-fn on_trial(toml: &str, before: &Document) -> Document {
+pub(super) fn on_trial(toml: &str, before: &Document) -> Document {
     let rendered = render(toml, Some(before));
     let mut cib = rendered.recorded();
     Trial::new(before, &cib, 0, Census::default()).write(&mut cib);

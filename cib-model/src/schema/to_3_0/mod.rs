@@ -6,12 +6,13 @@ mod resources;
 
 use super::too_large::TooLarge;
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 
 /// Prefix of the ids this conversion makes.
 const PREFIX: &str = "_2TO3_";
 
 /// Converts a document that conforms to 2.10.
-pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) -> Result<(), TooLarge> {
+pub(super) fn convert(document: &mut Document, notes: &mut Notes) -> Result<(), TooLarge> {
     references::expand(document)?;
     options::convert(document, notes);
     nodes(document);
@@ -84,7 +85,7 @@ fn nodes(document: &mut Document) {
     }
 }
 
-fn colocations(document: &mut Document, notes: &mut Vec<String>) {
+fn colocations(document: &mut Document, notes: &mut Notes) {
     for id in ids_where(document, |element| element.name() == "rsc_colocation") {
         for name in ["score-attribute", "score-attribute-mangle"] {
             if document.remove_attribute(id, name).is_some() {

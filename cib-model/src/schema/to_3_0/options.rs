@@ -3,6 +3,7 @@
 
 use super::{PREFIX, ids_where, is_bare, pairs};
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 
 /// What becomes of a legacy cluster option.
 #[derive(Copy, Clone)]
@@ -57,7 +58,7 @@ pub(super) fn is_legacy(name: &str) -> bool {
 const GONE_INFRASTRUCTURE: [&str; 5] =
     ["heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman"];
 
-pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn convert(document: &mut Document, notes: &mut Notes) {
     let mut moves: Vec<(&str, ElementId)> = Vec::new();
     let sets = ids_where(document, |set| set.name() == "cluster_property_set");
     for &set in &sets {
@@ -83,7 +84,7 @@ pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) {
                     moves.push(("rsc_defaults", pair));
                 }
                 Some(_) => {
-                    notes.push(format!("cluster option {name} is dropped"));
+                    notes.lose(format!("cluster option {name} is dropped"));
                     document.remove(pair);
                 }
             }
@@ -104,7 +105,7 @@ pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) {
 }
 
 /// Moves pairs to the first set without a rule of a defaults section, unless their name is taken.
-fn move_to(document: &mut Document, section: &str, pairs: &[ElementId], notes: &mut Vec<String>) {
+fn move_to(document: &mut Document, section: &str, pairs: &[ElementId], notes: &mut Notes) {
     let Some(configuration) = document.root().child("configuration").map(Element::id) else {
         return;
     };
@@ -128,7 +129,7 @@ fn move_to(document: &mut Document, section: &str, pairs: &[ElementId], notes: &
     for &pair in pairs {
         let name = document.element(pair).attribute("name").unwrap_or_default().to_owned();
         if taken.contains(&name) {
-            notes.push(format!("{section} already defines {name}: the cluster option is dropped"));
+            notes.lose(format!("{section} already defines {name}: the cluster option is dropped"));
             document.remove(pair);
         } else {
             document.move_child(pair, set, usize::MAX);

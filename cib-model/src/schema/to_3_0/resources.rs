@@ -3,6 +3,7 @@
 
 use super::{PREFIX, Place, ids_where, is_bare, pairs};
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 
 pub(super) fn is_legacy_parameter(name: &str) -> bool {
     name == "pcmk_arg_map" || fence_action(name).is_some()
@@ -46,7 +47,7 @@ pub(super) fn is_operation_option(name: &str) -> bool {
     )
 }
 
-pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn convert(document: &mut Document, notes: &mut Notes) {
     let resources =
         ids_where(document, |element| matches!(element.name(), "primitive" | "template"));
     for resource in resources {
@@ -77,7 +78,7 @@ fn name_of(document: &Document, pair: ElementId) -> String {
     document.element(pair).attribute("name").unwrap_or_default().to_owned()
 }
 
-fn parameters(document: &mut Document, set: ElementId, notes: &mut Vec<String>) {
+fn parameters(document: &mut Document, set: ElementId, notes: &mut Notes) {
     for pair in pairs(document, set) {
         let name = name_of(document, pair);
         if let Some(new) = fence_action(&name) {
@@ -91,7 +92,7 @@ fn parameters(document: &mut Document, set: ElementId, notes: &mut Vec<String>) 
                     document.set_attribute(pair, "value", &port);
                 }
                 None => {
-                    notes.push(format!("parameter pcmk_arg_map={value:?} is dropped"));
+                    notes.lose(format!("parameter pcmk_arg_map={value:?} is dropped"));
                     document.remove(pair);
                 }
             }
@@ -99,19 +100,19 @@ fn parameters(document: &mut Document, set: ElementId, notes: &mut Vec<String>) 
     }
 }
 
-fn meta(document: &mut Document, set: ElementId, notes: &mut Vec<String>) {
+fn meta(document: &mut Document, set: ElementId, notes: &mut Notes) {
     let mut seen: Vec<String> = Vec::new();
     for pair in pairs(document, set) {
         let name = name_of(document, pair);
         let replacement = if is_isolation(&name) {
-            notes.push(format!(
+            notes.lose(format!(
                 "meta-attribute {name}: isolation is no longer supported; the resource is disabled"
             ));
             Some(("target-role", "Stopped"))
         } else if is_failure_stickiness(&name) {
             let infinite = document.element(pair).attribute("value") == Some("-INFINITY");
             if !infinite {
-                notes.push(format!("meta-attribute {name} is dropped: see migration-threshold"));
+                notes.lose(format!("meta-attribute {name} is dropped: see migration-threshold"));
             }
             infinite.then_some(("migration-threshold", "1"))
         } else {
@@ -199,7 +200,7 @@ fn requires(
     document: &mut Document,
     resource: ElementId,
     operations: &[ElementId],
-    notes: &mut Vec<String>,
+    notes: &mut Notes,
 ) {
     let own = document.element(resource).children_named("meta_attributes").any(|set| {
         set.child("rule").is_none()
@@ -222,7 +223,7 @@ fn requires(
         }
         if dropped {
             let op = document.element(op).xml_id().unwrap_or_default();
-            notes.push(format!("operation {op}: requires is dropped"));
+            notes.lose(format!("operation {op}: requires is dropped"));
         }
     }
 }

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use super::references::remove_rescuing;
 use super::{children_where, id_of, ids_where};
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 
-pub(super) fn remove(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn remove(document: &mut Document, notes: &mut Notes) {
     let gone = resources(document);
     if gone.is_empty() {
         return;
@@ -20,7 +21,7 @@ pub(super) fn remove(document: &mut Document, notes: &mut Vec<String>) {
         .map(str::to_owned)
         .collect();
     for id in &lost {
-        notes.push(format!("resource {id} is dropped: its type is no longer supported"));
+        notes.lose(format!("resource {id} is dropped: its type is no longer supported"));
     }
     remove_rescuing(document, &gone);
     constraints(document, &lost, notes);
@@ -67,7 +68,7 @@ fn resources(document: &Document) -> Vec<ElementId> {
 
 /// Removes what refers to lost resources: members of sets, sets that become empty, constraints that
 /// lose what they are about.
-fn constraints(document: &mut Document, lost: &BTreeSet<String>, notes: &mut Vec<String>) {
+fn constraints(document: &mut Document, lost: &BTreeSet<String>, notes: &mut Notes) {
     let is_lost = |element: Element<'_>, name: &str| {
         element.attribute(name).is_some_and(|id| lost.contains(id))
     };
@@ -103,7 +104,7 @@ fn constraints(document: &mut Document, lost: &BTreeSet<String>, notes: &mut Vec
         }
     }
     for &constraint in &gone {
-        notes.push(format!(
+        notes.lose(format!(
             "constraint {} is dropped: its resources were dropped",
             id_of(document, constraint)
         ));

@@ -6,13 +6,14 @@ use super::super::too_large::TooLarge;
 use super::references::remove_rescuing;
 use super::{PREFIX, children_where, configuration, id_of, ids_where};
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 
 /// How many sets and lifetime rules the parts may repeat in all. A configuration that needs more is
 /// refused.
 const LARGEST_SPLIT: usize = 500_000;
 
 /// Splits location constraints with several rules into one for each.
-pub(super) fn split(document: &mut Document, notes: &mut Vec<String>) -> Result<(), TooLarge> {
+pub(super) fn split(document: &mut Document, notes: &mut Notes) -> Result<(), TooLarge> {
     let mut parts_of: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut repeated = 0;
     for location in ids_where(document, |element| element.name() == "rsc_location") {
@@ -150,7 +151,7 @@ fn node_rule(document: &mut Document, location: ElementId, parent: ElementId, id
 
 /// Drops lifetimes of colocations and orderings, which never had an effect. Rules in them that are
 /// used elsewhere are kept in a constraint without effect.
-pub(super) fn drop_lifetimes(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn drop_lifetimes(document: &mut Document, notes: &mut Notes) {
     let lifetimes = ids_where(document, |element| {
         element.name() == "lifetime"
             && element.parent().is_some_and(|parent| parent.name() != "rsc_location")
@@ -175,7 +176,7 @@ pub(super) fn drop_lifetimes(document: &mut Document, notes: &mut Vec<String>) {
     for &lifetime in &lifetimes {
         let owner = document.element(lifetime).parent();
         let id = owner.and_then(Element::xml_id).unwrap_or_default();
-        notes.push(format!("the lifetime of constraint {id} is dropped: it had no effect"));
+        notes.lose(format!("the lifetime of constraint {id} is dropped: it had no effect"));
     }
     keep_rules(document, &used);
     remove_rescuing(document, &lifetimes);

@@ -13,13 +13,14 @@ mod resources;
 
 use super::too_large::TooLarge;
 use crate::document::{Document, Element, ElementId};
+use crate::schema::notes::Notes;
 use references::Targets;
 
 /// Prefix of the ids this conversion makes.
 const PREFIX: &str = "pcmk__3_10_upgrade-";
 
 /// Converts a document that conforms to 3.10.
-pub(super) fn convert(document: &mut Document, notes: &mut Vec<String>) -> Result<(), TooLarge> {
+pub(super) fn convert(document: &mut Document, notes: &mut Notes) -> Result<(), TooLarge> {
     let targets = Targets::collect(document);
     options::rewrite_values(document, &targets, notes);
     options::sort_sets(document, &targets);

@@ -7,6 +7,7 @@ use super::references::Targets;
 use super::{PREFIX, children_where, ids_where, is_set};
 use crate::document::{Document, Element, ElementId};
 use crate::scalar::Score;
+use crate::schema::notes::Notes;
 
 /// What a set is for, as far as names depend on it.
 #[derive(Copy, Clone, PartialEq, Eq)]
@@ -80,10 +81,10 @@ impl Pair {
 }
 
 /// Brings every pair to what 4.0 accepts, and every set to one pair per name.
-pub(super) fn rewrite_values(document: &mut Document, targets: &Targets, notes: &mut Vec<String>) {
+pub(super) fn rewrite_values(document: &mut Document, targets: &Targets, notes: &mut Notes) {
     for spec in ids_where(document, |e| matches!(e.name(), "date_spec" | "duration")) {
         if document.remove_attribute(spec, "moon").is_some() {
-            notes.push("the moon attribute of date_spec is dropped: it had no effect".to_owned());
+            notes.lose("the moon attribute of date_spec is dropped: it had no effect".to_owned());
         }
     }
     // First everything is read, as one pair can be the target of others.
@@ -101,7 +102,7 @@ pub(super) fn rewrite_values(document: &mut Document, targets: &Targets, notes: 
             let keep = pair.value.is_some() && !purpose.is_gone(&pair.name);
             if !keep {
                 let set = document.element(set).xml_id().unwrap_or_default();
-                notes.push(format!("{} in {set} is dropped", pair.name));
+                notes.lose(format!("{} in {set} is dropped", pair.name));
                 gone.push(pair.element);
             }
             keep

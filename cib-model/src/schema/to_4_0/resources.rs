@@ -3,8 +3,9 @@
 use super::{PREFIX, id_of, ids_where};
 use crate::document::{Document, Element};
 use crate::scalar::sanitize_id;
+use crate::schema::notes::Notes;
 
-pub(super) fn drop_high_fencing_levels(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn drop_high_fencing_levels(document: &mut Document, notes: &mut Notes) {
     let high = ids_where(document, |element| {
         element.name() == "fencing-level"
             && element
@@ -12,7 +13,7 @@ pub(super) fn drop_high_fencing_levels(document: &mut Document, notes: &mut Vec<
                 .is_some_and(|index| index.trim().trim_start_matches(['+', '0']).len() > 1)
     });
     for level in high {
-        notes.push(format!(
+        notes.lose(format!(
             "fencing level {} is dropped: its index is greater than 9",
             id_of(document, level)
         ));
@@ -21,7 +22,7 @@ pub(super) fn drop_high_fencing_levels(document: &mut Document, notes: &mut Vec<
 }
 
 /// A ping node becomes a member on which nothing may run.
-pub(super) fn ping_nodes(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn ping_nodes(document: &mut Document, notes: &mut Notes) {
     let nodes = ids_where(document, |element| {
         element.name() == "node" && element.attribute("type") == Some("ping")
     });
@@ -46,7 +47,7 @@ pub(super) fn ping_nodes(document: &mut Document, notes: &mut Vec<String>) {
 }
 
 /// `master` becomes a clone that says it is promotable; bundles count what they promote.
-pub(super) fn promotable_clones(document: &mut Document, notes: &mut Vec<String>) {
+pub(super) fn promotable_clones(document: &mut Document, notes: &mut Notes) {
     for master in ids_where(document, |element| element.name() == "master") {
         let id = id_of(document, master);
         notes.push(format!("master {id} becomes a promotable clone"));

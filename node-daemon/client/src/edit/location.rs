@@ -106,6 +106,17 @@ impl Constraint {
         Edit::new(Operation::Modify, "constraints", constraints)
     }
 
+    /// Whether the CIB has exactly this constraint, and not a later one with its id.
+    #[doc(hidden)]
+    pub fn is_in(&self, cib: &Document) -> bool {
+        fn facts(constraint: Element<'_>) -> impl Iterator<Item = (&str, &str)> {
+            let all = constraint.descendants().flat_map(Element::attributes);
+            all.filter(|(name, _)| matches!(*name, "node" | "value" | "end"))
+        }
+        let own = self.element();
+        cib.get_by_id(&self.id()).is_some_and(|found| facts(found).eq(facts(own.root())))
+    }
+
     fn element(&self) -> Document {
         let Constraint { resource, node, .. } = self;
         let id = self.id();

@@ -2,6 +2,9 @@
 //!
 //! [`Cluster`](crate::Cluster) applies them to a running node. The CLI tools also apply them to the
 //! file that `CIB_file` names.
+//!
+//! Settings change through [`settings`]. The selectors of [`attribute`] and [`resource`] address single pairs, as
+//! `crm_attribute` and `crm_resource` must.
 
 pub mod attribute;
 pub mod location;
@@ -9,6 +12,7 @@ pub mod resource;
 
 use cib_model::Document;
 use cib_model::operation::{CallOptions, Context, Operation, Request, process};
+use cib_model::settings::{EditError, Editor};
 
 use crate::cib::{Call, CibError};
 
@@ -30,6 +34,21 @@ impl Edit {
     pub fn call(&self) -> Call<'_> {
         Call { section: Some(&self.section), options: self.options, data: Some(self.data.clone()) }
     }
+}
+
+/// The edits that `change` makes with the editor of settings.
+pub fn settings(
+    cib: &Document,
+    change: impl FnOnce(&mut Editor) -> Result<(), EditError>,
+) -> Result<Vec<Edit>, EditError> {
+    let mut editor = Editor::at(cib, crate::now());
+    change(&mut editor)?;
+    let edits = editor.requests().iter().cloned().filter_map(
+        |Request { operation, section, options, data, .. }| {
+            Some(Edit { operation, section: section?, options: options.0, data: data? })
+        },
+    );
+    Ok(edits.collect())
 }
 
 /// A copy of `cib` with the edits, as the CIB manager would apply them for root.

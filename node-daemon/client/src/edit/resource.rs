@@ -1,12 +1,12 @@
 //! Parameters, meta-attributes and utilization attributes of resources.
 
 use cib_model::operation::Operation;
+use cib_model::settings::Scope;
+use cib_model::settings::hold::Holder;
 use cib_model::{Document, Element};
 
 use super::{Edit, pair};
-use crate::cluster::ambiguous;
 use crate::fencer::element;
-use crate::without_number;
 
 const META: &str = "meta_attributes";
 
@@ -20,9 +20,7 @@ fn id(element: Element<'_>) -> String {
 
 /// The element of a resource, by its id or the name of an instance.
 pub fn find<'d>(cib: &'d Document, resource: &str) -> Option<Element<'d>> {
-    let resources = cib.root().child("configuration")?.child("resources")?;
-    let id = without_number(resource);
-    resources.descendants().filter(is_resource).find(|element| element.xml_id() == Some(id))
+    cib_model::settings::Settings::unconditional(cib).resource(resource)
 }
 
 /// The outermost resource that contains a resource, or the resource itself.
@@ -92,7 +90,7 @@ impl Settings<'_> {
     }
 
     fn within<'d>(self, element: Element<'d>, name: &str) -> Vec<Element<'d>> {
-        let sets = element.children_named(self.kind);
+        let sets = element.children_named(self.kind).filter(|set| Holder::of(*set).is_none());
         sets.filter(|block| self.set.is_none_or(|set| block.xml_id() == Some(set)))
             .flat_map(|block| block.children_named("nvpair"))
             .filter(|pair| pair.attribute("name") == Some(name))
@@ -171,25 +169,12 @@ impl Settings<'_> {
     }
 }
 
-/// Sets a meta-attribute where `crm_resource` does, and wherever a resource inside overrides it.
+/// Puts a meta-attribute in force for a resource and all its parts.
 pub fn set_meta(
     cib: &Document,
     resource: &str,
     name: &str,
     value: &str,
 ) -> crate::Result<Vec<Edit>> {
-    let settings = Settings::META;
-    let inside = find(cib, resource).into_iter().flat_map(Element::descendants).filter(is_resource);
-    let mut targets: Vec<String> =
-        inside.filter(|part| !settings.within(*part, name).is_empty()).map(id).collect();
-    targets.extend(settings.targets(cib, resource, name, true).into_ids());
-    targets.sort();
-    targets.dedup();
-    let edits = targets.iter().map(|target| Ok(settings.assign(cib, target, name, value)?.edit));
-    edits.collect::<Result<_, _>>().map_err(|Ambiguous(found)| {
-        ambiguous(
-            &format!("{name} of resource '{resource}'"),
-            found.into_iter().filter_map(Element::xml_id),
-        )
-    })
+    Ok(super::settings(cib, |editor| editor.set(Scope::Resource(resource), name, value))?)
 }

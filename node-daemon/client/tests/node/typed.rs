@@ -37,7 +37,9 @@ const SECTIONS: [(&str, &str); 4] = [
            </group></clone>
            <primitive id='twice' class='lsb' type='twice'>
              <meta_attributes id='m1'><nvpair id='r1' name='target-role' value='Stopped'/></meta_attributes>
-             <meta_attributes id='m2'><nvpair id='r2' name='target-role' value='Stopped'/></meta_attributes>
+             <meta_attributes id='m2' score='9'>
+               <rule id='always' score='0'><date_expression id='since' operation='gt' start='2001-01-01'/></rule>
+               <nvpair id='r2' name='target-role' value='Stopped'/></meta_attributes>
            </primitive>
          </resources>",
     ),
@@ -178,7 +180,7 @@ fn errors_have_a_kind_and_a_reason() {
         (cluster.cleanup(Cleanup::resource("nope")).map(drop), ErrorKind::NotFound, "'nope'"),
         (cluster.ban("my_web", "node9"), ErrorKind::NotFound, "node 'node9' not found"),
         (cluster.ban("disk:0", "node1"), ErrorKind::InvalidInput, "clone instance"),
-        (cluster.start("twice"), ErrorKind::Ambiguous, "r1, r2"),
+        (cluster.start("twice"), ErrorKind::Ambiguous, "the rule of the set m2"),
         (set("it's", "1"), ErrorKind::InvalidInput, "apostrophe"),
         (set("compiler", "clang++"), ErrorKind::InvalidInput, "increment"),
         (invalid.map_err(Into::into), ErrorKind::Rejected, "schema: <primitive id=\"x\">"),

@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cib_model::configuration::stage::{Stage, retired};
+use cib_model::configuration::stage::{Stage, retired_by};
 use cib_model::configuration::trial::{self, Baseline, Outcome, Phase, Revert, Trial};
 use cib_model::model::CibVersion;
-use cib_model::{DateTime, Document, schema};
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document, Element, schema};
 use cluster_census::{Failure, FailureAttribute, census, failure_attributes, failures};
 use cluster_mailbox::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,
@@ -142,8 +143,16 @@ impl Step<'_> {
             });
         }
         let causes = trial.required.shortfall(&actual);
-        let may_recover =
-            is_disturbed && self.activity != Activity::Idle && !self.is_overdue(self.deadline);
+        // Nor does a resource count against the change while an administrator's command restarts or moves it.
+        let is_commanded = matches!(
+            self.cib.root().attribute("update-client"),
+            Some("understudy" | "crm_resource" | "roll")
+        );
+        let is_held =
+            self.cib.elements().filter_map(Element::xml_id).any(|id| id.ends_with(".temporary"));
+        let may_recover = (is_held && is_commanded
+            || (is_disturbed || is_commanded || is_held) && self.activity != Activity::Idle)
+            && !self.is_overdue(self.deadline);
         Ok((causes.is_empty() || !may_recover).then_some(causes))
     }
 
@@ -151,6 +160,8 @@ impl Step<'_> {
     fn restore(&self, cx: &mut Context, trial: &Trial, revert: Revert) -> Result<bool, String> {
         let mut cause = revert.cause.clone();
         let mut reverted = trial.revert(self.cib).map_err(|error| format!("{cause}; {error}"))?;
+        let retired =
+            |old: &Document, new: &Document| retired_by(old, &Settings::at(new, self.now));
         let (stopping, status) = (stage(retired(self.cib, &reverted)), self.status()?);
         let active = Vec::from_iter(stopping.resources.iter().flat_map(|id| active(&status, id)));
         // A running transition may be about to start one.

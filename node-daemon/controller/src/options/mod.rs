@@ -4,11 +4,10 @@ pub(crate) mod alerts;
 
 use std::time::Duration;
 
-use cib_model::document::References;
-use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
-use cib_model::rule::{NextChange, RuleInput};
-use cib_model::scalar::{parse_boolean, parse_interval_ms};
-use cib_model::{DateTime, Document, Element, Score};
+use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::scalar::parse_boolean;
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document, Element};
 
 /// The validated cluster options that the controller uses.
 #[derive(Debug, Clone, PartialEq)]
@@ -51,85 +50,47 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Options {
-        Options {
-            dc_deadtime: Duration::from_secs(20),
-            election_timeout: Duration::from_secs(120),
-            integration_timeout: Duration::from_secs(180),
-            finalization_timeout: Duration::from_secs(1800),
-            shutdown_escalation: Duration::from_secs(1200),
-            shutdown_lock: false,
-            transition_delay: Duration::ZERO,
-            recheck_interval: Duration::from_secs(900),
-            node_pending_timeout: Duration::ZERO,
-            fencing_max_attempts: 10,
-            panic_when_fenced: false,
-            panic_without_quorum: false,
-            node_action_limit: 0,
-            load_threshold: 0.8,
-            alerts: Vec::new(),
-            written: Vec::new(),
-            set: None,
-        }
+        Options::read(&Document::new("configuration"), DateTime::from_epoch(0, 0))
     }
 }
 
 impl Options {
     /// Reads the options from a `configuration` element. Invalid values are replaced by their defaults.
     pub fn read(configuration: &Document, now: DateTime) -> Options {
-        let root = configuration.root();
-        let mut options = Options { alerts: alerts::read(root, now), ..Options::default() };
-        let Some(crm_config) = root.child("crm_config") else { return options };
-        let references = References::new(configuration);
-        let mut values = NameValues::default();
-        let set = "cluster_property_set";
-        Blocks::read(crm_config, set, Some(BOOTSTRAP_OPTIONS), &references, now).fill(
-            &RuleInput::at(now),
-            &mut values,
-            &mut NextChange::default(),
-        );
-        let given = |names: &[&str]| names.iter().find_map(|name| values.get(name));
-        let time = |names: &[&str], default: Duration| {
-            let millis = given(names).and_then(|text| parse_interval_ms(text).ok());
-            millis.map_or(default, Duration::from_millis)
+        let (root, values) = (configuration.root(), Settings::at(configuration, now).options());
+        let time = |name| values.duration(name).unwrap_or_default();
+        let number =
+            |name| values.score(name).and_then(|score| score.value().try_into().ok()).unwrap_or(0);
+        let word = |name| values.get(name).unwrap_or_default().to_ascii_lowercase();
+        let percent = word("load-threshold").trim().trim_end_matches('%').parse::<f64>().ok();
+        let mut options = Options {
+            dc_deadtime: time("dc-deadtime"),
+            election_timeout: time("election-timeout"),
+            integration_timeout: time("join-integration-timeout"),
+            finalization_timeout: time("join-finalization-timeout"),
+            shutdown_escalation: time("shutdown-escalation"),
+            shutdown_lock: values.is_true("shutdown-lock"),
+            transition_delay: time("transition-delay"),
+            recheck_interval: time("cluster-recheck-interval"),
+            node_pending_timeout: time("node-pending-timeout"),
+            fencing_max_attempts: number("fencing-max-attempts"),
+            panic_when_fenced: word("fencing-reaction") == "panic",
+            panic_without_quorum: matches!(&*word("no-quorum-policy"), "fence" | "suicide"),
+            node_action_limit: number("node-action-limit"),
+            load_threshold: percent.unwrap_or_default() / 100.0,
+            alerts: alerts::read(root, now),
+            written: Vec::new(),
+            set: None,
         };
-        let number = |names: &[&str], default: u32| {
-            let score = given(names).and_then(|text| Score::parse(text).ok());
-            score.and_then(|score| score.value().try_into().ok()).unwrap_or(default)
-        };
-        let word = |names: &[&str]| given(names).unwrap_or_default().to_ascii_lowercase();
-        options.dc_deadtime = time(&["dc-deadtime"], options.dc_deadtime);
-        options.election_timeout = time(&["election-timeout"], options.election_timeout);
-        options.integration_timeout = time(
-            &["join-integration-timeout", "crmd-integration-timeout"],
-            options.integration_timeout,
-        );
-        options.finalization_timeout = time(
-            &["join-finalization-timeout", "crmd-finalization-timeout"],
-            options.finalization_timeout,
-        );
-        options.shutdown_escalation = time(&["shutdown-escalation"], options.shutdown_escalation);
-        options.shutdown_lock = given(&["shutdown-lock"]).is_some_and(is_true);
-        options.transition_delay =
-            time(&["transition-delay", "crmd-transition-delay"], Duration::ZERO);
-        options.recheck_interval = time(&["cluster-recheck-interval"], options.recheck_interval);
-        options.node_pending_timeout = time(&["node-pending-timeout"], Duration::ZERO);
-        options.fencing_max_attempts =
-            number(&["fencing-max-attempts", "stonith-max-attempts"], options.fencing_max_attempts);
-        options.panic_when_fenced = word(&["fencing-reaction", "fence-reaction"]) == "panic";
-        options.panic_without_quorum = matches!(&*word(&["no-quorum-policy"]), "fence" | "suicide");
-        options.node_action_limit = number(&["node-action-limit"], 0);
-        let percent = given(&["load-threshold"]).map(|text| text.trim().trim_end_matches('%'));
-        if let Some(percent) = percent.and_then(|text| text.parse::<f64>().ok())
-            && percent >= 0.0
-        {
-            options.load_threshold = percent / 100.0;
+        if let Some(section) = root.child("crm_config") {
+            options.read_written(section);
         }
-        options.read_written(crm_config);
         options
     }
 
     fn read_written(&mut self, crm_config: Element<'_>) {
-        for set in crm_config.children_named("cluster_property_set") {
+        let sets = crm_config.children_named("cluster_property_set");
+        for set in sets.filter(|set| set.child("rule").is_none()) {
             if self.set.is_none() || set.xml_id() == Some(BOOTSTRAP_OPTIONS) {
                 self.set = set.xml_id().map(str::to_owned);
             }

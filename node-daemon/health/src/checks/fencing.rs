@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::scalar::{is_true, parse_interval_ms};
+use cib_model::configuration::watchdog;
+use cib_model::scalar::parse_interval_ms;
+use cib_model::settings::Settings;
 use policy_engine::report::snapshot::PrimitiveStatus;
 use policy_engine::report::snapshot::leaves;
 
-use super::{Cluster, counted, value_of};
+use super::{Cluster, counted};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, FenceState, Finding, Watchdog};
-
-const WATCHDOG_TIMEOUT: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(failed_operations(cluster));
@@ -25,7 +25,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
 /// Fencing is enabled without a device or a watchdog.
 pub(super) fn has_no_means(cluster: &Cluster<'_>) -> bool {
     let by_watchdog =
-        watchdog_timeout(cluster).is_some() && is_true(cluster.option("have-watchdog"));
+        watchdog_timeout(cluster).is_some() && cluster.options.is_true("have-watchdog");
     cluster.status.facts.fencing_enabled && devices(cluster).is_empty() && !by_watchdog
 }
 
@@ -41,8 +41,8 @@ fn devices<'c>(cluster: &'c Cluster<'_>) -> BTreeSet<&'c str> {
 pub(super) fn disabled(cluster: &Cluster<'_>) -> Finding {
     let severity = if cluster.status.facts.nodes > 1 { Warning } else { Note };
     let reason = "After a split brain or a hang, a resource can run twice and corrupt its data.";
-    let names = ["fencing-enabled", "stonith-enabled"];
-    let name = names.into_iter().find(|name| cluster.option(name).is_some()).unwrap_or(names[0]);
+    let name =
+        cluster.options.configured("fencing-enabled").map_or("fencing-enabled", |(name, _)| name);
     Finding::new(severity, Code::FencingDisabled, "fencing", "Fencing is disabled", reason).fix(
         "Configure a fence device, then",
         &["crm_attribute", "--name", name, "--update", "true"],
@@ -51,7 +51,7 @@ pub(super) fn disabled(cluster: &Cluster<'_>) -> Finding {
 
 /// The timeout for watchdog fencing, if that is switched on.
 fn watchdog_timeout<'c>(cluster: &Cluster<'c>) -> Option<&'c str> {
-    let timeout = WATCHDOG_TIMEOUT.into_iter().find_map(|name| cluster.option(name))?;
+    let (_, timeout) = watchdog::wait(cluster.cib)?;
     parse_interval_ms(timeout.trim_start_matches('-')).is_ok_and(|ms| ms > 0).then_some(timeout)
 }
 
@@ -66,7 +66,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
                  If this node is lost, only a fence device can fence it."
             ),
         ),
-        _ if !is_true(cluster.option("have-watchdog")) => (
+        _ if !cluster.options.is_true("have-watchdog") => (
             Warning,
             "Watchdog fencing is configured, but the DC has no watchdog",
             format!("fencing-watchdog-timeout is {timeout}, and have-watchdog is false."),
@@ -74,7 +74,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
         _ => return short_watchdog_wait(cluster, timeout),
     };
     let finding = Finding::new(severity, Code::Watchdog, "watchdog", title, reason);
-    let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
+    let (name, _) = watchdog::wait(cluster.cib)?;
     let advice =
         "Run `watchdog on`, which arms it or names the obstacle. Or turn watchdog fencing off";
     Some(finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"]))
@@ -87,7 +87,7 @@ fn short_watchdog_wait(cluster: &Cluster<'_>, timeout: &str) -> Option<Finding> 
     {
         return None;
     }
-    let name = WATCHDOG_TIMEOUT.into_iter().find(|name| cluster.option(name).is_some())?;
+    let (name, _) = watchdog::wait(cluster.cib)?;
     let least = format!("{}s", least.as_secs());
     let title = format!("{name} is too short for this node's watchdog");
     let reason = format!(
@@ -101,7 +101,9 @@ fn short_watchdog_wait(cluster: &Cluster<'_>, timeout: &str) -> Option<Finding> 
 fn covers_local_node(cluster: &Cluster<'_>) -> bool {
     let mut all = cluster.configured("resources");
     let device = all.find(|element| element.attribute("type") == Some("fence_watchdog"));
-    let hosts = device.and_then(|device| value_of(device.descendants(), "pcmk_host_list"));
+    let settings = Settings::at(cluster.cib, cluster.facts.now);
+    let hosts =
+        device.and_then(|device| settings.parameters(device.xml_id()?, None).get("pcmk_host_list"));
     let (Some(hosts), Some(membership)) = (hosts, cluster.facts.membership.known()) else {
         return true;
     };

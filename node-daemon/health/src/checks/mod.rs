@@ -10,6 +10,7 @@ mod settings;
 use std::cmp::Reverse;
 
 use cib_model::configuration::stage::Stage;
+use cib_model::settings::{Settings, Values};
 use cib_model::{Document, Element};
 use policy_engine::report::monitor::{Monitored, monitor_with_status};
 use policy_engine::status::Status;
@@ -28,6 +29,7 @@ struct Cluster<'f> {
     cib: &'f Document,
     status: Monitored,
     typed: Status,
+    options: Values<'f>,
     stage: Option<Stage>,
 }
 
@@ -36,7 +38,8 @@ pub fn assess(facts: &Facts) -> Assessment {
     let mut findings = host::check(facts);
     let cluster = facts.cib.known().map(|cib| {
         let (status, typed) = monitor_with_status(cib, facts.now);
-        Cluster { facts, cib, status, typed, stage: Stage::read(cib) }
+        let options = Settings::at(cib, facts.now).options();
+        Cluster { facts, cib, status, typed, options, stage: Stage::read(cib) }
     });
     if let Some(membership) = facts.membership.known() {
         quorum::check(membership, facts, &mut findings);
@@ -61,6 +64,9 @@ pub fn assess(facts: &Facts) -> Assessment {
     {
         // The fault is on this host, and the others are probably running.
         findings.iter_mut().filter(|it| it.code == Code::NodeOffline).for_each(|it| it.fix = None);
+    }
+    for finding in findings.iter_mut().filter(|_| facts.program == crate::STANDALONE) {
+        finding.remedy = finding.code.in_catalogue().remedy_without_daemon();
     }
     findings.sort_by_key(|finding| (Reverse(finding.severity), finding.code));
     Assessment {
@@ -117,15 +123,6 @@ impl<'f> Cluster<'f> {
         let section = self.cib.root().child("configuration").and_then(|all| all.child(section));
         section.into_iter().flat_map(Element::descendants)
     }
-
-    /// The first value of a cluster option, whatever rules say.
-    fn option(&self, name: &str) -> Option<&'f str> {
-        value_of(self.configured("crm_config"), name)
-    }
-}
-
-fn value_of<'d>(mut pairs: impl Iterator<Item = Element<'d>>, name: &str) -> Option<&'d str> {
-    pairs.find(|pair| pair.attribute("name") == Some(name))?.attribute("value")
 }
 
 /// Such as `a, b, c, d and 3 more`.

@@ -157,7 +157,7 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
 
 pub(super) fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Option<String> {
     let membership = facts.membership.known();
-    let name = cluster.and_then(|cluster| cluster.option("cluster-name"));
+    let name = cluster.and_then(|cluster| cluster.options.get("cluster-name"));
     let name = name.or_else(|| membership?.cluster.as_deref());
     let mut parts: Vec<String> = name.map(str::to_owned).into_iter().collect();
     if let Some(cluster) = cluster {

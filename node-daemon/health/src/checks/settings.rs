@@ -10,7 +10,7 @@ use policy_engine::report::moves::{self, Existing};
 
 use super::{Cluster, ROLL_SUMMARY, counted, fencing, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
-use crate::{Code, Finding, Fix, Probe};
+use crate::{Code, Finding, Fix, Probe, STANDALONE};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let switch = |code, words: &[&str], title: &str, reason: &str| {
@@ -31,14 +31,37 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         let words = ["crm_attribute", "--name", "stop-all-resources", "--update", "false"];
         out.push(switch(Code::StopAllResources, &words, title, reason));
     }
-    if let Some(summary) = cluster.option(ROLL_SUMMARY) {
+    if let Some(summary) = cluster.options.get(ROLL_SUMMARY) {
         let (title, reason) = ("A roll is unfinished", format!("It is {summary}"));
         let finding = Finding::new(Warning, Code::RollUnfinished, "cluster", title, reason);
         out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }
-    out.extend(cluster.stage.as_ref().map(|stage| unfinished(cluster, stage)));
+    out.extend(
+        cluster
+            .stage
+            .as_ref()
+            .map(|stage| unfinished(cluster, stage))
+            .or_else(|| on_trial(cluster)),
+    );
     out.extend(cluster.facts.drill_alarm.map(|time| drill_alarm(cluster, time)));
     configuration(cluster, out);
+}
+
+fn on_trial(cluster: &Cluster<'_>) -> Option<Finding> {
+    let deadline = trial::deadline(cluster.cib.root().child("configuration")?)?;
+    let new =
+        |title, reason| Finding::new(Warning, Code::ApplyUnfinished, "cluster", title, reason);
+    if let Some(revert) = trial::Revert::read(cluster.cib) {
+        let finding =
+            new("A change on trial is being reverted", format!("The cause: {}.", revert.cause));
+        return Some(Finding { remedy: "Wait for the DC.", ..finding });
+    }
+    let left = deadline.saturating_sub(cluster.facts.now.epoch()).max(0);
+    let reason = format!(
+        "The DC reverts it at the first failure, or in {left} s unless everything is running."
+    );
+    let words = [cluster.facts.program, "rollback", "--unfinished"];
+    Some(new("A configuration change is on trial", reason).fix("To revert it now", &words))
 }
 
 fn unfinished(cluster: &Cluster<'_>, stage: &Stage) -> Finding {
@@ -64,10 +87,9 @@ fn unfinished(cluster: &Cluster<'_>, stage: &Stage) -> Finding {
         advice: format!("If it was interrupted, finish it{on}"),
         command: stage.command.clone(),
     };
-    Finding {
-        fix: Some(fix),
-        ..new(title, format!("{reason} `{program} rollback --unfinished` undoes that."))
-    }
+    let undo =
+        (program != STANDALONE).then(|| format!(" `{program} rollback --unfinished` undoes that."));
+    Finding { fix: Some(fix), ..new(title, reason + &undo.unwrap_or_default()) }
 }
 
 /// The findings of `verify`.
@@ -99,6 +121,8 @@ pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
 
 fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>]) -> Finding {
     let lint::Finding { code, subject, message, remedy, .. } = finding;
+    let remedy =
+        if cluster.facts.program == STANDALONE { code.remedy_without_daemon() } else { remedy };
     let severity = match finding.urgency {
         Urgency::Note if finding.severity < lint::Severity::Error => Note,
         Urgency::Note | Urgency::Warning => Warning,

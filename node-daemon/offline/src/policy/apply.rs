@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::{eprintln, println};
 use cib_model::configuration::OnConflict;
-use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Store};
+use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Report, Store};
 use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
@@ -63,7 +63,15 @@ pub fn run(
     if !arguments.yes && !interrupt::confirm("Apply this plan?") {
         return Err(CommandError::NotConfirmed);
     }
-    let applied = commit(&plan, &mut *source, arguments, resume)?;
+    if source.is_live() && plan.ends_maintenance() {
+        // If the probes find anything new, the plan no longer holds, and is refused.
+        host.probe(&plan, arguments.timeout).map_err(|error| {
+            CommandError::Io("probe the resources that leave maintenance", error)
+        })?;
+    }
+    let signalled = catch_first_signal()?;
+    let is_cancelled = || signalled.load(Ordering::Relaxed);
+    let applied = commit(&plan, &mut *source, arguments, resume, &is_cancelled)?;
     match arguments.trial {
         Some(time) => println!(
             "\nApplied on trial. The cluster reverts it at the first failure, or in {time:?} unless everything is running."
@@ -76,39 +84,63 @@ pub fn run(
             .map(|()| ExitCode::SUCCESS)
             .map_err(|error| CommandError::Io("save the CIB", error));
     }
-    match applied.wait(&mut *source, arguments.timeout).map_err(CommandError::UnknownOutcome)? {
+    let report = applied
+        .report(&mut *source, arguments.timeout, &is_cancelled)
+        .map_err(CommandError::UnknownOutcome)?;
+    let outcome = match report.outcome.clone() {
         Outcome::Running => {
-            println!("The cluster is idle, and all resources run as planned.");
-            Ok(ExitCode::SUCCESS)
+            println!("{}", summary(&report));
+            return Ok(ExitCode::SUCCESS);
         }
-        outcome => Err(CommandError::Outcome { outcome, program: host.program() }),
+        Outcome::TimedOut(_) if is_cancelled() => Outcome::Degraded(match arguments.trial {
+            Some(_) => "the wait was interrupted. The trial goes on, and `understudy rollback --unfinished` reverts it".to_owned(),
+            None => "the wait was interrupted. The cluster keeps acting on the change".to_owned(),
+        }),
+        outcome => outcome,
+    };
+    report.unannounced.inspect(|events| eprintln!("note: not announced: {events}"));
+    Err(CommandError::Outcome { outcome, program: host.program() })
+}
+
+fn summary(report: &Report) -> String {
+    let down = (!report.down.is_empty())
+        .then(|| format!(" Enabled, but not running: {}.", text::listed(&report.down)));
+    let events = report.unannounced.as_ref().map(|events| format!(" Not announced: {events}."));
+    match String::from_iter(down.into_iter().chain(events)) {
+        caveats if caveats.is_empty() => {
+            "The cluster is idle, and all resources run as planned.".to_owned()
+        }
+        caveats => format!("The cluster is idle.{caveats}"),
     }
 }
 
-/// A signal undoes the stop stage. A second one, or one after the commit, ends the process.
-fn commit(
-    plan: &Plan,
-    source: &mut dyn Store,
-    arguments: &CommitArguments,
-    resume: &[String],
-) -> Result<Applied, CommandError> {
+/// A signal undoes the stop stage, or ends the wait after the commit. A second one ends the process.
+fn catch_first_signal() -> Result<Arc<AtomicBool>, CommandError> {
     let signalled = Arc::new(AtomicBool::new(false));
     for signal in interrupt::signals() {
         flag::register_conditional_default(signal, Arc::clone(&signalled))
             .and_then(|_| flag::register(signal, Arc::clone(&signalled)))
             .map_err(|error| CommandError::Io("handle signals", error))?;
     }
-    let is_cancelled = || signalled.load(Ordering::Relaxed);
+    Ok(signalled)
+}
+
+fn commit(
+    plan: &Plan,
+    source: &mut dyn Store,
+    arguments: &CommitArguments,
+    resume: &[String],
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Applied, CommandError> {
     let mut options = ApplyOptions::default();
     (options.trial, options.stop_timeout) = (arguments.trial, arguments.timeout);
-    (options.utc_offset, options.is_cancelled) = (now().offset(), &is_cancelled);
+    (options.utc_offset, options.is_cancelled) = (now().offset(), is_cancelled);
     let node = source.author().1.unwrap_or_default();
     options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (node, it));
     if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
         println!("\nStopping {} first.", text::listed(&stage.resources));
     }
     let result = plan.apply_with(source, &options);
-    signalled.store(true, Ordering::Relaxed);
     let is_undone = result.as_ref().is_err_and(|it| {
         !matches!(it, cluster_policy::Error::Unfinished(_) | cluster_policy::Error::Store(_))
     });

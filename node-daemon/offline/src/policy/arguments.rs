@@ -136,7 +136,7 @@ pub struct CommitArguments {
     pub(super) trial: Option<Duration>,
     /// How long to wait for each stage
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m")]
-    pub(super) timeout: Duration,
+    pub timeout: Duration,
     /// Apply despite a new error, an unmet expectation, a missing agent, or a resource that cannot be stopped first
     #[arg(long)]
     pub(super) force: bool,

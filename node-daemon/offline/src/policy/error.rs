@@ -61,6 +61,9 @@ pub fn with_advice(error: &Error) -> String {
 
 fn describe(outcome: &Outcome, program: &str) -> String {
     match outcome {
+        Outcome::Degraded(cause) if program == env!("CARGO_PKG_NAME") => {
+            format!("applied, but {cause}; see `crm_mon`")
+        }
         Outcome::Degraded(cause) => format!("applied, but {cause}; see `{program} status`"),
         Outcome::Reverted(cause) => format!("the change was reverted: {cause}"),
         Outcome::RevertFailed(cause) => {

@@ -26,10 +26,10 @@ use serde_json::json;
 use self::arguments::PolicyArguments;
 use self::error::{CommandError, about, with_advice};
 use crate::agents::Metadata;
+use crate::cib_file;
 use crate::file::{File, Form, masked, warn_of_masks};
 use crate::host::{Connection, Host};
 use crate::time::now;
-use crate::{advice, cib_file};
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;
@@ -41,7 +41,7 @@ pub fn finish(
     result: Result<ExitCode, impl std::fmt::Display>,
 ) -> ExitCode {
     result.unwrap_or_else(|error| {
-        eprintln!("{} {command}: {}", host.program(), advice::adapt(host, &error.to_string()));
+        eprintln!("{} {command}: {error}", host.program());
         ExitCode::FAILURE
     })
 }
@@ -70,10 +70,18 @@ pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
 
 pub fn connect(host: &dyn Host) -> Result<(Box<dyn Connection>, Document), CommandError> {
     let (source, cib) = host.connect("apply").map_err(CommandError::Query)?;
-    if cib.root().attribute("epoch").is_none() {
+    if cib.root().attribute("epoch").is_none()
+        || source.is_live() && cib_model::acl::is_partial(&cib)
+    {
         return Err(CommandError::HiddenByAcls);
     }
     Ok((source, cib))
+}
+
+fn choose_remedies(host: &dyn Host, findings: &mut [cluster_policy::Finding]) {
+    for finding in findings.iter_mut().filter(|_| !host.has_daemon()) {
+        finding.lint.remedy = finding.lint.code.remedy_without_daemon();
+    }
 }
 
 /// The time at which a saved CIB was scheduled, if it has one.
@@ -176,7 +184,7 @@ impl PolicyArguments {
             cluster_policy::plan(
                 policy,
                 current,
-                &context.ring_addresses(ring).on_conflict(on_conflict),
+                &context.ring_addresses(ring).on_conflict(on_conflict).clear_failures(is_live),
             )
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
@@ -184,8 +192,8 @@ impl PolicyArguments {
         if is_live && !self.checks.no_agents {
             host.check_installed(&mut plan);
         }
-        advice::adapt_verification(host, &mut plan.verification);
-        advice::adapt_findings(host, &mut plan.existing_findings);
+        choose_remedies(host, &mut plan.verification.findings);
+        choose_remedies(host, &mut plan.existing_findings);
         Ok(plan)
     }
 }
@@ -270,7 +278,7 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
             Err(error) if *json => return print_json(&invalid(&error)).map(|()| ExitCode::FAILURE),
             result => result.map_err(|error| about(&input.file, error))?,
         };
-        advice::adapt_verification(host, &mut verification);
+        choose_remedies(host, &mut verification.findings);
         verification.notes.extend(agents.notes(UNCHECKED));
         if *json {
             print_json(&verification)?;

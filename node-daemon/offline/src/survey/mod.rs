@@ -91,9 +91,7 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     let outcomes = pool.install(|| all(&surveyor));
     let title =
         if invocation.live_check { "the running cluster".into() } else { arguments.title() };
-    let mut findings = Findings::of(&surveyor, outcomes);
-    findings.assumed =
-        findings.assumed.iter().map(|text| crate::advice::adapt(host, text)).collect();
+    let findings = Findings::of(&surveyor, outcomes);
     write(arguments, &title, &findings)
 }
 

@@ -5,11 +5,6 @@ use cib_model::{Document, Element};
 /// Attributes that describe a stack, not a node.
 const OF_THE_STACK: [&str; 4] = ["shutdown", "probe_complete", "terminate", "#feature-set"];
 
-fn value<'d>(owner: Element<'d>, name: &str) -> Option<&'d str> {
-    let mut pairs = owner.children().flat_map(|set| set.children_named("nvpair"));
-    pairs.find(|pair| pair.attribute("name") == Some(name))?.attribute("value")
-}
-
 /// Node, name and value of the transient attributes: promotion scores, fail counts, health, standby until reboot.
 pub fn attributes(cib: &Document) -> Vec<(String, String, String)> {
     let states =
@@ -43,17 +38,6 @@ pub fn status(cib: &Document, is_online: impl Fn(&str) -> bool) -> Option<String
         }
     }
     (!carried.root().is_empty()).then(|| carried.to_xml())
-}
-
-/// The permanent attribute `standby` of a node, which `PCMK_node_start_state` sets at each start.
-pub fn standby<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
-    let mut nodes = cib.root().child("configuration")?.child("nodes")?.children();
-    value(nodes.find(|node| node.attribute("uname") == Some(name))?, "standby")
-}
-
-/// The value of a cluster option.
-pub fn option<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
-    value(cib.root().child("configuration")?.child("crm_config")?, name)
 }
 
 #[cfg(test)]

@@ -4,12 +4,13 @@
 //! resources of a remote node cannot be probed. So each other resource is put into maintenance on its own, and
 //! maintenance mode is turned off until the connections are up.
 
+use cib_model::settings::hold::Holder;
 use cib_model::{Document, Element, ElementId};
 
 use super::snapshot::Snapshot;
 
 /// The start of every id that is added.
-const PREFIX: &str = "understudy-move-";
+const PREFIX: &str = Holder::Migration.prefix();
 
 /// An XPath expression for everything that [`add`] adds.
 pub fn xpath() -> String {

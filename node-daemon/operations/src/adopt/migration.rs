@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use cib_model::Document;
 use cib_model::scalar::is_true;
+use cib_model::settings::{Editor, Scope};
 use cluster_configuration::settings::default_state;
 use cluster_files::AtomicFile;
 use serde::{Deserialize, Serialize};
@@ -31,12 +32,12 @@ pub struct Migration {
     pub before: Snapshot,
     /// Node, name and value of the transient attributes.
     attributes: Vec<(String, String, String)>,
-    /// The value of `maintenance-mode` at the beginning.
+    /// The administrator's value of `maintenance-mode` at the beginning, apart from rules.
     maintenance: Option<String>,
     /// See [`carried::status`].
     #[serde(default)]
     status: Option<String>,
-    /// The permanent attribute `standby`, by node.
+    /// The permanent attribute `standby`, by node. `PCMK_node_start_state` sets it at each start.
     #[serde(default)]
     standby: BTreeMap<String, Option<String>>,
     /// By host.
@@ -50,15 +51,14 @@ pub fn file() -> PathBuf {
 
 impl Migration {
     pub fn plan(before: Snapshot, cib: &Document, units: BTreeMap<String, Units>) -> Migration {
-        let maintenance = carried::option(cib, MAINTENANCE).map(str::to_owned);
+        let maintenance = own_value(cib, Scope::Cluster, MAINTENANCE);
         let mut planned = Migration { maintenance, units, ..Migration::default() };
         planned.record(before, cib);
         planned
     }
 
     fn record(&mut self, before: Snapshot, cib: &Document) {
-        let standby =
-            |node: &String| (node.clone(), carried::standby(cib, node).map(str::to_owned));
+        let standby = |node: &String| (node.clone(), own_value(cib, Scope::Node(node), "standby"));
         self.standby = before.online.iter().chain(&before.remote).map(standby).collect();
         self.attributes = carried::attributes(cib);
         self.status = carried::status(cib, |node| before.is_online(node));
@@ -172,26 +172,18 @@ impl Migration {
 
     /// Restores the attributes of some nodes.
     fn restore(&self, here: &Host, on: impl Fn(&str) -> bool) -> Result<(), Error> {
-        let set = |node: &str, lifetime: &str, name: &str, value: Option<&str>| {
-            let change =
-                value.map_or("--delete".into(), |value| format!("--update={}", quoted(value)));
-            let [node, name] = [node, name].map(quoted);
-            here.run(&format!(
-                "crm_attribute --node={node} --lifetime={lifetime} --name={name} {change}"
-            ))
-        };
         for (node, name, value) in self.attributes.iter().filter(|(node, _, _)| on(node)) {
             if self.before.is_online(node) {
-                set(node, "reboot", name, Some(value))?;
+                let [node, name, value] = [node, name, value].map(|word| quoted(word));
+                here.run(&format!(
+                    "crm_attribute --node={node} --lifetime=reboot --name={name} --update={value}"
+                ))?;
             }
         }
-        let cib = cib(here)?;
-        for (node, value) in self.standby.iter().filter(|(node, _)| on(node)) {
-            if carried::standby(&cib, node) != value.as_deref() {
-                set(node, "forever", "standby", value.as_deref())?;
-            }
-        }
-        Ok(())
+        let mut standby = self.standby.iter().filter(|(node, _)| on(node));
+        standby.try_for_each(|(node, value)| {
+            write(here, Scope::Node(node), "standby", value.as_deref())
+        })
     }
 
     /// Starts the fence devices and connections that ran before: see [`holds`].
@@ -215,7 +207,7 @@ impl Migration {
                 here.run("timeout 60 crm_resource --wait")?;
                 forecast::of_leaving_maintenance(cib(here)?, &self.before, cluster_client::now())
             })?;
-            here.run(&format!("crm_attribute --name {MAINTENANCE} --update false"))?;
+            write(here, Scope::Cluster, MAINTENANCE, Some("false"))?;
             wait("fence devices and remote connections are started", on_event, missing)
         });
         started.and(freeze(here))
@@ -248,24 +240,38 @@ impl Migration {
     }
 
     fn finish(&self, here: &Host) -> Result<(), Error> {
-        here.run(&match &self.maintenance {
-            Some(value) => format!("crm_attribute --name {MAINTENANCE} --update {}", quoted(value)),
-            None => format!("crm_attribute --name {MAINTENANCE} --delete"),
-        })?;
+        write(here, Scope::Cluster, MAINTENANCE, self.maintenance.as_deref())?;
         Ok(fs::remove_file(file())?)
     }
 }
 
-/// Turns maintenance mode on, and then removes the holds.
-fn freeze(here: &Host) -> Result<(), Error> {
-    let cib = cib(here)?;
-    if !is_true(carried::option(&cib, MAINTENANCE)) {
-        here.run(&format!("crm_attribute --name {MAINTENANCE} --update true"))?;
-        if !snapshot(here)?.in_maintenance {
-            return Err(Error::MaintenanceOverridden);
-        }
+fn own_value(cib: &Document, scope: Scope<'_>, name: &str) -> Option<String> {
+    Editor::unconditional(cib).own_value(scope, name).map(str::to_owned)
+}
+
+/// Sets or removes the administrator's value with the tools of the running stack.
+fn write(here: &Host, scope: Scope<'_>, name: &str, value: Option<&str>) -> Result<(), Error> {
+    let mut editor = Editor::unconditional(&cib(here)?);
+    let edited = match value {
+        _ if editor.own_value(scope, name) == value => Ok(()),
+        Some(value) => editor.set(scope, name, value),
+        None => editor.unset(scope, name),
+    };
+    edited.map_err(io::Error::other)?;
+    for line in editor.command_lines() {
+        here.run(&Vec::from_iter(line.iter().map(|word| quoted(word))).join(" "))?;
     }
-    if holds::are_in(&cib) {
+    Ok(())
+}
+
+/// Turns maintenance mode on, also during a maintenance window, which may end. Then removes the holds.
+fn freeze(here: &Host) -> Result<(), Error> {
+    write(here, Scope::Cluster, MAINTENANCE, Some("true"))?;
+    // The running stack has the last word, because Pacemaker 2 orders sets with equal scores differently.
+    if !snapshot(here)?.in_maintenance {
+        return Err(Error::MaintenanceOverridden);
+    }
+    if holds::are_in(&cib(here)?) {
         here.run(&format!("cibadmin --delete-all --force --xpath {}", quoted(&holds::xpath())))?;
     }
     Ok(())

@@ -1,9 +1,9 @@
 //! What a migration cannot carry over. It is refused before anything is changed.
 
 use cib_model::Document;
-use cib_model::scalar::{parse_boolean, parse_interval_ms};
+use cib_model::scalar::parse_interval_ms;
+use cib_model::settings::Settings;
 
-use super::carried::option;
 use super::hosts::Host;
 use super::migration::Migration;
 use super::{Error, forecast};
@@ -50,7 +50,7 @@ fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
     let mut found: Vec<String> = (before.failed.iter())
         .map(|id| format!("{id} has failed and is still active; recover it first"))
         .collect();
-    if option(cib, "enable-startup-probes").and_then(parse_boolean) == Some(false) {
+    if !Settings::at(cib, cluster_client::now()).options().is_true("enable-startup-probes") {
         found.push(
             "enable-startup-probes is off, so running resources would be started again".into(),
         );
@@ -60,9 +60,8 @@ fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
             "Pacemaker feeds no watchdog without sbd; run `understudy watchdog off` first".into(),
         );
     }
-    let mut timeouts = ["stonith-watchdog-timeout", "fencing-watchdog-timeout"].into_iter();
     let is_set = |text: &str| parse_interval_ms(text).ok() != Some(0);
-    if timeouts.any(|name| option(cib, name).is_some_and(is_set)) {
+    if cluster_fence_config::watchdog_option(cib).is_some_and(is_set) {
         let remotes = before.built_in.iter().filter(|(id, _)| {
             before.remote.contains(id) && cib.get_by_id(id).is_some_and(|e| e.name() == "primitive")
         });

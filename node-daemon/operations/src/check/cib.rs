@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use cib_model::scalar::parse_boolean;
+use cib_model::settings::Settings;
 use cib_model::{Document, Element, schema};
 use cluster_configuration::{NodeSettings, dialect, directories};
 
@@ -83,6 +84,19 @@ fn why_unsupported(element: Element<'_>) -> Option<String> {
         "rkt" => return Some("bundles with rkt are not run".to_owned()),
         "date_spec" if element.attribute("moon").is_some() => ("moon", "it is not evaluated"),
         "lifetime" if parent != "rsc_location" => ("lifetime", "the constraint always applies"),
+        "acl_target" => {
+            let name = element.attribute("name").or(element.xml_id())?;
+            let settings = Settings::unconditional(element.document());
+            let is_guest =
+                |pair: Element<'_>| needs_remote_key(pair) && pair.attribute("value") == Some(name);
+            let is_node = settings.agent(name).is_some_and(|agent| agent.agent == "remote")
+                || configuration(element.document()).any(is_guest);
+            return is_node.then(|| {
+                format!(
+                    "the ACL for the node {name} has no effect: its users have their own rights"
+                )
+            });
+        }
         "nvpair" => {
             let name = element.attribute("name")?;
             let is_off = element.attribute("value").and_then(parse_boolean) == Some(false);
@@ -107,22 +121,15 @@ fn why_unsupported(element: Element<'_>) -> Option<String> {
 }
 
 fn unsafe_options(cib: &Document, findings: &mut Findings) {
-    let sets = configuration(cib).filter(|element| element.name() == "cluster_property_set");
-    for pair in sets.flat_map(|set| set.children_named("nvpair")) {
-        let (Some(name), Some(value)) = (pair.attribute("name"), pair.attribute("value")) else {
+    let options = Settings::at(cib, cluster_client::now()).options();
+    for (name, consequence) in [
+        ("fencing-enabled", "a node that is lost is not fenced"),
+        ("startup-fencing", "a node that was never seen is not fenced"),
+        ("enable-startup-probes", "resources that already run are not detected"),
+    ] {
+        let Some((name, value)) = options.configured(name).filter(|_| !options.is_true(name))
+        else {
             continue;
-        };
-        let consequence = match name {
-            "stonith-enabled" | "fencing-enabled" if parse_boolean(value) == Some(false) => {
-                "a node that is lost is not fenced"
-            }
-            "startup-fencing" if parse_boolean(value) == Some(false) => {
-                "a node that was never seen is not fenced"
-            }
-            "enable-startup-probes" if parse_boolean(value) == Some(false) => {
-                "resources that already run are not detected"
-            }
-            _ => continue,
         };
         findings.warning(format!(
             "CIB: {name} is {value}: {consequence}, so a resource can run on two nodes"

@@ -59,6 +59,7 @@ pub fn fence(
         });
         result.transpose()?;
         pipeline.has_changed = true;
+        pipeline.account.iter_mut().for_each(|account| account.announce_fencing(&name));
         waited?;
         pipeline.finish(&Goal::Clean(name.clone()), &forecast)?;
         Ok(Outcome::Reached(format!("{name} was fenced")))

@@ -10,7 +10,7 @@ pub use fence::fence;
 pub use replace::replace;
 pub use set_address::{NewAddress, set_address};
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster_client::control::{Control, RingReport};
 use policy_engine::status::{Instance, NodeState};
@@ -30,7 +30,7 @@ pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<
             status.typed().instances().filter(|it| it.nodes.contains(name)).map(Instance::name),
         );
         let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);
-        let change = Change::of_node(status.cib(), &node, STANDBY, true);
+        let change = Change::of_node(status.cib(), name, STANDBY, true)?;
         pipeline.change(&change, &goal, |_| format!("{name} is in standby, and runs no resources"))
     })
 }
@@ -39,7 +39,7 @@ pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<
 pub fn online(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
         let node = pipeline.node(name)?;
-        let change = Change::of_node(pipeline.status.cib(), &node, STANDBY, false);
+        let change = Change::of_node(pipeline.status.cib(), &node.name, STANDBY, false)?;
         pipeline.change(&change, &Goal::Standby(node.name.clone(), false), |status| {
             let caveat = match status.node(name) {
                 Some(it) if it.state != NodeState::Online => ", but has not joined the cluster",
@@ -60,16 +60,11 @@ fn wait_until(
     is_reached: impl Fn() -> Result<bool, Error>,
 ) -> Result<(), Error> {
     events(Event::Waiting(goal));
-    let start = Instant::now();
-    while !is_reached()? {
-        if (options.is_cancelled)() {
-            return Err(Error::Interrupted);
-        } else if start.elapsed() >= timeout {
-            return Err(Error::TimedOut(goal.to_owned()));
-        }
-        std::thread::sleep(Duration::from_millis(250));
-    }
-    Ok(())
+    let is_reached = cluster_client::poll(timeout, || match is_reached()? {
+        false if (options.is_cancelled)() => Err(Error::Interrupted),
+        is_reached => Ok((is_reached, is_reached)),
+    })?;
+    if is_reached { Ok(()) } else { Err(Error::TimedOut(goal.to_owned())) }
 }
 
 /// The links to a node count as connected for some seconds after it has left, which would refuse a valid request.

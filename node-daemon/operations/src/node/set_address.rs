@@ -5,11 +5,14 @@
 //!
 //! Hosts that cannot reach each other make the same edit separately, which gives them the same `config_version`.
 
+use std::net::ToSocketAddrs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use cib_model::settings::Settings;
 use cluster_client::control::{self, Control};
+use cluster_client::{Cluster, now};
 use cluster_configuration::edit::{Document, Edit, Node};
 use cluster_configuration::program;
 use cluster_configuration::staged::Staged;
@@ -52,6 +55,7 @@ pub fn set_address(
         ring => ring?,
     };
     let node = ring.node(new.node)?;
+    refuse_floating(new.address, options)?;
     let plan = Plan::new(new, &ring.file, &node, events)?;
     let (name, address) = (&node.name, new.address);
     let is_connected = |report: &control::RingReport| {
@@ -92,6 +96,30 @@ pub fn set_address(
         Outcome::DryRun
     } else {
         Outcome::Reached(format!("The members have the address {address} for {name}"))
+    })
+}
+
+/// An address that a resource moves would take the node out of the ring. With only messaging running, none is known.
+fn refuse_floating(address: &str, options: &Options<'_>) -> Result<(), Error> {
+    let Ok(status) = Cluster::at(options.place.clone()).status() else { return Ok(()) };
+    let resolved = Vec::from_iter(
+        (address, 0).to_socket_addrs().into_iter().flatten().map(|socket| socket.ip()),
+    );
+    let settings = Settings::at(status.cib(), now());
+    let nodes = || status.nodes().iter().map(|node| Some(&*node.name));
+    let owner = status.resources().iter().find(|resource| {
+        let values = nodes().map(|node| settings.parameters(&resource.id, node));
+        let texts =
+            values.flat_map(|values| ["ip", "ipv6addr"].map(|name| values.get(name))).flatten();
+        !resource.agent.starts_with("stonith:")
+            && texts.filter_map(|text| text.parse().ok()).any(|own| resolved.contains(&own))
+    });
+    owner.map_or(Ok(()), |resource| {
+        Err(Error::Impossible {
+            subject: address.to_owned(),
+            wanted: "a fixed address of the node".to_owned(),
+            reason: format!("it belongs to the resource {}", resource.id),
+        })
     })
 }
 

@@ -1,3 +1,4 @@
+use cib_model::settings::EditError;
 use cluster_client::cib::CibError;
 use cluster_configuration::program;
 
@@ -77,6 +78,13 @@ pub enum Error {
 impl From<CibError> for Error {
     fn from(error: CibError) -> Error {
         Error::Client(error.into())
+    }
+}
+
+impl From<EditError> for Error {
+    fn from(error: EditError) -> Error {
+        let (subject, wanted) = ("the change".to_owned(), "in force".to_owned());
+        Error::Impossible { subject, wanted, reason: error.to_string() }
     }
 }
 

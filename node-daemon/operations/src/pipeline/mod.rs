@@ -3,6 +3,7 @@
 
 mod error;
 pub(crate) mod goal;
+pub(crate) mod probe;
 pub(crate) mod settings;
 mod wait;
 
@@ -11,10 +12,11 @@ pub use error::Error;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use cib_model::operation::{CallOptions, Operation};
 use cib_model::{Document, schema};
-use cluster_client::cib::Cib;
+use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
-use cluster_client::{Cluster, Place, Status, now, without_number};
+use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_number};
 use cluster_infrastructure::Environment;
 use policy_engine::forecast::{self, Forecast, settle};
 use policy_engine::nearest;
@@ -84,6 +86,10 @@ pub(crate) struct Pipeline<'p> {
     busy: BTreeSet<String>,
     /// The failures of affected primitives since the start.
     failures: Vec<cluster_client::Failure>,
+    /// What has happened since the announcement.
+    pub account: Option<Account>,
+    /// Whether the cluster's changes are not reported.
+    is_quiet: bool,
     /// Whether a change is in effect.
     pub has_changed: bool,
 }
@@ -110,10 +116,13 @@ pub(crate) fn run(
             affected: BTreeSet::new(),
             busy: BTreeSet::new(),
             failures: Vec::new(),
+            account: None,
+            is_quiet: false,
             has_changed: false,
         };
         pipeline.wait_for_dc()?;
-        match operation(&mut pipeline) {
+        let result = operation(&mut pipeline);
+        match pipeline.with_unannounced(result) {
             Err(error) if pipeline.has_changed => return Err(Error::InEffect(Box::new(error))),
             Err(Error::Outdated) => {}
             result => return result,
@@ -193,7 +202,7 @@ impl Pipeline<'_> {
         let caused = forecast.operations.iter().filter(|it| !is_due.contains(&it.to_string()));
         self.affects(caused.map(|it| &*it.resource));
         self.busy =
-            self.pending()?.iter().filter_map(wait::primitive_of).map(str::to_owned).collect();
+            self.pending()?.iter().filter_map(Pending::primitive).map(str::to_owned).collect();
         self.busy.extend(due.operations.iter().map(|it| without_number(&it.resource).to_owned()));
         (self.events)(Event::Forecast(forecast));
         if self.options.dry_run {
@@ -207,8 +216,36 @@ impl Pipeline<'_> {
         {
             return Err(Error::Outdated);
         }
+        let account = self.account.insert(Account::default());
+        account.announce(forecast);
+        account.observe(self.status.cib(), self.status.typed());
         self.started = Instant::now();
         Ok(true)
+    }
+
+    /// Adds what has happened besides the forecast to the result.
+    fn with_unannounced(&mut self, result: Result<Outcome, Error>) -> Result<Outcome, Error> {
+        let Some(events) = self.account.as_ref().and_then(Account::unannounced) else {
+            return result;
+        };
+        match result {
+            Ok(Outcome::Reached(state)) if events.has_cost_a_node => {
+                self.has_changed = false;
+                let reason = format!("{events}. {state}");
+                Err(Error::Failed {
+                    subject: "the result".to_owned(),
+                    wanted: "as announced".to_owned(),
+                    reason,
+                })
+            }
+            Ok(Outcome::Reached(state)) => {
+                Ok(Outcome::Reached(format!("{state}. Not announced: {events}")))
+            }
+            result => {
+                self.note(format!("not announced: {events}"));
+                result
+            }
+        }
     }
 
     pub fn time_left(&self) -> Duration {
@@ -226,6 +263,26 @@ impl Pipeline<'_> {
         Ok(())
     }
 
+    /// [`Pipeline::commit`], unless the configuration has changed since the edits were planned.
+    fn commit_planned(&mut self, edits: &[Edit]) -> Result<(), Error> {
+        const NO_SUCH_OBJECT: i32 = -6;
+        if edits.is_empty() {
+            return Ok(());
+        }
+        let [admin_epoch, epoch, _] = self.status.version().fields();
+        let path = format!("/cib[@admin_epoch={admin_epoch} and @epoch={epoch}]");
+        let guard = Edit {
+            options: CallOptions::XPATH.0,
+            ..Edit::new(Operation::Modify, &path, Document::new("cib"))
+        };
+        match self.connect()?.apply(&[&[guard], edits].concat()) {
+            Err(CibError::Refused { code: NO_SUCH_OBJECT, .. }) => return Err(Error::Outdated),
+            result => result?,
+        }
+        self.has_changed = true;
+        Ok(())
+    }
+
     /// The whole pipeline for a change of one step. `describe` words the result.
     pub fn change(
         &mut self,
@@ -233,14 +290,38 @@ impl Pipeline<'_> {
         goal: &Goal,
         describe: impl FnOnce(&status::Status) -> String,
     ) -> Result<Outcome, Error> {
-        let forecast = self.forecast(&change.preview())?;
+        let forecast = self.settle(change.applied_to(self.status.cib())?)?;
         goal.require(&forecast)?;
         if !self.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        change.commit(self)?;
-        self.finish(goal, &forecast)?;
+        self.carry_out(change, goal, &forecast)?;
         Ok(Outcome::Reached(describe(self.status.typed())))
+    }
+
+    /// Commits an announced change, and waits for its goal.
+    pub fn carry_out(
+        &mut self,
+        change: &settings::Change,
+        goal: &Goal,
+        forecast: &Forecast,
+    ) -> Result<(), Error> {
+        change.commit(self)?;
+        let result = self.finish(goal, forecast);
+        if matches!(result, Err(Error::Failed { .. } | Error::TimedOut(_)))
+            && change.is_undone_in(self.status.cib())
+        {
+            return Err(self.superseded());
+        }
+        result
+    }
+
+    pub fn superseded(&mut self) -> Error {
+        self.has_changed = false;
+        let [subject, wanted, reason] =
+            ["the request", "in effect any more", "another command has replaced it"]
+                .map(str::to_owned);
+        Error::Failed { subject, wanted, reason }
     }
 }
 

@@ -1,20 +1,18 @@
-//! Turns boolean node attributes and cluster options on and off.
+//! Changes settings through the editor, and removes the transient attribute that would override a node's.
 
-use cib_model::scalar::is_true;
-use cib_model::{Document, Element};
+use cib_model::Document;
+use cib_model::settings::{EditError, Editor, Scope};
 use cluster_client::Lifetime;
-use cluster_client::edit::Edit;
-use cluster_client::edit::attribute::{Selector, Setting, missing_entry};
-use policy_engine::status::{Node, NodeKind};
+use cluster_client::edit::{self, Edit};
 
 use super::{Error, Pipeline};
+use crate::roll;
 
-/// A change to the configuration, and to the transient attribute that would override it.
 #[derive(Default)]
 pub(crate) struct Change {
     pub edits: Vec<Edit>,
-    /// The node and the name of the attribute to delete, and the effect of that on the CIB.
-    transient: Option<(String, &'static str, Edit)>,
+    /// The node and the name of the attribute to delete.
+    transient: Option<(String, &'static str)>,
 }
 
 impl From<Vec<Edit>> for Change {
@@ -23,61 +21,68 @@ impl From<Vec<Edit>> for Change {
     }
 }
 
+/// Turns a boolean setting on or off.
+pub(crate) fn switch(
+    editor: &mut Editor,
+    scope: Scope<'_>,
+    name: &str,
+    on: bool,
+) -> Result<(), EditError> {
+    // The administrator's spelling stays.
+    let own = editor.own_value(scope, name).filter(|value| cib_model::scalar::is_true(Some(value)));
+    let value = own.unwrap_or("true").to_owned();
+    if on { editor.set(scope, name, &value) } else { editor.reset(scope, name, "false") }
+}
+
+fn has_transient(cib: &Document, node: &str, name: &str) -> bool {
+    Editor::unconditional(cib).forget_transient(node, name)
+}
+
 impl Change {
-    pub fn of_node(cib: &Document, node: &Node, name: &'static str, on: bool) -> Change {
-        let permanent = Selector::of_node(&node.id, name);
-        let entry = missing_entry(cib, &node.id).filter(|_| on && node.kind != NodeKind::Cluster);
-        let edits = entry.into_iter().chain(switch(cib, &permanent, on)).collect();
-        let status = Selector { section: "status".to_owned(), ..permanent };
-        let transient =
-            status.find(cib).first().map(|it| (node.name.clone(), name, status.unset(it)));
-        Change { edits, transient }
+    pub fn of_node(
+        cib: &Document,
+        node: &str,
+        name: &'static str,
+        on: bool,
+    ) -> Result<Change, Error> {
+        let edits = edit::settings(cib, |editor| {
+            // The record of a roll may have been discarded, or removed by a release that knows no holds.
+            if name == "standby" && matches!(roll::store::read(cib), Ok(None)) {
+                roll::store::release(editor, node);
+            }
+            switch(editor, Scope::Node(node), name, on)
+        })?;
+        Ok(Change {
+            edits,
+            transient: has_transient(cib, node, name).then(|| (node.to_owned(), name)),
+        })
     }
 
-    pub fn of_cluster(cib: &Document, name: &str, on: bool) -> Change {
-        let option = Selector {
-            section: "crm_config".to_owned(),
-            node_id: None,
-            ..Selector::of_node("", name)
-        };
-        switch(cib, &option, on).into()
+    pub fn applied_to(&self, cib: &Document) -> Result<Document, Error> {
+        let cib = edit::applied(cib, &self.edits)?;
+        let Some((node, name)) = &self.transient else { return Ok(cib) };
+        let mut editor = Editor::unconditional(&cib);
+        editor.forget_transient(node, name);
+        Ok(editor.into_cib())
     }
 
-    pub(super) fn preview(&self) -> Vec<Edit> {
-        self.edits.iter().chain(self.transient.iter().map(|(.., edit)| edit)).cloned().collect()
+    /// Whether the committed change would have an effect on this later CIB again.
+    pub(super) fn is_undone_in(&self, cib: &Document) -> bool {
+        let text =
+            |cib: &Document| cib.root().child("configuration").map(|part| part.to_xml_compact());
+        edit::applied(cib, &self.edits).map_or(true, |again| text(&again) != text(cib))
     }
 
     pub(super) fn commit(&self, pipeline: &mut Pipeline<'_>) -> Result<(), Error> {
-        pipeline.commit(&self.edits)?;
-        if let Some((node, name, _)) = &self.transient {
+        pipeline.commit_planned(&self.edits)?;
+        if let Some((node, name)) = &self.transient {
             pipeline.cluster.delete_attribute(node, name, Lifetime::Transient)?;
             pipeline.has_changed = true;
-            let id = pipeline.node(node)?.id;
-            let selector =
-                Selector { section: "status".to_owned(), ..Selector::of_node(&id, name) };
             pipeline.until(|now| {
-                Ok(selector
-                    .find(now.status.cib())
-                    .first()
-                    .map(|_| format!("the removal of {name} from {node}")))
+                let is_left = has_transient(now.status.cib(), node, name);
+                Ok(is_left.then(|| format!("the removal of {name} from {node}")))
             })?;
         }
         Ok(())
-    }
-}
-
-/// A setting under a rule, such as a maintenance window, is policy and stays.
-fn switch(cib: &Document, selector: &Selector, on: bool) -> Vec<Edit> {
-    let mut found = selector.find(cib);
-    found.retain(|it| {
-        cib.get_by_id(&it.id)
-            .and_then(Element::parent)
-            .is_none_or(|set| set.child("rule").is_none())
-    });
-    let is_on = |it: &Setting| is_true(Some(&it.value));
-    match on {
-        true if !found.is_empty() && found.iter().all(is_on) => Vec::new(),
-        true => selector.assign(&found, "true"),
-        false => found.iter().filter(|it| is_on(it)).map(|it| selector.unset(it)).collect(),
     }
 }

@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use cib_model::configuration::TimeSpan;
-use cib_model::{Document, Element};
-use cluster_client::{
-    Change, Pending, Status, edit, in_flight, now, scheduled, summary, without_number,
-};
+use cib_model::Document;
+use cib_model::settings::Settings;
+use cluster_client::{Change, Pending, Status, in_flight, now, scheduled, summary, without_number};
 use policy_engine::forecast::Forecast;
-use policy_engine::status::NodeState;
+use policy_engine::status::{Instance, NodeState};
 
-use super::goal::{Goal, final_status, is_promotable};
+use super::goal::{Goal, final_status, instances, is_promotable};
 use super::{Error, Event, Pipeline, upgraded};
 
 /// After this long without a change, the outstanding work is reported.
@@ -24,16 +22,6 @@ const ATTRIBUTE_LAG: Duration = Duration::from_secs(2);
 const SCORING_MONITORS: u32 = 5;
 /// How often one wait may make an idle DC run the scheduler.
 const PROMPTS: usize = 3;
-
-/// The key of an operation is `RESOURCE_ACTION_INTERVAL`.
-pub(super) fn primitive_of(pending: &Pending) -> Option<&str> {
-    let (Pending::Scheduled { key, .. } | Pending::InFlight { key, .. }) = pending else {
-        return None;
-    };
-    let (resource, action) = key.rsplit_once('_')?.0.rsplit_once('_')?;
-    let migrating = resource.strip_suffix("_migrate").filter(|_| matches!(action, "to" | "from"));
-    Some(without_number(migrating.unwrap_or(resource)))
-}
 
 impl Pipeline<'_> {
     /// Reports the cluster's changes for as long as `outstanding` names something to wait for.
@@ -69,9 +57,11 @@ impl Pipeline<'_> {
     }
 
     /// Returns whether a change was reported.
-    fn advance(&mut self, status: Status) -> bool {
+    pub(super) fn advance(&mut self, status: Status) -> bool {
         let mut changes = status.changes_since(&self.status);
-        changes.retain(|it| !matches!(it, Change::Configuration | Change::Attribute { .. }));
+        changes.retain(|change| {
+            !self.is_quiet && !matches!(change, Change::Configuration | Change::Attribute { .. })
+        });
         for change in &changes {
             (self.events)(Event::Observed(change));
             if let Change::Failure(failure) = change
@@ -82,12 +72,15 @@ impl Pipeline<'_> {
                 self.failures.push(failure.clone());
             }
         }
+        if let Some(account) = &mut self.account {
+            account.observe(status.cib(), status.typed());
+        }
         self.status = status;
         !changes.is_empty()
     }
 
     /// Until the DC has joined, the status is incomplete.
-    fn election(&self) -> Option<String> {
+    pub(super) fn election(&self) -> Option<String> {
         let status = self.status.typed();
         let dc = status.dc().and_then(|dc| status.node(dc));
         let has_joined =
@@ -108,16 +101,13 @@ impl Pipeline<'_> {
 
     /// How long agents may take to set the attributes on which the affected resources depend.
     pub fn attribute_delay(&self) -> Duration {
-        let cib = self.status.cib();
+        let settings = Settings::at(self.status.cib(), now());
         let scoring = self.status.typed().instances().filter(|it| {
             self.failures.is_empty() && is_promotable(it) && self.affected.contains(&it.primitive)
         });
-        let definitions = scoring.filter_map(|it| edit::resource::find(cib, &it.primitive));
-        let intervals = definitions
-            .flat_map(|it| [Some(it), it.attribute("template").and_then(|id| cib.get_by_id(id))])
-            .flatten()
-            .flat_map(Element::descendants)
-            .filter_map(|it| TimeSpan::from(it.attribute("interval")?).duration());
+        let intervals = scoring
+            .flat_map(|instance| settings.operations(&instance.primitive))
+            .map(|(_, interval)| interval);
         ATTRIBUTE_LAG + intervals.max().unwrap_or_default() * SCORING_MONITORS
     }
 
@@ -131,7 +121,7 @@ impl Pipeline<'_> {
                 return Ok(Some(election));
             }
             let all = now.pending()?;
-            let primitives = || all.iter().filter_map(primitive_of);
+            let primitives = || all.iter().filter_map(Pending::primitive);
             let is_active = primitives().any(|id| now.affected.contains(id));
             let Some(unmet) = goal.unmet(now.status.typed()) else {
                 is_reached = !is_active;
@@ -172,9 +162,17 @@ impl Pipeline<'_> {
 
     /// As [`Pipeline::reach`], and the affected resources must run as predicted, though on any node.
     pub fn finish(&mut self, goal: &Goal, forecast: &Forecast) -> Result<(), Error> {
-        self.reach(&Goal::All(vec![
-            goal.clone(),
-            Goal::as_in(&final_status(forecast), &self.affected),
-        ]))
+        let predicted = final_status(forecast);
+        // A fence device fails with the host that it belongs to, and need not run in order to fence.
+        let (devices, services): (Vec<String>, _) = self
+            .affected
+            .iter()
+            .cloned()
+            .partition(|id| instances(&predicted, id).any(Instance::is_fence_device));
+        self.reach(&Goal::All(vec![goal.clone(), Goal::as_in(&predicted, &services)]))?;
+        if let Some(unmet) = Goal::as_in(&predicted, &devices).unmet(self.status.typed()) {
+            self.note(format!("the fence device {} is not {}", unmet.subject, unmet.wanted));
+        }
+        Ok(())
     }
 }

@@ -11,6 +11,7 @@ pub use restart::restart;
 use std::collections::BTreeSet;
 
 use cib_model::Element;
+use cib_model::settings::{EditError, Scope};
 use cluster_client::edit::{self, location};
 use cluster_client::{Cleanup, without_number};
 use policy_engine::status::{Instance, InstanceKind, Resource, Role, Status};
@@ -26,11 +27,21 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         let resource = subject(pipeline, name)?;
         let cib = pipeline.status.cib();
         let mut edits = temporary::replace(cib, name, &[]);
-        if resource
-            .instances()
-            .any(|it| matches!(it.target_role, Some(Role::Stopped | Role::Unpromoted)))
+        let part_of = |whole: &str| Error::Impossible {
+            subject: name.to_owned(),
+            wanted: "running".to_owned(),
+            reason: format!("it is part of {whole}, which is stopped; start that"),
+        };
+        let is_limited = |role| matches!(role, Some(Role::Stopped | Role::Unpromoted));
+        if is_limited(resource.target_role)
+            || resource.instances().any(|part| is_limited(part.target_role))
         {
-            edits.extend(edit::resource::set_meta(cib, name, TARGET_ROLE, "Started")?);
+            match edit::settings(cib, |editor| {
+                editor.reset(Scope::Resource(name), TARGET_ROLE, "Started")
+            }) {
+                Err(EditError::Inherited { from, .. }) => return Err(part_of(&from)),
+                enabling => edits.extend(enabling?),
+            }
         }
         let forecast = pipeline.forecast(&edits)?;
         let after = final_status(&forecast);
@@ -38,12 +49,7 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         let mut outer = outer.filter_map(|it| after.resource(it.xml_id()?));
         if let Some(whole) = outer.find(|it| it.id != name && it.target_role == Some(Role::Stopped))
         {
-            let reason = format!("it is part of {}, which is stopped; start that", whole.id);
-            return Err(Error::Impossible {
-                subject: name.to_owned(),
-                wanted: "running".to_owned(),
-                reason,
-            });
+            return Err(part_of(&whole.id));
         }
         // Each replica of a bundle has a container of its own, and one replica is enough.
         let parts =
@@ -59,8 +65,7 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        pipeline.commit(&edits)?;
-        pipeline.finish(&Goal::All(goals), &forecast)?;
+        pipeline.carry_out(&edits.into(), &Goal::All(goals), &forecast)?;
         Ok(Outcome::Reached(describe(pipeline.status.typed(), name)))
     })
 }
@@ -68,10 +73,10 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
 /// Disables a resource, and waits until it has stopped.
 pub fn stop(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        let edits = match subject(pipeline, name)?.instances().all(Instance::is_disabled) {
-            true => Vec::new(),
-            false => edit::resource::set_meta(pipeline.status.cib(), name, TARGET_ROLE, "Stopped")?,
-        };
+        subject(pipeline, name)?;
+        let edits = edit::settings(pipeline.status.cib(), |editor| {
+            editor.set(Scope::Resource(name), TARGET_ROLE, "Stopped")
+        })?;
         pipeline
             .change(&edits.into(), &Goal::Stopped(name.to_owned()), |status| describe(status, name))
     })

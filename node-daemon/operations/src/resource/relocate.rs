@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use cib_model::Element;
+use cib_model::settings::Settings;
 use cluster_client::edit::{self, Edit, location};
 use cluster_client::{Constraint, without_number};
 use policy_engine::forecast::{ChangeKind, Event, Forecast};
@@ -44,12 +45,18 @@ pub fn relocate(
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        let departure = temporary::scope(pipeline, id, None, end, |pipeline| {
+        let earlier = moves(pipeline, id);
+        let departure = temporary::scope(pipeline, id, &constraints, end, |pipeline| {
             if from != to {
                 pipeline.commit(&push)?;
                 pipeline.reach(&goal)?;
             }
             let departure = if pin { None } else { plan.wait_for_scores(pipeline)? };
+            if from != to && !constraints[0].is_in(pipeline.status.cib())
+                || moves(pipeline, id) != earlier
+            {
+                return Err(pipeline.superseded());
+            }
             pipeline.commit(&plan.release(pipeline, pin || departure.is_some()))?;
             Ok(departure)
         })?;
@@ -61,6 +68,13 @@ pub fn relocate(
         let pinned = if pin { "; it is pinned there until `resource clear`" } else { "" };
         Ok(Outcome::Reached(describe(pipeline.status.typed(), id) + pinned))
     })
+}
+
+/// The administrators' moves of a resource, as XML.
+fn moves(pipeline: &Pipeline<'_>, id: &str) -> Vec<String> {
+    let cib = pipeline.status.cib();
+    let all = location::affecting(cib, id, None).into_iter().filter(|found| !found.is_ban);
+    all.filter_map(|found| Some(cib.get_by_id(found.id)?.to_xml_compact())).collect()
 }
 
 struct Move {
@@ -193,19 +207,12 @@ pub(super) fn running_on(resource: &Resource, node: &str) -> Goal {
 /// which the role would otherwise seem to return.
 pub(crate) fn swapped_scores(forecast: &Forecast) -> Vec<Event> {
     let of_kind = |kind| forecast.changes.iter().filter(move |it| it.kind == kind);
-    let status = final_status(forecast);
+    let (status, settings) =
+        (final_status(forecast), Settings::at(forecast.cib(), cluster_client::now()));
     let swaps = of_kind(ChangeKind::Promote).filter_map(|promotion| {
         let old = of_kind(ChangeKind::Demote).find(|it| it.resource == promotion.resource)?;
         let name = format!("master-{}", without_number(&promotion.resource));
-        let on = |node: &str| {
-            let entries =
-                forecast.cib().elements().filter(|it| it.attribute("uname") == Some(node));
-            // A transient value comes later in the CIB than a permanent one, and overrides it.
-            let pairs = entries
-                .flat_map(Element::descendants)
-                .filter(|it| it.attribute("name") == Some(&name));
-            Some((node.to_owned(), pairs.last()?.attribute("value")?.to_owned()))
-        };
+        let on = |node: &str| Some((node.to_owned(), settings.node(node).get(&name)?.to_owned()));
         // The agent in a bundle may set the score on the host.
         let score = |node: &str| on(node).or_else(|| on(status.node(node)?.host.as_ref()?));
         let (old, new) = (score(old.from.as_ref()?)?, score(promotion.to.as_ref()?)?);

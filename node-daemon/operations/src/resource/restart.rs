@@ -43,6 +43,7 @@ pub fn restart(
         {
             return Err(Error::NotRunning { resource: id, node });
         }
+        let mut own = vec![ban.clone()];
         let ban = [&lift[..], &[ban.creation()]].concat();
         let stopped = pipeline.forecast(&ban)?;
         down.require(&stopped)?;
@@ -53,7 +54,6 @@ pub fn restart(
         let lifted = [vec![pipeline.configuration(&lift)?], swapped_scores(&stopped)].concat();
         let mut started = stopped.then(&lifted)?;
         // A stopped resource has no stickiness, so it needs a constraint to return to its node.
-        let mut homing = None;
         if let [home] = homes[..]
             && !is_spread
             && places(&final_status(&started), &id, false) != [home]
@@ -63,7 +63,8 @@ pub fn restart(
                 stopped.then(&[pipeline.configuration(&temporary::replace(cib, &id, &prefer))?])?;
             let released = returned.then(&lifted)?;
             if running_on(&resource, home).require(&released).is_ok() {
-                (started, homing) = (returned.followed_by(released), Some(prefer));
+                started = returned.followed_by(released);
+                own.extend(prefer);
             }
         }
         up.require(&started)?;
@@ -74,11 +75,13 @@ pub fn restart(
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
-        temporary::scope(pipeline, &id, only.as_deref(), end, |pipeline| {
+        temporary::scope(pipeline, &id, &own, end, |pipeline| {
             pipeline.commit(&ban)?;
             pipeline.reach(&down)?;
-            let Some(prefer) = homing else { return Ok(()) };
-            pipeline.commit(&temporary::replace(pipeline.status.cib(), &id, &prefer))?;
+            let mut edits = temporary::own_removal(pipeline.status.cib(), &own);
+            let (Some(homing), false) = (own.get(1), edits.is_empty()) else { return Ok(()) };
+            edits.push(homing.creation());
+            pipeline.commit(&edits)?;
             pipeline.reach(&up)
         })?;
         pipeline.finish(&up, &forecast)?;

@@ -1,4 +1,6 @@
 //! The constraints that last for one restart or move. They expire by themselves if the process dies.
+//!
+//! A new command replaces those of an earlier one, which may have been killed. At its end, a command removes only its own.
 
 use std::time::{Duration, SystemTime};
 
@@ -29,16 +31,27 @@ pub(super) fn removal(cib: &Document, resource: &str, only: Option<&str>) -> Vec
     ids.filter(|id| only.is_none_or(|only| only == *id)).map(location::deletion_by_id).collect()
 }
 
-/// Runs `work`, and then commits the [`removal`], whatever the result.
+/// The edits that remove those of a command's constraints that no later command has replaced.
+pub(super) fn own_removal(cib: &Document, own: &[Constraint]) -> Vec<Edit> {
+    let left = own.iter().filter(|constraint| constraint.is_in(cib));
+    left.map(|constraint| location::deletion_by_id(&constraint.id())).collect()
+}
+
+/// Runs `work`, and then commits the [`own_removal`], whatever the result.
 pub(super) fn scope<T>(
     pipeline: &mut Pipeline<'_>,
     resource: &str,
-    only: Option<&str>,
+    own: &[Constraint],
     end: SystemTime,
     work: impl FnOnce(&mut Pipeline<'_>) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let result = work(pipeline);
-    let mut remove = || pipeline.commit(&removal(pipeline.cluster.status()?.cib(), resource, only));
+    let result = match work(pipeline) {
+        Err(Error::Failed { .. }) if own_removal(pipeline.status.cib(), own).is_empty() => {
+            Err(pipeline.superseded())
+        }
+        result => result,
+    };
+    let mut remove = || pipeline.commit(&own_removal(pipeline.cluster.status()?.cib(), own));
     let removed = (1..REMOVAL_ATTEMPTS).fold(remove(), |removed, _| {
         removed.or_else(|_| {
             std::thread::sleep(Duration::from_secs(1));

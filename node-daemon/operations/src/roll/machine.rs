@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_client::{in_flight, scheduled, summary};
 
-use super::plan::{Planner, is_on};
+use super::plan::Planner;
 use super::record::{Baseline, Options, Phase, Record, Standby, State, Step};
 use super::view::{self, Job, Kind, Report, View};
 use super::{Error, Refusal};
@@ -177,9 +177,9 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
 }
 
 fn begin(step: &mut Step, planner: &Planner<'_>, view: &View) {
-    let previous = view::standby(&view.cib, &step.node).map(|setting| setting.value);
+    let previous = view::standby(&view.cib, &step.node);
     step.phase = Phase::Draining;
-    step.standby = (!previous.as_deref().is_some_and(is_on)).then_some(Standby { previous });
+    step.standby = Some(Standby { previous });
     step.baseline = Baseline {
         instances: planner.instances(&planner.settled.before),
         failures: view.report(&step.node).map(Report::failures).unwrap_or_default(),

@@ -13,7 +13,7 @@ mod machine;
 pub(crate) mod plan;
 mod progress;
 mod record;
-mod store;
+pub(crate) mod store;
 #[cfg(test)]
 mod tests;
 mod view;

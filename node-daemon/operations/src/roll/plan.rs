@@ -144,7 +144,7 @@ impl<'v> Planner<'v> {
             }
         }
         // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
-        let stays = super::view::standby(&self.view.cib, node).is_some_and(|it| is_on(&it.value));
+        let stays = super::view::standby(&self.view.cib, node).is_some_and(|value| is_on(&value));
         let back = then(&drained, &[&standby(stays), &swapped_scores(&drained)[..]].concat())?;
         let (on_drain, on_return) = (drained.changes, back.changes.clone());
         Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))

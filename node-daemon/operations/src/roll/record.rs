@@ -67,7 +67,7 @@ pub struct Step {
     pub attempt: u32,
     /// The administrator has accepted the node as the command left it.
     pub accepted: bool,
-    /// Set while the node is in a standby that the roll has made.
+    /// Set while the roll holds the node in standby.
     pub standby: Option<Standby>,
     pub baseline: Baseline,
 }

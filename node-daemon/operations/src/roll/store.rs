@@ -1,17 +1,18 @@
 //! The record of the unfinished roll, in a set of cluster options of its own.
 
+use cib_model::Document;
 use cib_model::operation::Operation;
-use cib_model::{Document, Element};
+use cib_model::settings::hold::Holder;
+use cib_model::settings::{EditError, Editor, Scope, Settings};
 use cluster_client::Place;
 use cluster_client::cib::{Cib, CibError};
-use cluster_client::edit::Edit;
-use cluster_client::edit::attribute::Selector;
+use cluster_client::edit::{self, Edit};
 use cluster_client::fencer::element;
 use cluster_health::ROLL_SUMMARY;
 
 use super::Error;
 use super::plan::is_on;
-use super::record::{Record, Step};
+use super::record::{Record, State, Step};
 use super::view::{self, STANDBY};
 
 /// The id of the set, and the name of the option that has the record.
@@ -33,12 +34,8 @@ fn connect() -> Result<Cib, CibError> {
 }
 
 pub fn read(cib: &Document) -> Result<Option<Record>, Error> {
-    let options = cib.root().child("configuration").and_then(|all| all.child(SECTION));
-    let mut pairs = options.into_iter().flat_map(Element::descendants);
-    let Some(pair) = pairs.find(|pair| pair.attribute("name") == Some(NAME)) else {
-        return Ok(None);
-    };
-    serde_json::from_str(pair.attribute("value").unwrap_or_default()).map_err(Error::InvalidRecord)
+    let Some(record) = Settings::unconditional(cib).options().get(NAME) else { return Ok(None) };
+    serde_json::from_str(record).map_err(Error::InvalidRecord)
 }
 
 pub fn load() -> Result<Option<Record>, Error> {
@@ -86,7 +83,16 @@ fn replace(
     // This changes nothing, but fails the transaction unless the revision is there.
     let mut edits = vec![Edit::new(Operation::Modify, SECTION, pair_of(old))];
     edits.extend(change);
-    edits.extend(old.steps.iter().zip(&new.steps).flat_map(|(old, new)| standby(&cib, old, new)));
+    let is_over = matches!(new.state, State::Finished | State::Aborted);
+    let standby = edit::settings(&cib, |editor| {
+        let mut steps = old
+            .steps
+            .iter()
+            .zip(&new.steps)
+            .filter(|(step, _)| view::entry(&cib, &step.node).is_some());
+        steps.try_for_each(|(old, new)| standby(editor, old, new, is_over))
+    });
+    edits.extend(standby.map_err(std::io::Error::other)?);
     Ok(connection.apply(&edits)?)
 }
 
@@ -108,15 +114,49 @@ fn set(record: &Record) -> Document {
     set
 }
 
-fn standby(cib: &Document, old: &Step, new: &Step) -> Vec<Edit> {
-    let Some(id) = view::entry(cib, &old.node).and_then(Element::xml_id) else { return Vec::new() };
-    let (selector, found) = (Selector::of_node(id, STANDBY), view::standby(cib, &old.node));
-    match (&old.standby, &new.standby, found) {
-        (None, Some(_), found) => selector.assign(found.as_slice(), "on"),
-        (Some(held), None, Some(found)) if is_on(&found.value) => match &held.previous {
-            Some(value) => selector.assign(&[found], value),
-            None => vec![selector.unset(&found)],
-        },
-        _ => Vec::new(),
+/// Removes the roll's hold from a node, and returns whether it had one.
+pub fn release(editor: &mut Editor, node: &str) -> bool {
+    editor.release(Holder::Roll, |set| {
+        let name = set.parent().and_then(|entry| entry.attribute("uname"));
+        name.is_some_and(|name| name.eq_ignore_ascii_case(node))
+    })
+}
+
+/// A driver of release 0.3.0 may take the step before or after this one. It sets and undoes the node's first pair, so the
+/// hold must not follow a pair with `off`.
+pub(super) fn standby(
+    editor: &mut Editor,
+    old: &Step,
+    new: &Step,
+    is_over: bool,
+) -> Result<(), EditError> {
+    let node = Scope::Node(&old.node);
+    // It fails only if a rule decides the standby now. That must not keep the roll from ending.
+    let restore = |editor: &mut Editor, value| drop(editor.set(node, STANDBY, value));
+    match (&old.standby, &new.standby) {
+        (None, Some(_)) => {
+            release(editor, &old.node);
+            if !editor.own_value(node, STANDBY).is_some_and(is_on) {
+                editor.unset(node, STANDBY)?;
+            }
+            editor.hold((Holder::Roll, ""), node, (STANDBY, "on"), None)?;
+        }
+        (Some(held), None) => {
+            if !release(editor, &old.node) && !held.previous.as_deref().is_some_and(is_on) {
+                editor.unset(node, STANDBY)?;
+            }
+            if let Some(off) = held.previous.as_deref().filter(|value| !is_on(value))
+                && editor.own_value(node, STANDBY).is_none()
+            {
+                restore(editor, off);
+            }
+        }
+        (_, left) if is_over => {
+            release(editor, &old.node);
+            // A standby that outlasts the roll becomes the administrator's.
+            left.iter().for_each(|_| restore(editor, "on"));
+        }
+        _ => {}
     }
+    Ok(())
 }

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document};
 use cluster_health::{FenceOperation, FenceState, Membership, QuorumDevice, Voter};
 use policy_engine::forecast::{Assumptions, Event, settle};
 
 use super::machine::{self, Action, Machine};
 use super::plan::Planner;
-use super::record::{Options, Phase, Record, Standby, State};
+use super::record::{Options, Phase, Record, State};
 use super::view::{Concern, Job, Kind, Report, View};
 
 const WEB: &str = r#"<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"/>"#;
@@ -347,16 +348,22 @@ fn quorum_is_checked_again_before_the_command_starts() {
 
 #[test]
 fn only_a_standby_that_the_roll_has_set_is_its_own() {
-    for (value, own) in [("on", None), ("off", Some(Standby { previous: Some("off".into()) }))] {
+    let node = Scope::Node("b");
+    for (before, meanwhile) in
+        [(None, None), (Some("on"), None), (Some("off"), None), (Some("off"), Some("true"))]
+    {
         let mut roll = Rolling::new();
         roll.record.steps.remove(0);
-        let set = format!(
-            r#"<instance_attributes id="i"><nvpair id="v" name="standby" value="{value}"/></instance_attributes>"#
-        );
-        let entry = super::view::entry(&roll.view.cib, "b").unwrap().id();
-        roll.view.cib.copy_subtree(entry, Document::parse(&set).unwrap().root());
+        let mut editor = Editor::unconditional(&roll.view.cib);
+        before.inspect(|value| editor.set(node, "standby", value).unwrap());
+        roll.view.cib = editor.clone().into_cib();
         let Action::Save(next) = roll.next() else { panic!("the first step is not taken") };
-        assert_eq!(next.steps[0].standby, own);
+        let (free, held) = (&roll.record.steps[0], &next.steps[0]);
+        super::store::standby(&mut editor, free, held, false).unwrap();
+        assert!(editor.reset(node, "standby", "off").is_err());
+        meanwhile.inspect(|value| editor.set(node, "standby", value).unwrap());
+        super::store::standby(&mut editor, held, free, false).unwrap();
+        assert_eq!(editor.settings().node("b").get("standby"), meanwhile.or(before));
     }
 }
 

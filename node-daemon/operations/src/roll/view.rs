@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document, Element};
-use cluster_client::edit::attribute::Setting;
 use cluster_health::{FenceOperation, Membership};
 use serde::{Deserialize, Serialize};
 
@@ -119,11 +119,7 @@ pub fn entry<'c>(cib: &'c Document, node: &str) -> Option<Element<'c>> {
     nodes.find(|entry| entry.attribute("uname").is_some_and(|name| name.eq_ignore_ascii_case(node)))
 }
 
-/// A node's permanent `standby` attribute, unless it is under a rule.
-pub fn standby(cib: &Document, node: &str) -> Option<Setting> {
-    let sets = entry(cib, node)?.children_named("instance_attributes");
-    let mut pairs = sets.filter(|set| set.child("rule").is_none()).flat_map(Element::children);
-    let pair = pairs.find(|pair| pair.attribute("name") == Some(STANDBY))?;
-    let value = pair.attribute("value").unwrap_or_default().to_owned();
-    Some(Setting { id: pair.xml_id()?.to_owned(), name: STANDBY.to_owned(), value })
+/// The administrator's permanent `standby` attribute of a node.
+pub fn standby(cib: &Document, node: &str) -> Option<String> {
+    Editor::unconditional(cib).own_value(Scope::Node(node), STANDBY).map(str::to_owned)
 }

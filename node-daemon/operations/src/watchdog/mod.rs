@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use cib_model::configuration::watchdog::{ID, MAX_TIMEOUT, Setting};
 use cib_model::operation::Operation;
+use cib_model::settings::{Scope, Settings};
 use cib_model::{Document, Element};
 use cluster_client::control::Control;
-use cluster_client::edit::Edit;
-use cluster_client::edit::attribute::Selector;
+use cluster_client::edit::{self, Edit};
 use cluster_configuration::program;
 use cluster_fence_config::{remotes_with_watchdog, watchdog_option};
 use fencing::watchdog::{FeedingPlan, WatchdogOption, least_wait};
@@ -66,8 +66,7 @@ pub fn on(
 
         note_costs(pipeline, &setting);
         let mut preview = write(pipeline.status.cib(), &setting, Some(wait));
-        let flag = option("have-watchdog");
-        preview.extend(flag.assign(&flag.find(pipeline.status.cib()), "true"));
+        preview.extend(dc_flag(pipeline, "true")?);
         if !pipeline.announce(&pipeline.forecast(&preview)?)? {
             return Ok(Outcome::DryRun);
         }
@@ -76,7 +75,8 @@ pub fn on(
         pipeline.commit(&write(pipeline.status.cib(), &setting, Some(wait)))?;
         // Until the DC has set the flag, `apply` would find no means of fencing.
         pipeline.until(|now| {
-            let is_set = flag.find(now.status.cib()).iter().any(|found| found.value == "true");
+            let is_set =
+                Settings::unconditional(now.status.cib()).options().is_true("have-watchdog");
             Ok((!is_set).then(|| "the DC".to_owned()))
         })?;
         Ok(Outcome::Reached(format!(
@@ -93,9 +93,9 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         let (nodes, _) = nodes(pipeline, state, "off")?;
         let is_armed = Setting::read(pipeline.status.cib()).is_some();
         let unset = unset_wait(pipeline.status.cib(), "");
-        let (mut preview, flag) = (unset.clone(), option("have-watchdog"));
+        let mut preview = unset.clone();
         if is_armed {
-            preview.extend(flag.assign(&flag.find(pipeline.status.cib()), "false"));
+            preview.extend(dc_flag(pipeline, "false")?);
         }
         let has_device = pipeline.status.resources().iter().any(|resource| {
             resource.agent.strip_prefix("stonith:").is_some_and(|agent| agent != "fence_watchdog")
@@ -287,19 +287,25 @@ fn await_nodes(
     })
 }
 
-fn option(name: &str) -> Selector {
-    Selector { section: "crm_config".to_owned(), node_id: None, ..Selector::of_node("", name) }
+/// The change of `have-watchdog` that the DC will make.
+fn dc_flag(pipeline: &Pipeline<'_>, value: &str) -> Result<Vec<Edit>, Error> {
+    Ok(edit::settings(pipeline.status.cib(), |editor| {
+        editor.set(Scope::Cluster, "have-watchdog", value)
+    })?)
 }
 
-/// Removes the timeout for watchdog fencing from all sets but the one with the id `kept`.
+/// Removes the timeout for watchdog fencing from all sets but the one with the id `kept`. That includes sets with rules,
+/// which do not apply to this option.
 fn unset_wait(cib: &Document, kept: &str) -> Vec<Edit> {
-    let set_of = |id: &str| cib.get_by_id(id)?.parent()?.xml_id();
-    let mut edits = Vec::new();
-    for selector in ["fencing-watchdog-timeout", "stonith-watchdog-timeout"].map(option) {
-        let others = selector.find(cib).into_iter().filter(|found| set_of(&found.id) != Some(kept));
-        edits.extend(others.map(|found| selector.unset(&found)));
-    }
-    edits
+    let others = cib.root().descendants().filter(|pair| {
+        matches!(
+            pair.attribute("name"),
+            Some("fencing-watchdog-timeout" | "stonith-watchdog-timeout")
+        ) && pair.parent().and_then(Element::xml_id) != Some(kept)
+    });
+    others
+        .map(|pair| Edit::new(Operation::Delete, "crm_config", Document::from_subtree(pair)))
+        .collect()
 }
 
 fn write(cib: &Document, setting: &Setting, wait: Option<Duration>) -> Vec<Edit> {

@@ -185,7 +185,7 @@ function pairs(survey, changes) {
   const total = survey.total - survey.nodes.length;
   if (survey.nodes.length < 2) return null;
   if (!total)
-    return card("pairs", "If two nodes fail", "There are too many pairs for the web UI. Run understudy survey.");
+    return card("pairs", "If two nodes fail", "There are too many pairs for the web UI. Run the survey command.");
   const own = survey.failures.filter((failure) => failure.nodes.length === 2);
   const [shown, more] = folded(
     "pairs",
@@ -245,7 +245,7 @@ function progress(survey) {
   const text = [
     running && `Calculating: ${done}.`,
     !current && "The cluster has changed since this survey began.",
-    !running && failures.length < total && `Stopped at its time limit after ${done}. Run understudy survey for all.`,
+    !running && failures.length < total && `Stopped at its time limit after ${done}. Run the survey command for all.`,
   ];
   return (
     text.some(Boolean) &&

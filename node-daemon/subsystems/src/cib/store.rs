@@ -267,8 +267,8 @@ impl<D: Directory> CibFiles<D> {
 
     /// Puts the new CIB in the place of the present one.
     fn replace(&mut self, new: &Document) -> io::Result<()> {
-        // Of versions that differ only in agents' state, the first and the last stay. Otherwise an agent that writes
-        // every few seconds would displace all earlier configurations.
+        // Of versions that differ only in run-time state, the first and the last stay. Otherwise agents and routine
+        // commands would displace all earlier configurations.
         let mut repeats = self.repeats.take();
         if let Err(error) = self.back_up(repeats.as_ref().is_some_and(|(_, count)| *count >= 2)) {
             repeats = None;

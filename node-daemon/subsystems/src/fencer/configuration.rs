@@ -28,7 +28,7 @@ pub fn read(
     Reading { configuration: read.configuration, recheck_by: read.recheck_by }
 }
 
-/// The configured watchdog fencing timeout: the first value of the cluster option, ignoring rules.
+/// The configured watchdog fencing timeout. Rules do not apply to it.
 pub fn watchdog_option(document: &Document) -> Option<&str> {
     cluster_fence_config::watchdog_option(document)
 }

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use cluster_incident::event::{Event, agent_text};
 use cluster_mailbox::{FenceVerb, FencingTask, Outputs};
 use fencing::agent::Action;
+use fencing::delay::Delay;
 use fencing::executor::{AgentReport, RunId};
 use fencing::fencer::{Notification, Output};
+use fencing::name::NodeName;
 use fencing::outcome::{ExecutionStatus, Outcome};
 
 pub(super) fn requested(client: &str, task: &FencingTask, out: &mut Outputs) {
@@ -49,7 +51,6 @@ impl Recorder {
                     reason: failure(&result.outcome, ""),
                 }]
             }
-            Output::Log(line) => Vec::from_iter(delay(&line.text)),
             _ => Vec::new(),
         }
     }
@@ -79,26 +80,18 @@ fn failure(outcome: &Outcome, stderr: &str) -> Option<String> {
     })
 }
 
-/// The fencer reports its waits only in log lines, whose wording is fixed because it is Pacemaker's.
-fn delay(line: &str) -> Option<Event> {
-    let watchdog = || "waiting for its watchdog (stonith-watchdog-timeout)".to_owned();
-    let (target, reason) = match line.split(' ').collect::<Vec<_>>()[..] {
-        ["Delaying", _, _, "targeting", target, "using", device, "for", time, ..] => {
-            let options = "pcmk_delay_base, pcmk_delay_max, priority-fencing-delay or understudy-fence-race-delay";
-            (target, format!("device {device} waits {time} as configured ({options})"))
+pub(super) fn delayed((target, delay): (NodeName, Delay)) -> Event {
+    let reason = match delay {
+        Delay::Configured(device, time) => format!(
+            "device {device} waits {time} as configured (pcmk_delay_base, pcmk_delay_max, priority-fencing-delay or \
+             understudy-fence-race-delay)"
+        ),
+        Delay::WatchdogExpired => {
+            "it counted as fenced once its watchdog must have reset it".to_owned()
         }
-        ["Waiting", _, "for", target, "to", "self-fence", ..] => (target, watchdog()),
-        ["Requesting", _, _, _, _, _, _, target, "using", "watchdog", ..] => (target, watchdog()),
-        ["Self-fencing", _, "by", target, ..] => {
-            (target, "it counted as fenced once its watchdog must have reset it".to_owned())
-        }
-        // The second of two times is the watchdog's.
-        ["Requesting", _, _, _, _, _, _, target, "|", .., first, _] if first.ends_with("s,") => {
-            (target, watchdog())
-        }
-        _ => return None,
+        _ => "waiting for its watchdog (stonith-watchdog-timeout)".to_owned(),
     };
-    Some(Event::FenceDelayed { target: target.to_owned(), reason })
+    Event::FenceDelayed { target: target.as_str().to_owned(), reason }
 }
 
 #[cfg(test)]

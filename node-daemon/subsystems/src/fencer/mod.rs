@@ -199,7 +199,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         });
         self.rules_change = wait.and_then(|wait| now.elapsed.checked_add(wait));
         if !self.is_configured {
-            self.peers.note_maintenance(document, &read.configuration);
+            self.peers.note_maintenance(
+                &cib_model::settings::Settings::at(document, date),
+                &read.configuration,
+            );
         }
         self.fencer.handle(now.into(), Input::Configure(read.configuration));
         self.is_configured = true;
@@ -365,7 +368,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         loop {
             while let Some(output) = self.fencer.poll_output() {
-                let events = self.recorder.output(&output);
+                let delays = self.fencer.take_delays().into_iter().map(events::delayed);
+                let events = delays.chain(self.recorder.output(&output));
                 self.carry_out(now, output, out);
                 for event in events {
                     out.record(event);

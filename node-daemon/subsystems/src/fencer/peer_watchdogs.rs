@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::scalar::is_true;
-use cib_model::{Document, Element};
+use cib_model::settings::Settings;
 use cluster_mailbox::internal::WatchdogState;
 use cluster_mailbox::{NodeId, Now};
 use cluster_tenure::State;
@@ -34,14 +33,11 @@ impl PeerWatchdogs {
         self.inferred.insert(node, WatchdogState::Unused);
     }
 
-    pub fn note_maintenance(&mut self, cib: &Document, configuration: &Configuration) {
-        let mut options = cib.root().child("crm_config").into_iter().flat_map(Element::descendants);
-        let is_for_all = options.any(|pair| {
-            pair.attribute("name") == Some("maintenance-mode") && is_true(pair.attribute("value"))
+    pub fn note_maintenance(&mut self, settings: &Settings<'_>, configuration: &Configuration) {
+        let is_for_all = settings.options().is_true("maintenance-mode");
+        let nodes = configuration.node_ids.iter().filter(|(_, name)| {
+            is_for_all || settings.permanent(name.as_str()).is_true("maintenance")
         });
-        let own = |name| Some(configuration.attributes.get(name)?.get("maintenance")?.as_str());
-        let nodes =
-            configuration.node_ids.iter().filter(|(_, name)| is_for_all || is_true(own(*name)));
         self.in_maintenance = nodes.filter_map(|(id, _)| NodeId::new(*id)).collect();
     }
 

@@ -12,6 +12,7 @@ pub use policy_engine::transition::read as graph;
 use std::time::Duration;
 
 use cib_model::DateTime;
+use cib_model::settings::Settings;
 use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     Body, Ending, Envelope, Now, Outputs, Room, ScheduleAnswer, ScheduleRequest, SharedTransition,
@@ -68,7 +69,7 @@ impl Scheduler {
         let (transition, series) =
             schedule(cib, date, self.transitions, &mut self.decisions, warnings);
         let input = kept.zip(self.inputs.as_mut()).and_then(|(cib, inputs)| {
-            let limit = series_limit(&cib, series);
+            let limit = series_limit(&Settings::at(&cib, date), series);
             let idle = transition.as_ref().is_ok_and(|transition| transition.synapses().is_empty());
             inputs.keep(Input { cib, epoch: now.epoch(), series, limit, idle })
         });
@@ -78,17 +79,9 @@ impl Scheduler {
 }
 
 /// How many inputs of a series are kept, as the cluster options say.
-fn series_limit(cib: &cib_model::Document, series: Series) -> i64 {
-    let name = format!("{}-series-max", series.name());
-    let options = cib.root().child("configuration").and_then(|c| c.child("crm_config"));
-    let mut pairs = options.into_iter().flat_map(|options| options.descendants());
-    let pair = pairs.find(|pair| pair.attribute("name") == Some(&*name));
-    let default = match series {
-        Series::Input => 4000,
-        Series::Warning => 5000,
-        Series::Error => -1,
-    };
-    pair.and_then(|pair| pair.attribute("value")?.parse().ok()).unwrap_or(default)
+fn series_limit(settings: &Settings<'_>, series: Series) -> i64 {
+    let limit = settings.options().score(&format!("{}-series-max", series.name()));
+    limit.unwrap_or_default().value().into()
 }
 
 /// Calculates the transition with this number for a CIB at a given time, and the series in which to save the input.

@@ -1,7 +1,11 @@
 //! `resource`, `node` and `maintenance`: what they announce is compared with the calls of the agents.
 
+mod by_hand;
+mod idle_sets;
 mod interruption;
 mod node;
+mod outcomes;
+mod pairs;
 mod resource;
 
 use cluster_lab::cib;
@@ -47,6 +51,7 @@ impl Cluster {
     #[track_caller]
     fn does(&self, line: &str) -> Vec<String> {
         let (json, calls) = self.command(line, "reached");
+        assert!(!json["message"].as_str().unwrap().contains("Not announced"), "{line}");
         let operations = json["forecast"]["operations"].as_array().unwrap().iter();
         let operations = operations
             .map(|it| ["action", "resource", "node"].map(|key| it[key].as_str().unwrap()));
@@ -88,6 +93,11 @@ impl Cluster {
     fn fails(&self, line: &str, reason: &str) {
         let (json, _) = self.command(line, "failed");
         assert!(json["message"].as_str().unwrap().contains(reason), "{}", json["message"]);
+    }
+
+    /// Writes the cluster's policy, as changed by a `sed` script, to `/run/NAME.toml` on the first node.
+    fn edit_policy(&self, name: &str, script: &str) {
+        self.run(&format!("node-daemon export -L | sed '{script}' >/run/{name}.toml"));
     }
 
     fn configuration(&self) -> String {

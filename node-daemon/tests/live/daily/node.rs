@@ -103,3 +103,35 @@ fn the_survivor_of_two_goes_on_also_after_a_reboot() {
     cluster.changes_nothing("node confirm-down node2 --yes", "reached", "");
     cluster.finish();
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_user_has_the_same_rights_on_a_remote_node() {
+    let cluster = with_machine();
+    cluster.create(
+        "configuration",
+        "<acls><acl_role id='reader'><acl_permission id='all' kind='read' xpath='/cib'/></acl_role>\
+         <acl_target id='nobody'><role id='reader'/></acl_target></acls>",
+    );
+    cluster.run("crm_attribute -n enable-acl -v true");
+    for node in ["node1", "node4"].map(|name| cluster.machine(name)) {
+        node.run("cibadmin -Q");
+        for (line, is_allowed) in [
+            ("cibadmin -Q", true),
+            ("stonith_admin --reboot node2", false),
+            ("stonith_admin --register-level node2 --index 1 --device F", false),
+            ("crm_attribute -n maintenance-mode -v true", false),
+        ] {
+            let outcome =
+                node.sh(&format!("setpriv --reuid nobody --regid haclient --clear-groups {line}"));
+            assert_eq!(
+                outcome.succeeded(),
+                is_allowed,
+                "{line} on {}: {}",
+                node.name(),
+                outcome.text()
+            );
+        }
+    }
+    assert!(cluster.fenced().is_empty());
+}

@@ -140,7 +140,8 @@ fn acls_decide_what_a_user_may_change() {
     cluster.create(
         "configuration",
         "<acls><acl_role id='operator'><acl_permission id='all' kind='read' xpath='/cib'/>\
-         <acl_permission id='own' kind='write' reference='app'/></acl_role>\
+         <acl_permission id='own' kind='write' reference='app'/>\
+         <acl_permission id='hidden' kind='deny' reference='s-clone'/></acl_role>\
          <acl_target id='nobody'><role id='operator'/></acl_target></acls>",
     );
     let run = |line| {

@@ -8,6 +8,7 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use cib_model::operation::CallOptions;
+use cib_model::settings::hold::Holder;
 use clap::{ArgMatches, Command};
 use cluster_client::attributes::Update;
 use cluster_client::edit::attribute::{Selector, Setting, missing_entry};
@@ -206,6 +207,21 @@ fn act(matches: &ArgMatches, subject: &Subject, source: &mut Source, out: &mut O
         Ok(found) => found,
         Err(failure) => return fail(&failure, out),
     };
+    // A command's hold is in force, so a query shows it. A change goes beneath it, and outlasts it.
+    let (held, mut found): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|setting| Holder::of_id(&setting.id).is_some());
+    for hold in held {
+        if !changes {
+            found.retain(|setting| setting.name != hold.name);
+            found.push(hold);
+        } else if let Some(holder) = Holder::of_id(&hold.id) {
+            out.error(format!(
+                "crm_attribute: {} overrides {} for now",
+                holder.description(),
+                hold.name
+            ));
+        }
+    }
     let many = found.len() > 1
         && (changes || subject.selector.name.is_some())
         && subject.pattern.is_none();

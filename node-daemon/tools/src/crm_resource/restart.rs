@@ -25,10 +25,10 @@ use crate::{exit, source};
 /// How long stopping and starting may take together, if nothing else is said, besides what operations may
 /// take.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How often to look.
-const PAUSE: Duration = Duration::from_millis(100);
 
 const ROLE: &str = "target-role";
+/// Pacemaker's spelling for a restart. Other commands write `Stopped`.
+const OWN_STOP: &str = "stopped";
 
 /// What stops and starts as one: a primitive, alone or in a group, or a whole clone or bundle.
 struct Unit<'s> {
@@ -103,16 +103,11 @@ fn wait_until(
     interrupt: &Interrupt,
     holds: impl Fn(&Work) -> bool,
 ) -> Result<bool, Failure> {
-    loop {
+    cluster_client::poll(end.saturating_duration_since(Instant::now()), || {
         work.refresh()?;
-        if holds(work) {
-            return Ok(true);
-        }
-        if Instant::now() > end || interrupt.has_arrived() {
-            return Ok(false);
-        }
-        std::thread::sleep(PAUSE);
-    }
+        let is_reached = holds(work);
+        Ok((is_reached, is_reached || interrupt.has_arrived()))
+    })
 }
 
 fn tell(what: &str, units: &[String], out: &mut Output) {
@@ -223,7 +218,7 @@ impl Restart {
         interrupt.catch();
         self.announce("update", out);
         let code = quietly(out, |out| {
-            assign(work, Settings::META, &self.owner, (ROLE, "stopped"), out).map(drop)
+            assign(work, Settings::META, &self.owner, (ROLE, OWN_STOP), out).map(drop)
         });
         if code != exit::OK {
             return Ok(code);
@@ -242,6 +237,13 @@ impl Restart {
         };
         let ended = wait_until(work, end, &interrupt, |work| left(work) == 0);
         let remaining = left(work);
+        if Settings::META.value(&work.cib, &self.owner, ROLE) != Some(OWN_STOP) {
+            out.error(format!(
+                "Another command has changed the {ROLE} of {}, and that stays",
+                self.owner
+            ));
+            return Ok(failed(out, exit::text(exit::ERROR), exit::ERROR));
+        }
         // Whatever became of it, it is to run again.
         self.announce("delete", out);
         let code = quietly(out, |out| match &role {

@@ -26,8 +26,6 @@ pub(super) mod fixture;
 pub use generate::generate;
 pub use lookups::Lookups;
 
-pub use options::present_name;
-
 use crate::cluster::Cluster;
 use crate::model::notes::Level;
 use cib_model::elements::{Cib, NodeState};

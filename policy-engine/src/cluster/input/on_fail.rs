@@ -145,7 +145,7 @@ impl<'d> Cluster<'d> {
             other => {
                 let text =
                     format!("'{other}' is not a valid 'on-fail' of {}", self.resource(resource).id);
-                self.message(Level::Error, text);
+                self.invalid_value(Level::Error, resource, text);
                 return None;
             }
         })

@@ -11,9 +11,7 @@ use cib_model::elements::Op;
 use cib_model::nvpair::NameValues;
 use cib_model::rule::{OperationInput, ResourceInput};
 use cib_model::scalar::parse_timeout_ms;
-
-/// Timeout of operations without a valid one.
-const DEFAULT_TIMEOUT_MS: i64 = 20_000;
+use cib_model::settings::inheritance::{self, DEFAULT_TIMEOUT_MS};
 
 const BLOCK: &str = "meta_attributes";
 
@@ -56,8 +54,6 @@ impl<'d> Cluster<'d> {
         meta
     }
 
-    /// Merges the sources in order: `meta_attributes` blocks, XML attributes (which override the
-    /// blocks), for a probe the timeout of the most frequent monitor, `op_defaults`.
     pub(super) fn operation_values(
         &self,
         resource: ResourceId,
@@ -76,24 +72,13 @@ impl<'d> Cluster<'d> {
             operation: Some(OperationInput { name: task, interval_ms }),
             ..Context::default()
         };
-        let mut values = NameValues::default();
-        if let Some(definition) = definition {
-            self.evaluate_blocks(definition.element, BLOCK, context, &mut values, notes);
-            for (name, value) in definition.element.attributes() {
-                values.insert(name, value);
-            }
-        }
-        if task == "monitor"
-            && interval_ms == 0
-            && values.get("timeout").is_none()
-            && let Some(timeout) = self.most_frequent_monitor_timeout(resource)
-        {
-            values.insert("timeout", timeout);
-        }
-        if let Some(defaults) = self.operation_defaults {
-            self.evaluate_blocks(defaults, BLOCK, context, &mut values, notes);
-        }
-        values
+        let is_probe = task == "monitor" && interval_ms == 0;
+        inheritance::operation(
+            definition.map(|definition| definition.element),
+            is_probe.then(|| self.most_frequent_monitor_timeout(resource)).flatten(),
+            self.operation_defaults,
+            |owner, values| self.evaluate_blocks(owner, BLOCK, context, values, notes),
+        )
     }
 
     /// Timeout of the enabled recurring monitor with the smallest interval.

@@ -4,139 +4,50 @@ use super::blocks::Context;
 use super::sections::Sections;
 use crate::cluster::Cluster;
 use crate::cluster::options::{HealthStrategy, NoQuorumPolicy, Options, PlacementStrategy};
-use crate::model::notes::Level;
+use crate::model::notes::{Level, Notes};
 use cib_model::elements::{Cib, Nvpair};
 use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
-use cib_model::scalar::{HealthScores, is_true, parse_boolean, parse_integer, parse_interval_ms};
+use cib_model::scalar::{HealthScores, is_true, parse_interval_ms};
+use cib_model::settings::options;
 use cib_model::{Element, Score};
-
-/// What values an option accepts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Boolean,
-    Duration,
-    /// Integer or ±INFINITY.
-    Integer,
-    Positive,
-    /// One of these words, in any letter case.
-    Words(&'static [&'static str]),
-    /// One of these words, in this letter case.
-    ExactWords(&'static [&'static str]),
-    Any,
-}
-
-impl Kind {
-    fn admits(self, text: &str) -> bool {
-        match self {
-            Kind::Boolean => parse_boolean(text).is_some(),
-            Kind::Duration => parse_interval_ms(text).is_ok(),
-            Kind::Integer => Score::parse(text).is_ok() && !is_health_word(text),
-            Kind::Positive => parse_integer(text).is_some_and(|n| n > 0) || text == "INFINITY",
-            Kind::Words(words) => words.iter().any(|w| text.eq_ignore_ascii_case(w)),
-            Kind::ExactWords(words) => words.contains(&text),
-            Kind::Any => true,
-        }
-    }
-}
-
-fn is_health_word(text: &str) -> bool {
-    ["red", "yellow", "green"].iter().any(|w| text.eq_ignore_ascii_case(w))
-}
-
-/// A known option: its name, its older name, the values that it accepts, its default.
-type Known = (&'static str, &'static str, Kind, &'static str);
-
-const POLICIES: Kind = Kind::Words(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]);
-const STRATEGIES: Kind =
-    Kind::Words(&["none", "migrate-on-red", "only-green", "progressive", "custom"]);
-const PLACEMENTS: Kind = Kind::Words(&["default", "utilization", "minimal", "balanced"]);
-
-#[rustfmt::skip]
-const KNOWN: &[Known] = &[
-    ("no-quorum-policy", "", POLICIES, "stop"),
-    ("symmetric-cluster", "", Kind::Boolean, "true"),
-    ("stop-all-resources", "", Kind::Boolean, "false"),
-    ("maintenance-mode", "", Kind::Boolean, "false"),
-    ("start-failure-is-fatal", "", Kind::Boolean, "true"),
-    ("enable-startup-probes", "", Kind::Boolean, "true"),
-    ("fencing-enabled", "stonith-enabled", Kind::Boolean, "true"),
-    ("fencing-action", "stonith-action", Kind::ExactWords(&["reboot", "off"]), "reboot"),
-    ("fencing-timeout", "stonith-timeout", Kind::Duration, "60s"),
-    ("fencing-watchdog-timeout", "stonith-watchdog-timeout", Kind::Any, "0"),
-    ("fencing-reaction", "fence-reaction", Kind::Words(&["stop", "panic"]), "stop"),
-    ("fencing-max-attempts", "stonith-max-attempts", Kind::Positive, "10"),
-    ("have-watchdog", "", Kind::Boolean, "false"),
-    ("concurrent-fencing", "", Kind::Boolean, "true"),
-    ("startup-fencing", "", Kind::Boolean, "true"),
-    ("priority-fencing-delay", "", Kind::Duration, "0"),
-    ("node-pending-timeout", "", Kind::Duration, "0"),
-    ("fence-remote-without-quorum", "", Kind::Boolean, "false"),
-    ("cluster-delay", "", Kind::Duration, "60s"),
-    ("batch-limit", "", Kind::Integer, "0"),
-    ("migration-limit", "", Kind::Integer, "-1"),
-    ("stop-removed-resources", "stop-orphan-resources", Kind::Boolean, "true"),
-    ("cancel-removed-actions", "stop-orphan-actions", Kind::Boolean, "true"),
-    ("pe-error-series-max", "", Kind::Integer, "-1"),
-    ("pe-warn-series-max", "", Kind::Integer, "5000"),
-    ("pe-input-series-max", "", Kind::Integer, "4000"),
-    ("node-health-strategy", "", STRATEGIES, "none"),
-    ("node-health-base", "", Kind::Integer, "0"),
-    ("node-health-green", "", Kind::Integer, "0"),
-    ("node-health-yellow", "", Kind::Integer, "0"),
-    ("node-health-red", "", Kind::Integer, "-INFINITY"),
-    ("placement-strategy", "", PLACEMENTS, "default"),
-    ("shutdown-lock", "", Kind::Boolean, "false"),
-    ("shutdown-lock-limit", "", Kind::Duration, "0"),
-];
-
-/// The current name of a cluster option that has a legacy name.
-pub fn present_name(old: &str) -> Option<&'static str> {
-    KNOWN.iter().find(|known| known.1 == old && !old.is_empty()).map(|known| known.0)
-}
 
 /// Configured values, valid or replaced by the default.
 struct Values<'a> {
     table: &'a NameValues<'a>,
-    messages: Vec<(Level, String)>,
+    notes: Notes,
 }
 
 impl<'a> Values<'a> {
-    fn text(&mut self, name: &str) -> &'a str {
-        let Some(&(name, old, kind, default)) = KNOWN.iter().find(|k| k.0 == name) else {
-            return "";
-        };
-        let mut value = self.table.get(name);
-        if value.is_none() && !old.is_empty() {
-            value = self.table.get(old);
-            if value.is_some() {
-                let text = format!(
-                    "Support for legacy name '{old}' for cluster option '{name}' is deprecated"
-                );
-                self.messages.push((Level::Info, text));
-            }
+    fn text(&self, name: &str) -> &'a str {
+        options::resolve(self.table, name).value.unwrap_or_default()
+    }
+
+    fn validate(&mut self, name: &str) {
+        let resolved = options::resolve(self.table, name);
+        let Some((spelling, text)) = resolved.configured else { return };
+        if spelling != name {
+            let text = format!(
+                "Support for legacy name '{spelling}' for cluster option '{name}' is deprecated"
+            );
+            self.notes.message(Level::Info, text);
         }
-        match value {
-            None => default,
-            Some(text) if kind.admits(text) => text,
-            Some(text) => {
-                let text = format!(
-                    "Using default value for cluster option '{name}' because '{text}' is invalid"
-                );
-                self.messages.push((Level::Error, text));
-                default
-            }
+        if resolved.value != Some(text) {
+            let text = format!(
+                "Using default value for cluster option '{name}' because '{text}' is invalid"
+            );
+            self.notes.invalid_value(Level::Error, spelling, text);
         }
     }
 
-    fn flag(&mut self, name: &str) -> bool {
+    fn flag(&self, name: &str) -> bool {
         is_true(Some(self.text(name)))
     }
 
-    fn score(&mut self, name: &str) -> Score {
+    fn score(&self, name: &str) -> Score {
         Score::parse(self.text(name)).unwrap_or(Score::ZERO)
     }
 
-    fn ms(&mut self, name: &str) -> u64 {
+    fn ms(&self, name: &str) -> u64 {
         parse_interval_ms(self.text(name)).unwrap_or(0)
     }
 }
@@ -151,24 +62,16 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
         cluster.report_problems(&blocks);
         cluster.fill_from(&blocks, Context::default(), &mut table);
     }
-    let mut values = Values { table: &table, messages: Vec::new() };
+    let mut values = Values { table: &table, notes: Notes::default() };
     let options = read(&mut values, cluster.document.root(), cluster.quorate);
-    let messages = values.messages;
     cluster.options = options;
-    for (level, text) in messages {
-        cluster.message(level, text);
-    }
+    cluster.notes.extend(&values.notes);
     cluster.fence_device_exists = cluster.options.have_watchdog;
     cluster.unfencing = unfencing_in_use(sections);
 }
 
 fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
-    for (name, ..) in KNOWN {
-        values.text(name);
-    }
-    values.messages.dedup();
-    // Options are looked up again below, which must not repeat the messages about invalid values.
-    let reported = std::mem::take(&mut values.messages);
+    options::of_scheduler().for_each(|name| values.validate(name));
     let fencing_enabled = values.flag("fencing-enabled");
     let health_strategy = match lower(values.text("node-health-strategy")).as_str() {
         "migrate-on-red" => HealthStrategy::MigrateOnRed,
@@ -215,11 +118,10 @@ fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
         cluster_name: values.table.get("cluster-name").map(str::to_owned),
     };
     let policy = lower(values.text("no-quorum-policy"));
-    values.messages = reported;
     let no_quorum_policy = no_quorum_policy(&policy, fencing_enabled, root, quorate, values);
     if !quorate && no_quorum_policy != NoQuorumPolicy::Ignore {
         let text = "Fencing and resource management disabled due to lack of quorum";
-        values.messages.push((Level::Warning, text.to_owned()));
+        values.notes.message(Level::Warning, text);
     }
     Options { no_quorum_policy, ..options }
 }
@@ -243,7 +145,7 @@ fn no_quorum_policy(
         "demote" => NoQuorumPolicy::Demote,
         "fence" | "suicide" if !fencing_enabled => {
             let text = "Resetting no-quorum-policy to 'stop' because fencing is disabled";
-            values.messages.push((Level::Error, text.to_owned()));
+            values.notes.message(Level::Error, text);
             NoQuorumPolicy::Stop
         }
         "fence" | "suicide" => {
@@ -253,7 +155,7 @@ fn no_quorum_policy(
             } else {
                 let text =
                     "Resetting no-quorum-policy to 'stop' because cluster has never had quorum";
-                values.messages.push((Level::Notice, text.to_owned()));
+                values.notes.message(Level::Notice, text);
                 NoQuorumPolicy::Stop
             }
         }

@@ -76,7 +76,7 @@ pub(super) fn leftovers(cluster: &Cluster<'_>) -> Vec<Finding> {
         let (id, resource) = (location.xml_id()?, location.attribute("rsc")?);
         let is_move = ["cli-prefer", "cli-ban", "cli-standby"].iter().any(|p| id.starts_with(p));
         let text = format!(
-            "{id} is left from a manual move or ban of {resource}; remove it with understudy resource clear {resource}"
+            "{id} is left from a manual move or ban of {resource}; remove it with crm_resource --clear --resource {resource}"
         );
         is_move.then(|| Finding::on(Code::LeftoverConstraint, id, text))
     });

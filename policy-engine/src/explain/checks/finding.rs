@@ -25,6 +25,9 @@ pub struct Finding {
     #[doc(hidden)]
     #[serde(skip)]
     pub urgency: Urgency,
+    /// The scheduler's messages about the same mistake.
+    #[serde(skip)]
+    pub(super) replaces: Vec<String>,
 }
 
 /// The severity of a lint finding.
@@ -309,7 +312,7 @@ codes! {
     /// Actions are pending; a warning if an action of a running resource is refused.
     Transition = "transition", Note, Note,
         "Wait for the actions to complete.";
-    /// An `apply` or `rollback` has stopped resources, and has not committed its change yet.
+    /// An `apply` or `rollback` has stopped resources and has not committed its change yet, or its change is on trial.
     ApplyUnfinished = "apply-unfinished", Warning, Warning,
         "Wait for it; if it was interrupted, run it again or undo it with `rollback --unfinished`.";
     /// A node lacks an agent or unit that a plan introduces; a warning unless the resource would start there.
@@ -330,6 +333,27 @@ codes! {
 }
 
 impl Code {
+    /// [`Code::remedy`] for a user who has only Pacemaker's tools and `understudy-policy`.
+    #[doc(hidden)]
+    pub fn remedy_without_daemon(self) -> &'static str {
+        match self {
+            Code::UnknownParameter => {
+                "Use a parameter that `crm_resource --show-metadata` lists for the agent."
+            }
+            Code::UnknownOperation => {
+                "Use an action that `crm_resource --show-metadata` lists for the agent."
+            }
+            Code::LeftoverConstraint => "Remove the constraint with `crm_resource --clear`.",
+            Code::NoFencing => "Add a fence device, or set up sbd.",
+            Code::ParameterType => {
+                "Use a value that `crm_resource --show-metadata` describes for the agent."
+            }
+            Code::ApplyUnfinished => "Wait for it; if it was interrupted, run it again.",
+            Code::PowerLoss => "Add sbd or a power switch as a second fencing level.",
+            _ => self.remedy(),
+        }
+    }
+
     /// Whether the finding is about the state of a cluster. `lint` reports only the others.
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
@@ -367,7 +391,16 @@ impl Finding {
     #[doc(hidden)]
     pub fn new(code: Code, subject: &str, message: String) -> Finding {
         let ((severity, urgency, _), subject) = (code.entry(), subject.to_owned());
-        Finding { code, severity, subject, element: None, message, remedy: code.remedy(), urgency }
+        Finding {
+            code,
+            severity,
+            subject,
+            element: None,
+            message,
+            remedy: code.remedy(),
+            urgency,
+            replaces: Vec::new(),
+        }
     }
 
     #[doc(hidden)]
@@ -379,14 +412,9 @@ impl Finding {
     /// Whether this finding stands for a message of the scheduler.
     #[doc(hidden)]
     pub fn explains(&self, message: &str) -> bool {
-        let has = |wanted: &str| super::words(message).any(|word| word == wanted);
-        match self.code {
-            Code::InvalidValue => {
-                has(&self.subject) && ["invalid", "Invalid", "valid", "cannot"].into_iter().any(has)
-            }
-            Code::NoFencing => message.contains("no fencing resources have been defined"),
-            _ => self.message == message,
-        }
+        self.message == message
+            || self.replaces.iter().any(|replaced| replaced == message)
+            || self.code == Code::NoFencing && message == crate::model::notes::NO_FENCE_DEVICE
     }
 
     /// For a subject that is the element at fault.

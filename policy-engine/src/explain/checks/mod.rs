@@ -62,7 +62,8 @@ pub fn lint_all(
         out.extend(constraints::orders_without_colocation(cluster, configuration));
         out.extend(promotion::check(cluster, configuration));
         out.extend(fencing::levels(cluster, configuration));
-        out.extend(scheduler_messages(cluster, configuration, &out));
+        let further = scheduler_messages(cluster, configuration, &mut out);
+        out.extend(further);
         out
     });
     let mut seen = BTreeSet::new();
@@ -115,10 +116,14 @@ fn structure(
 fn scheduler_messages(
     cluster: &Cluster<'_>,
     configuration: Element<'_>,
-    known: &[Finding],
+    known: &mut [Finding],
 ) -> Vec<Finding> {
     let all_up = presumed::all_up(cluster.document);
-    let messages = with_graph(&all_up, cluster.now, false, |graph| graph.all_notes().messages);
+    let notes = with_graph(&all_up, cluster.now, false, |graph| graph.all_notes());
+    for finding in known.iter_mut().filter(|finding| finding.code == Code::InvalidValue) {
+        let own = notes.invalid_values.iter().filter(|(subject, _)| *subject == finding.subject);
+        finding.replaces = own.map(|(_, text)| text.clone()).collect();
+    }
     let ids: BTreeSet<&str> = configuration.descendants().filter_map(Element::xml_id).collect();
     let finding = |Message { level, text }: Message| {
         if level < Level::Warning || known.iter().any(|finding| finding.explains(&text)) {
@@ -133,7 +138,7 @@ fn scheduler_messages(
         let finding = Finding::new(Code::Scheduler, subject.unwrap_or("cluster"), text.clone());
         Some(Finding { severity, ..finding.at(subject) })
     };
-    messages.into_iter().filter_map(finding).collect()
+    notes.messages.into_iter().filter_map(finding).collect()
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {

@@ -1,13 +1,13 @@
 //! Checks cluster options and meta-attributes for unknown names and invalid values.
 
 use super::{Code, Finding, Suppression, pairs, values};
-use crate::cluster::input::present_name;
 use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
 use crate::cluster::{Cluster, presumed};
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
 use crate::options::{self, Described, Kind};
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::settings::options::present_name;
 use cib_model::{Element, configuration};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -85,6 +85,10 @@ impl Setting<'_> {
     fn as_option(&self, options: &Table, meta: &Table) -> Option<Finding> {
         let name = self.name;
         if let Some(kind) = options.get(name) {
+            if name.ends_with("-watchdog-timeout") && self.block.child("rule").is_some() {
+                let text = format!("rules do not apply to {name}; move it to a set without one");
+                return Some(self.finding(Code::IneffectiveSetting, text));
+            }
             return self.invalid(*kind, name);
         }
         // The table is also printed in imitation of Pacemaker, which lacks this option.

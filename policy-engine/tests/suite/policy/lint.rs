@@ -152,7 +152,7 @@ fn each_mistake_is_one_finding() {
         (
             constrained(&location("x", "a", "5").replace("x-a", "cli-prefer-x")),
             "warning[leftover-constraint] cli-prefer-x",
-            "clear x",
+            "--clear --resource x",
         ),
         (
             constrained("<rsc_order id='o' first='x' then='shop'/>"),

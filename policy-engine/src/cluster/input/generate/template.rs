@@ -1,8 +1,9 @@
 //! Primitives that are based on a template.
 
-use cib_model::elements::{Op, Primitive};
-use cib_model::{Document, Element, ElementId};
-use foldhash::{HashMap, HashMapExt, HashSet};
+use cib_model::elements::Primitive;
+use cib_model::settings::inheritance;
+use cib_model::{Document, Element};
+use foldhash::{HashMap, HashMapExt};
 
 /// Expands every primitive that names a valid template.
 pub(super) fn expand_all(out: &mut Document, resources: Element<'_>) {
@@ -44,35 +45,12 @@ fn expand(out: &mut Document, primitive: Element<'_>, template: Element<'_>) {
     }
     for child in primitive.children() {
         let copy = out.copy_subtree(expanded, child);
-        if own == Some(child) && inherited.is_some() {
-            add_missing_operations(out, copy, child, inherited);
+        if let Some(inherited) = inherited.filter(|_| own == Some(child)) {
+            for operation in inheritance::template_operations(child, inherited) {
+                out.copy_subtree(copy, operation);
+            }
         }
     }
-}
-
-/// Appends operations of the template whose name and role the primitive does not have.
-fn add_missing_operations(
-    out: &mut Document,
-    ops: ElementId,
-    own: Element<'_>,
-    inherited: Option<Element<'_>>,
-) {
-    let keys: HashSet<String> = own.children_named("op").map(key).collect();
-    for op in inherited.into_iter().flat_map(|i| i.children()).filter(|o| o.name() == "op") {
-        if !keys.contains(&key(op)) {
-            out.copy_subtree(ops, op);
-        }
-    }
-}
-
-/// Identifies an operation for the merge by name and role, whatever its interval.
-fn key(op: Element<'_>) -> String {
-    let plain = ["started", "unpromoted", "slave"];
-    let role = match Op(op).role().text() {
-        Some(role) if !plain.iter().any(|p| role.eq_ignore_ascii_case(p)) => role,
-        _ => "Unknown",
-    };
-    format!("{}-{role}", Op(op).name().text().unwrap_or_default())
 }
 
 #[cfg(test)]

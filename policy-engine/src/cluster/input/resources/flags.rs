@@ -113,7 +113,7 @@ fn set_numbers(cluster: &mut Cluster<'_>, id: ResourceId) {
     r.migration_threshold = threshold;
     r.multiple_active = multiple_active;
     for text in complaints {
-        cluster.message(Level::Warning, text);
+        cluster.invalid_value(Level::Warning, id, text);
     }
 }
 

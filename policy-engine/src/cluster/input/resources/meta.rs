@@ -5,8 +5,8 @@ use crate::cluster::input::blocks::Context;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use crate::model::texts::Texts;
-use cib_model::nvpair::NameValues;
 use cib_model::rule::ResourceInput;
+use cib_model::settings::inheritance;
 
 const BLOCK: &str = "meta_attributes";
 
@@ -24,31 +24,20 @@ pub(super) fn fill(cluster: &mut Cluster<'_>, id: ResourceId) {
     };
     let (definition, parent, instance) = (resource.definition, resource.parent, resource.instance);
     let element = cluster.definitions[definition.index()].element;
-    let mut values = NameValues::default();
     for (name, value) in element.attributes() {
         if value.eq_ignore_ascii_case("#default") {
             let text = format!(
                 "Support for setting meta-attributes (such as {name}) to the explicit value '#default' is deprecated"
             );
             cluster.message(Level::Warning, text);
-        } else {
-            values.insert_if_absent(name, value);
         }
     }
-    cluster.collect_blocks(element, BLOCK, context, &mut values);
-    let mut above = NameValues::default();
-    let mut next = parent;
-    while let Some(ancestor) = next {
-        let element = cluster.definitions[cluster.resource(ancestor).definition.index()].element;
-        cluster.collect_blocks(element, BLOCK, context, &mut above);
-        next = cluster.resource(ancestor).parent;
-    }
-    for (name, value) in above.iter() {
-        values.insert_if_absent(name, value);
-    }
-    if let Some(defaults) = cluster.resource_defaults {
-        cluster.collect_blocks(defaults, BLOCK, context, &mut values);
-    }
+    let ancestors = std::iter::successors(parent, |ancestor| cluster.resource(*ancestor).parent);
+    let ancestors = Vec::from_iter(ancestors.map(|ancestor| cluster.definition(ancestor).element));
+    let values =
+        inheritance::meta(element, ancestors, cluster.resource_defaults, |owner, values| {
+            cluster.collect_blocks(owner, BLOCK, context, values);
+        });
     let mut table: Texts<'_> = values.iter().collect();
     if let Some(number) = instance {
         table.insert("clone".into(), number.to_string().into());

@@ -54,10 +54,7 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
     order.sort_by_key(|r| Reverse(cluster.resource(*r).priority));
     cluster.order = order;
     if cluster.options.fencing_enabled && !cluster.fence_device_exists {
-        let text = "Resource start-up disabled since no fencing resources have been defined. \
-                    Either configure some or disable fencing with the fencing-enabled option. \
-                    NOTE: Clusters with shared data need fencing to ensure data integrity.";
-        cluster.message(Level::Error, text);
+        cluster.message(Level::Error, crate::model::notes::NO_FENCE_DEVICE);
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) fn set(cluster: &mut Cluster<'_>, id: ResourceId) {
         Some("unfencing") => UNFENCING,
         Some(other) => {
             let text = format!("'{other}' is not a valid value for \"requires\" of {name}");
-            cluster.message(Level::Error, text);
+            cluster.invalid_value(Level::Error, id, text);
             default(cluster, id)
         }
         None => default(cluster, id),

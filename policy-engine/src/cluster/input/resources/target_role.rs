@@ -22,7 +22,7 @@ pub(super) fn apply(cluster: &mut Cluster<'_>, id: ResourceId) {
         Some(_) => None,
     };
     if let Some(text) = complaint {
-        cluster.message(Level::Error, text);
+        cluster.invalid_value(Level::Error, id, text);
     }
     if let Some(role) = cluster.target_role(id) {
         cluster.resource_mut(id).next_role = role;

@@ -1,0 +1,64 @@
+//! The defaults that `understudy init` gives a cluster. `apply` keeps each until it gets another value.
+
+use super::sets::OPTION_SET;
+use crate::nvpair::BOOTSTRAP_OPTIONS;
+use crate::{Document, Element};
+
+/// Only `init` writes this option, so it identifies the backup of such a cluster.
+const RACE_DELAY: &str = "understudy-fence-race-delay";
+
+/// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
+/// yields to preferences.
+const DEFAULTS: [[&str; 5]; 2] = [
+    ["rsc_defaults", "meta_attributes", "rsc_defaults-meta_attributes", "resource-stickiness", "1"],
+    ["crm_config", OPTION_SET, BOOTSTRAP_OPTIONS, RACE_DELAY, "10s"],
+];
+
+/// The id records the value, so a pair stops being a default when it gets another.
+fn id(name: &str, value: &str) -> String {
+    format!("understudy-default-{name}-{value}")
+}
+
+pub(super) fn is_initial_default(pair: Element<'_>) -> bool {
+    let setting = pair.attribute("name").zip(pair.attribute("value"));
+    setting.is_some_and(|(name, value)| pair.xml_id() == Some(&id(name, value)))
+}
+
+fn find<'d>(cib: &'d Document, section: &str, name: &str) -> Option<Element<'d>> {
+    let sets = cib.root().child("configuration")?.child(section)?.children();
+    let mut pairs = sets.filter(|set| set.child("rule").is_none()).flat_map(Element::children);
+    pairs.find(|pair| pair.attribute("name") == Some(name))
+}
+
+/// A `configuration` with the defaults for which the CIB has no value, to be merged into it.
+pub fn missing_in(cib: &Document) -> Document {
+    let mut data = Document::new("configuration");
+    for [section, kind, set_id, name, value] in DEFAULTS {
+        if find(cib, section, name).is_some() {
+            continue;
+        }
+        let section = data.append_element(data.root_id(), section);
+        let set = data.append_element(section, kind);
+        data.set_attribute(set, "id", set_id);
+        let pair = data.append_element(set, "nvpair");
+        for (key, text) in [("id", &*id(name, value)), ("name", name), ("value", value)] {
+            data.set_attribute(pair, key, text);
+        }
+    }
+    data
+}
+
+/// Gives the defaults in a restored backup their ids, which the file does not have.
+pub(super) fn mark(restored: &mut Document) {
+    if find(restored, "crm_config", RACE_DELAY).is_none() {
+        return;
+    }
+    for [section, _, _, name, value] in DEFAULTS {
+        let pair = find(restored, section, name).filter(|pair| pair.xml_id().is_none());
+        if let Some(pair) =
+            pair.filter(|pair| pair.attribute("value") == Some(value)).map(Element::id)
+        {
+            restored.set_attribute(pair, "id", &id(name, value));
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! `maintenance off` after an administrator has worked on a service.
+
+use super::shop;
+use crate::bed::Cluster;
+
+impl Cluster {
+    fn by_hand(&self, action: &str, resource: &str, node: &str) {
+        self.machine(node).run(&format!("crm_resource --force-{action} --force -r {resource}"));
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn the_end_of_maintenance_finds_what_was_done_by_hand() {
+    let cluster = shop().settled();
+    for scope in ["", "app", "node1"] {
+        cluster.does(&format!("maintenance on {scope}"));
+        cluster.by_hand("stop", "app", "node1");
+        cluster.by_hand("start", "app", "node2");
+        assert_eq!(
+            cluster.does(&format!("maintenance off {scope}")),
+            ["stop app node2", "start app node1"]
+        );
+
+        cluster.does(&format!("maintenance on {scope}"));
+        cluster.by_hand("stop", "app", "node1");
+        assert_eq!(cluster.does(&format!("maintenance off {scope}")), ["start app node1"]);
+    }
+    assert!(!cluster.configuration().contains("understudy-hold"));
+    cluster.finish();
+}
+
+#[test]
+#[ignore = "needs root"]
+fn the_probes_disturb_no_dependent_and_lose_no_change() {
+    let cluster = shop().settled();
+    for scope in ["ip", "shop", "s-clone", "node2", ""] {
+        cluster.does(&format!("maintenance on {scope}"));
+        assert_eq!(cluster.does(&format!("maintenance off {scope}")), [""; 0]);
+    }
+    cluster.does("maintenance on app");
+    cluster.run("crm_resource -r app -p colour -v red");
+    assert_eq!(cluster.does("maintenance off app"), ["reload-agent app node1"]);
+
+    cluster.does("maintenance on app");
+    cluster.edit_policy("off", "s/maintenance = true/maintenance = false/");
+    cluster.by_hand("stop", "app", "node1");
+    cluster.by_hand("start", "app", "node2");
+    let refused = cluster.nodes()[0].sh("node-daemon apply -y --no-agents /run/off.toml");
+    assert!(refused.stderr.contains("the plan no longer holds"), "{}", refused.text());
+    cluster.finish();
+}

@@ -1,0 +1,53 @@
+//! The last line and the exit status of a command, when more happens than it has announced.
+
+use cluster_lab::{Fault, Signal, TIMEOUT};
+
+use super::shop;
+
+#[test]
+#[ignore = "needs root"]
+fn unannounced_restarts_and_fencing_are_named() {
+    let cluster = shop().settled();
+    cluster.agents().inject("app.stop", Fault::Hold);
+    let command = cluster.nodes()[0].spawn("command", "node-daemon resource stop app");
+    cluster.wait("the stop begins", || cluster.agents().is_delayed("app.stop"));
+    cluster.run("crm_resource -r ip -p colour -v red; crm_resource -r d --fail -N node2");
+    cluster.agents().clear("app.stop");
+    assert_eq!(command.wait(TIMEOUT), Some(0));
+    assert!(
+        command.log().ends_with("Not announced: d was restarted on node2.\n"),
+        "{}",
+        command.log()
+    );
+
+    cluster.agents().inject("d.stop", Fault::ExitOnce(1));
+    cluster.fails("resource restart d", "was fenced");
+    assert_eq!(cluster.fenced(), ["node2"]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_rollback_clears_failures_and_ends_a_trial() {
+    let cluster = shop().settled();
+    let node = &cluster.nodes()[0];
+    cluster.edit_policy("slow", r#"s/"20s"/"21s"/"#);
+    cluster.edit_policy("red", r#"/^.resource.app.$/a params.colour = "red""#);
+    node.run("node-daemon apply -y --no-agents /run/slow.toml");
+    cluster.agents().inject("app.start", Fault::Exit(1));
+    cluster.command("resource restart app", "failed");
+    let failed = node.sh("node-daemon rollback previous -y --no-agents");
+    assert!(failed.stderr.contains("app is not running"), "{}", failed.text());
+    cluster.agents().clear("app.start");
+    node.run("node-daemon rollback previous -y --no-agents");
+    assert_eq!(cluster.agents().places("app"), ["node1"]);
+
+    let trial = node.spawn("trial", "node-daemon apply -y --no-agents --try 1h /run/red.toml");
+    cluster.wait("the trial begins", || trial.log().contains("Applied on trial"));
+    trial.signal(Signal::INT);
+    assert_eq!(trial.wait(TIMEOUT), Some(1));
+    assert!(trial.log().contains("The trial goes on"), "{}", trial.log());
+    assert!(node.sh("node-daemon status").stdout.contains("rollback --unfinished"));
+    node.run("node-daemon rollback --unfinished");
+    assert!(!cluster.configuration().contains("colour"));
+    cluster.finish();
+}
