@@ -30,9 +30,13 @@ mod visible;
 
 pub use change::Refusal;
 pub use marks::Marks;
+pub(crate) use permissions::effective_user;
 pub use permissions::{Permissions, User, is_enabled, is_exempt};
 #[doc(hidden)]
-pub use visible::{is_partial, with_schema};
+pub use {
+    permissions::remote_user,
+    visible::{is_partial, with_schema},
+};
 
 #[cfg(test)]
 mod tests;

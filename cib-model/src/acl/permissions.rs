@@ -28,6 +28,23 @@ pub fn is_exempt(user: &str) -> bool {
     matches!(user, "" | "root" | "hacluster")
 }
 
+/// The user of a request from a remote node, for the CIB manager. No Unix user has a colon in its name.
+#[doc(hidden)]
+pub fn remote_user(user: &str, node: &str) -> String {
+    format!("{user}:{node}")
+}
+
+/// Resolves a [`remote_user`]. An ACL for the node's name confines its root, and its users that have no ACL of their own.
+pub(crate) fn effective_user(document: &Document, name: String) -> String {
+    let Some((user, node)) = name.split_once(':') else { return name };
+    let acls = document.root().child("configuration").and_then(|all| all.child("acls"));
+    let has_acl = |name| {
+        let mut targets = acls.into_iter().flat_map(|acls| acls.children_named("acl_target"));
+        targets.any(|target| AclSubject(target).name().text().or(target.xml_id()) == Some(name))
+    };
+    if has_acl(node) && (is_exempt(user) || !has_acl(user)) { node } else { user }.to_owned()
+}
+
 /// Whether a CIB has access control switched on (cluster option `enable-acl`).
 pub fn is_enabled(document: &Document, now: DateTime) -> bool {
     Settings::at(document, now).options().is_true("enable-acl")

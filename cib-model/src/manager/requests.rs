@@ -17,6 +17,7 @@ use crate::schema::Schema;
 impl<H: Host> Manager<H> {
     pub(super) fn request(&mut self, now: Now, from: H::Client, request: CibRequest) {
         let CibRequest { token, operation, client, user } = request;
+        let user = user.map(|user| crate::acl::effective_user(&self.document, user));
         let origin = self.origin(now, client, user);
         match operation {
             CibOperation::Query { scope, children } => {

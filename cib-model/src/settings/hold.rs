@@ -57,7 +57,9 @@ impl Holder {
             Holder::Stage => "an unfinished `apply` (`rollback --unfinished` ends it)",
             Holder::Roll => "an unfinished roll (`roll --abort` ends it)",
             Holder::Migration => "an unfinished `adopt` or `release`",
-            Holder::Probe => "an unfinished `maintenance off` (running that again ends it)",
+            Holder::Probe => {
+                "an unfinished `maintenance off` (repeat it for this resource or node)"
+            }
         }
     }
 }
@@ -80,8 +82,8 @@ impl Editor {
         let owner = owner.map_or_else(|| self.owner(scope), Ok)?;
         let element = self.cib.element(owner);
         let id = format!("{}{tag}{}", holder.prefix(), element.xml_id().unwrap_or_default());
-        // pcs writes to a node's first set, which must not be the hold.
-        if element.name() == "node" && element.child(scope.kind()).is_none() {
+        // pcs writes to an element's first set, which must not be the hold.
+        if element.child(scope.kind()).is_none() {
             self.add_set(owner, &new_set(scope.kind(), &self.new_set_id(owner)));
         }
         let id = self.unused_id(&id);

@@ -37,6 +37,7 @@ struct Member {
     /// When it joined, which differs after a reboot.
     since: Option<String>,
     was_unclean: bool,
+    was_leaving: bool,
     /// Whether an operation was running or had newly failed there when it was last seen.
     was_involved: bool,
 }
@@ -94,6 +95,7 @@ impl Account {
         let joined = BTreeMap::from_iter(
             per_node(cib, "node_state").map(|(node, state)| (node, state.attribute("in_ccm"))),
         );
+        let settings = cib_model::settings::Settings::unconditional(cib);
         // A guest comes and goes with its resource.
         let nodes = status
             .nodes()
@@ -117,6 +119,10 @@ impl Account {
                     let member = Member {
                         since: since.clone(),
                         was_unclean: false,
+                        was_leaving: settings
+                            .node(name)
+                            .get("shutdown")
+                            .is_some_and(|time| time != "0"),
                         was_involved: involved.contains(name),
                     };
                     let former = self.members.insert(name.clone(), member);
@@ -169,6 +175,7 @@ impl Account {
         let lost = self.lost.iter().filter(|(node, _)| !self.announced_fencing.contains(*node));
         let nodes = lost.clone().map(|(node, member)| match member.was_unclean {
             true => format!("{node} was fenced"),
+            false if member.was_leaving => format!("{node} was shut down"),
             false => format!("{node} left the cluster or was fenced"),
         });
         let resources =
@@ -181,7 +188,9 @@ impl Account {
                 format!("{} was {verb} on {}", place.0, place.1)
             });
         let events = Vec::from_iter(nodes.chain(resources));
-        let has_cost_a_node = lost.clone().any(|(_, member)| member.was_involved);
+        let has_cost_a_node = lost
+            .clone()
+            .any(|(_, member)| member.was_involved && (member.was_unclean || !member.was_leaving));
         (!events.is_empty()).then_some(Unannounced { events, has_cost_a_node })
     }
 }

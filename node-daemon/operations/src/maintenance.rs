@@ -2,8 +2,8 @@
 
 use std::cell::Cell;
 
-use cib_model::Document;
 use cib_model::settings::{EditError, Scope};
+use cib_model::{Document, Element};
 use cluster_client::edit;
 use policy_engine::status::Instance;
 
@@ -24,8 +24,10 @@ pub fn set(
     let has_probed = Cell::new(false);
     pipeline::run(options, events, |pipeline| {
         let node = name.and_then(|name| pipeline.node(name).ok()).map(|node| node.name);
-        let top = name.and_then(|name| edit::resource::top(pipeline.status.cib(), name)?.xml_id());
-        let holds = Holds::of(node.as_deref().or(top).unwrap_or_default());
+        let top = name.and_then(|name| edit::resource::top(pipeline.status.cib(), name));
+        let own = Holds::of(node.as_deref().or(top.and_then(Element::xml_id)).unwrap_or_default());
+        let takes_over = !on && !own.are_in(pipeline.status.cib());
+        let holds = top.filter(|_| takes_over).and_then(Holds::on).unwrap_or(own);
         // A remote node and its connection have the same name. Maintenance begins for the node, and ends for both.
         let resource = name.filter(|_| top.is_some() && (node.is_none() || !on));
         let mut scopes = Vec::from_iter(node.as_deref().map(Scope::Node));
@@ -37,14 +39,26 @@ pub fn set(
             (_, None) => {}
             (_, Some(id)) => scopes.push(subject(pipeline, id).map(|_| Scope::Resource(id))?),
         }
+        // This command replaces the holds of an earlier `maintenance off`, whose probes still need them.
+        if holds.are_in(pipeline.status.cib()) && !options.dry_run {
+            pipeline.wait_for_probes(|_| true)?;
+        }
         let request = Request { name, scopes, holds };
         if on {
             return request.begin(pipeline);
         }
         let result = request.end(pipeline, &has_probed);
         if has_probed.get() && !matches!(result, Ok(_) | Err(Error::Outdated)) {
-            // The holds expire if this fails too.
-            let _ = pipeline.release(&request.holds);
+            if !pipeline.has_changed {
+                pipeline.note("the maintenance goes on");
+            }
+            // A node's maintenance does not cover a resource that was found stopped, so only its hold keeps it from starting.
+            if node.is_some() && matches!(result, Err(Error::Impossible { .. })) {
+                pipeline.note("its stopped resources stay in maintenance only until the timeout of this command");
+            } else {
+                // The holds expire if this fails too.
+                let _ = pipeline.release(&request.holds);
+            }
         }
         result
     })
@@ -57,13 +71,35 @@ pub fn probe_before(
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        let (places, holds) =
-            (pipeline.unwatched(pipeline.status.cib(), after)?, Holds::of(" apply"));
+        let (places, holds) = (pipeline.unwatched(after)?, Holds::of(" apply"));
         if !places.is_empty() {
             let probed = pipeline.probe(&places, &holds, None);
             probed.and(pipeline.release(&holds))?;
         }
         Ok(Outcome::Reached(String::new()))
+    })
+}
+
+/// A node whose daemon was stopped in maintenance has left its resources running, and would be fenced for them.
+fn refuse_needless_fencing(pipeline: &Pipeline<'_>, after: &Document) -> Result<(), Error> {
+    let is_shut_down = |name: &String| {
+        let mut states = after.root().children_named("status").flat_map(Element::children);
+        states.any(|state| {
+            state.attribute("uname") == Some(name) && state.attribute("expected") == Some("down")
+        })
+    };
+    let Some(node) = pipeline.settle(after.clone())?.fenced.into_iter().find(is_shut_down) else {
+        return Ok(());
+    };
+    if pipeline.forecast(&[])?.fenced.contains(&node) {
+        return Ok(());
+    }
+    Err(Error::Impossible {
+        subject: "the end of maintenance".to_owned(),
+        wanted: "harmless".to_owned(),
+        reason: format!(
+            "{node} was shut down with resources running, and would be fenced. Start it, or use `node fence` or `node confirm-down`"
+        ),
     })
 }
 
@@ -82,10 +118,6 @@ impl Request<'_> {
                 .is_none_or(|name| part.nodes.iter().any(|node| node.eq_ignore_ascii_case(name)))
         });
         pipeline.affects(covered.map(Instance::name));
-        // The removal of its holds cancels a `maintenance off`, but they are needed until its probes are complete.
-        if self.holds.are_in(status.cib()) && !pipeline.options.dry_run {
-            pipeline.wait_for_probes(|_| true)?;
-        }
         let (change, goal) = self.plan(pipeline.status.cib(), true)?;
         let subject = self.name.unwrap_or("The cluster");
         pipeline.change(&change, &goal, |_| {
@@ -96,11 +128,14 @@ impl Request<'_> {
     /// `has_probed` carries over to the next attempt if the plan becomes outdated.
     fn end(&self, pipeline: &mut Pipeline<'_>, has_probed: &Cell<bool>) -> Result<Outcome, Error> {
         let (mut change, goal) = self.plan(pipeline.status.cib(), false)?;
-        let places = pipeline
-            .unwatched(pipeline.status.cib(), &change.applied_to(pipeline.status.cib())?)?;
+        let after = change.applied_to(pipeline.status.cib())?;
+        refuse_needless_fencing(pipeline, &after)?;
+        let places =
+            if has_probed.get() { Default::default() } else { pipeline.unwatched(&after)? };
         if !places.is_empty() && pipeline.options.dry_run {
             pipeline.note("a dry run does not probe, so it assumes that nothing was started or stopped by hand");
-        } else if !places.is_empty() && !has_probed.replace(true) {
+        } else if !places.is_empty() {
+            has_probed.set(true);
             pipeline.probe(&places, &self.holds, self.scopes.first().copied())?;
             change = self.plan(pipeline.status.cib(), false)?.0;
         }

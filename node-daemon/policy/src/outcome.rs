@@ -196,6 +196,22 @@ impl Applied {
         if self.deadline.is_some()
             && cib.root().child("configuration").and_then(trial::deadline) == self.deadline
         {
+            let is_paused = |id: &String| {
+                let status = Status::of(cib, self.now());
+                status.resource(id).is_some_and(|whole| {
+                    whole.instances().any(|part| part.maintenance && part.may_be_active())
+                })
+            };
+            if let Some(id) = stage::Stage::read(cib)
+                .and_then(|stage| stage.resources.into_iter().find(is_paused))
+            {
+                return Ok((
+                    Outcome::RevertFailed(format!(
+                        "{id} is in maintenance; the DC goes on when that ends"
+                    )),
+                    true,
+                ));
+            }
             let outcome = match Revert::read(cib) {
                 None => Outcome::TimedOut("the DC has not ended the trial".to_owned()),
                 Some(Revert { cause, phase: Phase::Stopping, .. }) => Outcome::TimedOut(format!(
@@ -213,7 +229,10 @@ impl Applied {
             Some(trial::Outcome::Reverted(cause)) => {
                 // A resource that an incomplete revert keeps stopped is missing, not disabled.
                 stage::remove(&mut upgraded);
-                let missing = self.ran_before.shortfall(&census(&upgraded, self.now()));
+                let actual = census(&upgraded, self.now());
+                let mut missing = self.ran_before.shortfall(&actual);
+                let exempt = self.ran_before.resources.iter().filter(|old| actual.resources.iter().all(|new| new.resource != old.resource));
+                missing.extend(exempt.map(|old| format!("{} is disabled, unmanaged or deleted", old.resource)));
                 Outcome::Reverted(match (missing.is_empty(), pending.is_empty()) {
                     (true, true) => format!("{cause}; everything that ran before is running again"),
                     (true, false) => format!("{cause}; still pending: {}", summary(&pending)),

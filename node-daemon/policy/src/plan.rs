@@ -189,6 +189,11 @@ impl Plan {
         self.verification =
             Verification::lint(policy, target, after, Some(&self.rendered), context, renamed)?;
         self.existing_findings = std::mem::take(&mut self.verification.findings);
+        // The constraint of a running restart or move is no leftover.
+        self.existing_findings.retain(|found| {
+            found.lint.code != Code::LeftoverConstraint
+                || !found.lint.subject.ends_with(".temporary")
+        });
         if self.has_changes() {
             let assumptions = policy.assumptions(after, context)?;
             let known = lint_all(before, context.now, &assumptions, context.agents, &context.ring);

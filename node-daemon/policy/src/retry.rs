@@ -55,6 +55,13 @@ fn definition<'d>(settings: &Settings<'d>, id: &str, node: &str) -> impl Partial
     )
 }
 
+fn waits_for_operator(settings: &Settings<'_>, id: &str) -> bool {
+    let mut operations = settings.operations(id).into_iter();
+    operations.any(|(name, interval)| {
+        settings.operation(id, name, interval).get("on-fail") == Some("stop")
+    })
+}
+
 impl Retry {
     /// The failures of `before` to clear, of those that are left in `after`, the predicted result of the change.
     pub(crate) fn select(self, before: &Document, after: &Document, now: DateTime) -> Failures {
@@ -72,7 +79,7 @@ impl Retry {
             };
             left.contains_key(place)
                 && (definition(&old, id, node) != definition(&new, id, node)
-                    || self == Retry::RedefinedOrDown && is_down())
+                    || self == Retry::RedefinedOrDown && is_down() && !waits_for_operator(&new, id))
         });
         selected
     }

@@ -53,6 +53,14 @@ impl Plan {
         if !cib_model::scalar::is_true(current.root().attribute("have-quorum")) {
             return Err(Error::NoTrial("the cluster has no quorum"));
         }
+        let edited = self.edited(proposed);
+        if self
+            .after_maintenance
+            .iter()
+            .any(|change| edited.contains(&policy_engine::status::without_number(&change.resource)))
+        {
+            return Err(Error::NoTrial("part of it takes effect only after maintenance"));
+        }
         let mut required = self.expected.clone();
         for resource in &mut required.resources {
             resource.active += usize::from(

@@ -103,6 +103,10 @@ fn transition_delay(cib: &Document, now: DateTime) -> Duration {
 /// operations are due and none is in flight, this touches the option that Pacemaker's tools use to run the scheduler.
 fn prompt_scheduler(store: &mut dyn Store, cib: &Document, now: DateTime) -> Result<bool, Error> {
     const OPTION: &str = "last-lrm-refresh";
+    // A patch needs the whole configuration.
+    if cib_model::acl::is_partial(cib) {
+        return Ok(false);
+    }
     let upgraded = for_scheduler(cib)?;
     if in_flight(&upgraded).next().is_some() || scheduled(&upgraded, now).is_empty() {
         return Ok(false);

@@ -62,6 +62,7 @@ impl Common {
         let mut join = None;
         let mut report = |event: Event<'_>| {
             let text = match event {
+                Event::Forecast(new) if forecast == json!(new) => return,
                 Event::Forecast(new) => {
                     forecast = json!(new);
                     text::effects(new)

@@ -144,7 +144,9 @@ impl RollbackArguments {
                 Err(Error::Reverting(cause))
             }
             (Outcome::Reverted(_), None) if report.down.is_empty() => {
-                println!("The change on trial is reverted, and all enabled resources are running.");
+                println!(
+                    "The change on trial is reverted, and all managed, enabled resources are running."
+                );
                 Ok(())
             }
             (Outcome::Reverted(_), None) => Err(Error::Down(text::listed(&report.down))),

@@ -197,6 +197,11 @@ impl Leader {
             let cancelled = self.runs().find_map(|run| Some((run.cancels.remove(&key)?, run)));
             match cancelled {
                 Some((number, run)) => _ = run.confirm(number, false),
+                // The transition that clears a failure has planned without it. An abort between the demotion and the stop
+                // of a resource would lose its restart for new parameters.
+                None if internal && key.0.ends_with("_last_failure_0") => {
+                    self.abort(cx, 0, CompletionAction::Restart, "Resource operation removal")
+                }
                 None => self.restart_transition(cx, "Resource operation removal"),
             }
         } else if last.starts_with("lrm_resource[") {

@@ -166,7 +166,22 @@ impl Step<'_> {
         let active = Vec::from_iter(stopping.resources.iter().flat_map(|id| active(&status, id)));
         // A running transition may be about to start one.
         let may_start = !stopping.resources.is_empty() && self.activity == Activity::Busy;
-        if may_start || active.iter().any(|it| it.managed && !it.blocked) {
+        // Its deletion would stop a resource on which somebody is working. The stop's timeout begins afterwards.
+        let mut parts = stopping
+            .resources
+            .iter()
+            .filter_map(|id| status.resource(id))
+            .flat_map(Resource::instances);
+        let is_paused = parts.any(|part| {
+            part.maintenance
+                && (part.may_be_active()
+                    || part.unprobed_on.iter().any(|node| is_online(&status, node)))
+        });
+        if is_paused && self.is_overdue(revert.since.saturating_sub(PHASE_TIMEOUT / 2)) {
+            self.commit(cx, &trial.aborted(self.cib, &cause, self.now.epoch()), None);
+            return Ok(true);
+        }
+        if may_start || is_paused || active.iter().any(|it| it.managed && !it.blocked) {
             if Revert::read(self.cib).is_none() || Stage::read(self.cib).as_ref() != Some(&stopping)
             {
                 self.commit(cx, &trial.stopping(self.cib, &stopping, &revert), None);

@@ -1,5 +1,7 @@
 //! Nodes that cannot run resources.
 
+use cib_model::settings::Settings;
+use cib_model::settings::hold::Holder;
 use policy_engine::report::snapshot::NodeStatus;
 use policy_engine::status::{Node, NodeKind, NodeState};
 
@@ -130,6 +132,11 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
     let end = |finding: Finding, noun, verb| {
         finding.fix("When the work is done", &[program, noun, verb, name])
     };
+    let is_rolled = || {
+        let source = Settings::at(cluster.cib, cluster.facts.now).node(name).source("standby");
+        source.and_then(Holder::of) == Some(Holder::Roll)
+            && cluster.options.get(super::ROLL_SUMMARY).is_some()
+    };
     Some(match node {
         NodeStatus { maintenance: true, .. } => {
             let reason = "Its resources are neither monitored nor recovered.";
@@ -139,6 +146,12 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
             finding(Code::NodeStandby, "in standby", "An operation with on-fail=standby failed.")
                 .fix("Once the cause is fixed", &[program, "resource", "cleanup", "--node", name])
         }
+        NodeStatus { standby: true, .. } if is_rolled() => finding(
+            Code::NodeStandby,
+            "in standby",
+            "A roll holds it, and ends the standby when it goes on or is aborted.",
+        )
+        .fix("Show the roll", &[program, "roll", "--status"]),
         // The scheduler also puts a joining node in standby.
         NodeStatus { standby: true, pending: false, .. } => end(
             finding(Code::NodeStandby, "in standby", "It may not run resources."),

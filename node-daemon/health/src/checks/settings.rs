@@ -94,6 +94,16 @@ fn unfinished(cluster: &Cluster<'_>, stage: &Stage) -> Finding {
 
 /// The findings of `verify`.
 pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
+    // A reference to something that ACLs hide is no mistake.
+    if cluster.options.is_true("enable-acl")
+        && cluster.cib.root().attribute("validate-with") == Some("none")
+    {
+        let (title, reason) =
+            ("The configuration is not checked", "ACLs hide part of it, or it has no schema.");
+        let finding = Finding::new(Note, Code::CheckFailed, "configuration", title, reason);
+        return out
+            .push(finding.fix("Check it as root", &["crm_verify", "--live-check", "--advice"]));
+    }
     let mut cib = Cow::Borrowed(cluster.cib);
     if cluster.stage.is_some() {
         stage::remove(cib.to_mut());

@@ -84,19 +84,6 @@ fn why_unsupported(element: Element<'_>) -> Option<String> {
         "rkt" => return Some("bundles with rkt are not run".to_owned()),
         "date_spec" if element.attribute("moon").is_some() => ("moon", "it is not evaluated"),
         "lifetime" if parent != "rsc_location" => ("lifetime", "the constraint always applies"),
-        "acl_target" => {
-            let name = element.attribute("name").or(element.xml_id())?;
-            let settings = Settings::unconditional(element.document());
-            let is_guest =
-                |pair: Element<'_>| needs_remote_key(pair) && pair.attribute("value") == Some(name);
-            let is_node = settings.agent(name).is_some_and(|agent| agent.agent == "remote")
-                || configuration(element.document()).any(is_guest);
-            return is_node.then(|| {
-                format!(
-                    "the ACL for the node {name} has no effect: its users have their own rights"
-                )
-            });
-        }
         "nvpair" => {
             let name = element.attribute("name")?;
             let is_off = element.attribute("value").and_then(parse_boolean) == Some(false);

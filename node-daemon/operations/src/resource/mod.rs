@@ -77,6 +77,19 @@ pub fn stop(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Out
         let edits = edit::settings(pipeline.status.cib(), |editor| {
             editor.set(Scope::Resource(name), TARGET_ROLE, "Stopped")
         })?;
+        let cib = pipeline.status.cib().clone();
+        let pairs = edit::resource::find(&cib, name).into_iter().flat_map(Element::descendants);
+        let enabling = pairs.filter(|pair| {
+            pair.attribute("name") == Some(TARGET_ROLE)
+                && pair.attribute("value").is_some_and(|role| !role.eq_ignore_ascii_case("Stopped"))
+        });
+        for set in enabling
+            .filter_map(Element::parent)
+            .filter(|set| set.child("rule").is_some())
+            .filter_map(Element::xml_id)
+        {
+            pipeline.note(format!("the set {set} may start {name} again when its rule applies"));
+        }
         pipeline
             .change(&edits.into(), &Goal::Stopped(name.to_owned()), |status| describe(status, name))
     })
@@ -171,8 +184,14 @@ fn primitives(resource: &Resource, is_wanted: impl Fn(&Instance) -> bool) -> BTr
 }
 
 fn describe(status: &Status, name: &str) -> String {
+    let parts =
+        instances(status, name).filter(|part| part.bundle.is_none()).map(|part| &*part.primitive);
+    let down = BTreeSet::from_iter(parts.filter(|id| places(status, id, false).is_empty()));
     match [false, true].map(|promoted| places(status, name, promoted).join(", ")) {
         [running, _] if running.is_empty() => format!("{name} is not running"),
+        [running, _] if !down.is_empty() => {
+            format!("{name} is running on {running}, without {}", Vec::from_iter(down).join(", "))
+        }
         [running, promoted] if promoted.is_empty() => format!("{name} is running on {running}"),
         [running, promoted] => {
             format!("{name} is running on {running}, and promoted on {promoted}")

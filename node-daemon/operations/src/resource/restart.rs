@@ -84,7 +84,10 @@ pub fn restart(
             pipeline.commit(&edits)?;
             pipeline.reach(&up)
         })?;
-        pipeline.finish(&up, &forecast)?;
+        // The constraints are gone, so no request stays in effect after a failure.
+        pipeline
+            .finish(&up, &forecast)
+            .inspect_err(|error| pipeline.has_changed = !matches!(error, Error::Failed { .. }))?;
         Ok(Outcome::Reached(format!("Restarted; {}", describe(pipeline.status.typed(), name))))
     })
 }

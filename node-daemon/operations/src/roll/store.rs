@@ -17,6 +17,8 @@ use super::view::{self, STANDBY};
 
 /// The id of the set, and the name of the option that has the record.
 pub const NAME: &str = "understudy-roll";
+/// The value of the hold. crmsh writes into any pair that it finds, so another spelling is an administrator's.
+const HELD: &str = "yes";
 const SECTION: &str = "crm_config";
 
 impl From<CibError> for Error {
@@ -139,9 +141,16 @@ pub(super) fn standby(
             if !editor.own_value(node, STANDBY).is_some_and(is_on) {
                 editor.unset(node, STANDBY)?;
             }
-            editor.hold((Holder::Roll, ""), node, (STANDBY, "on"), None)?;
+            editor.hold((Holder::Roll, ""), node, (STANDBY, HELD), None)?;
         }
         (Some(held), None) => {
+            let pair = editor.settings().permanent(&old.node).source(STANDBY);
+            let value = pair
+                .filter(|pair| Holder::of(*pair).is_some())
+                .and_then(|pair| pair.attribute("value"));
+            if value.is_some_and(|value| value != HELD && is_on(value)) {
+                restore(editor, "on");
+            }
             if !release(editor, &old.node) && !held.previous.as_deref().is_some_and(is_on) {
                 editor.unset(node, STANDBY)?;
             }

@@ -1,11 +1,11 @@
-//! Decides what a client may do. The answer depends on its user alone, not on its endpoint or its node.
+//! Decides what a client may do. The answer depends on its user, whichever way the request came.
 
-use cib_model::acl::is_exempt;
+use cib_model::acl::{is_exempt, remote_user};
 
 use super::Clients;
 use super::session::{Session, SessionId};
 
-/// The requests that not every member of `haclient` may make. Those for the CIB run as [`Session::user`].
+/// The requests that not every member of `haclient` may make. Those for the CIB run as [`Session::cib_user`].
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Right {
     /// To fence a node, confirm that it is down, or erase the fencing history.
@@ -43,6 +43,14 @@ impl Session {
 
     pub fn has(&self, right: Right) -> bool {
         self.permit(right) == Permit::Granted
+    }
+
+    /// [`Session::user`] for a CIB request, to which the ACL of a remote node may apply.
+    pub fn cib_user(&self, wanted: Option<&str>) -> Option<String> {
+        match &self.remote {
+            Some(node) => Some(remote_user(&self.access.user, node)),
+            None => self.user(wanted),
+        }
     }
 
     /// The user whose ACLs apply to a request. Only a privileged client may choose one with `wanted`.

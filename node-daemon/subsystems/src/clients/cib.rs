@@ -132,7 +132,8 @@ impl Clients {
         let on = root.attribute("cib_notify_activate").and_then(cib_model::scalar::parse_boolean);
         let (true, Some(on)) = (known, on) else { return self.acknowledge(id, message, 2) };
         if let Some(session) = self.sessions.get_mut(&id) {
-            session.subscriber = on.then(|| Subscriber { user: session.user(named_user(root)) });
+            session.subscriber =
+                on.then(|| Subscriber { user: session.cib_user(named_user(root)) });
         }
         if on {
             self.subscriber_added(out);
@@ -157,7 +158,7 @@ impl Clients {
             Ok(_) if modifies && session.endpoint == Endpoint::CibRead => Err(DENIED),
             other => other,
         };
-        let (user, client) = (session.user(named_user(root)), session.name());
+        let (user, client) = (session.cib_user(named_user(root)), session.name());
         let is_agent = session.is_agent && client != "apply";
         match asked {
             Ok(Asked::Nothing) => self.finish(id, &message, &call, 0, None),

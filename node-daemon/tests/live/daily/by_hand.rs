@@ -50,3 +50,28 @@ fn the_probes_disturb_no_dependent_and_lose_no_change() {
     assert!(refused.stderr.contains("the plan no longer holds"), "{}", refused.text());
     cluster.finish();
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_missing_resource_may_be_on_a_node_that_nobody_watches() {
+    let cluster = shop().settled();
+    for scope in ["app", "node2"] {
+        cluster.does(&format!("maintenance on {scope}"));
+    }
+    cluster.by_hand("stop", "app", "node1");
+    cluster.by_hand("start", "app", "node2");
+    assert_eq!(cluster.command("maintenance off app", "refused").1, [""; 0]);
+    cluster.does("maintenance on");
+    cluster.does("maintenance off node2");
+    cluster.leave("node2");
+    cluster.wait("node2 has left", || cluster.run("crm_mon -1").contains("OFFLINE"));
+    cluster.refuses("maintenance off", "node2 was shut down with resources running");
+    cluster.command("node fence node2 --off --yes", "reached");
+    cluster.does("maintenance off");
+    cluster.does("maintenance off app");
+
+    cluster.does("maintenance on app");
+    cluster.by_hand("stop", "app", "node1");
+    cluster.refuses("maintenance off app", "cannot be probed on node2");
+    assert_eq!(cluster.does("maintenance off app"), ["start app node1"]);
+}

@@ -134,4 +134,6 @@ fn a_user_has_the_same_rights_on_a_remote_node() {
         }
     }
     assert!(cluster.fenced().is_empty());
+    cluster.create("acls", "<acl_target id='far' name='node4'><role id='reader'/></acl_target>");
+    assert!(!cluster.machine("node4").sh("crm_attribute -n maintenance-mode -v true").succeeded());
 }

@@ -49,5 +49,16 @@ fn a_rollback_clears_failures_and_ends_a_trial() {
     assert!(node.sh("node-daemon status").stdout.contains("rollback --unfinished"));
     node.run("node-daemon rollback --unfinished");
     assert!(!cluster.configuration().contains("colour"));
+
+    cluster.edit_policy("extra", r#"$a [resource.extra]\nagent = "ocf:lab:Service""#);
+    node.spawn("second-trial", "node-daemon apply -y --no-agents --try 1h /run/extra.toml");
+    cluster.settled_with("it runs", |status| status.places("extra").len() == 1);
+    cluster.does("maintenance on extra");
+    assert!(
+        node.sh("node-daemon rollback --unfinished").stderr.contains("extra is in maintenance")
+    );
+    assert_eq!(cluster.agents().places("extra").len(), 1);
+    node.run("node-daemon maintenance off extra");
+    cluster.wait("the revert ends", || !cluster.configuration().contains("extra"));
     cluster.finish();
 }

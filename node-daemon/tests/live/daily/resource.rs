@@ -156,6 +156,9 @@ fn acls_decide_what_a_user_may_change() {
         assert!(outcome.stderr.contains("permission denied"), "{line}: {}", outcome.text());
     }
     assert_eq!(cluster.changes(), []);
+    run("maintenance on app").unwrap();
+    run("maintenance off app").unwrap();
+    cluster.agents().inject("app.stop", Fault::Slow(std::time::Duration::from_secs(4)));
     run("resource stop app").unwrap();
     assert_eq!(cluster.did("app", "stop").len(), 1);
 }
