@@ -107,7 +107,27 @@ impl Editor {
     #[doc(hidden)]
     pub fn release(&mut self, holder: Holder, is_meant: impl Fn(&Element<'_>) -> bool) -> bool {
         let sets = Vec::from_iter(holder.sets(&self.cib).filter(is_meant).map(Element::id));
+        // crmsh adds its values to any set that it finds.
+        let pairs = sets.iter().flat_map(|set| self.cib.element(*set).children_named("nvpair"));
+        let foreign = Vec::from_iter(pairs.filter_map(|pair| {
+            let (set, name) = (pair.parent()?, pair.attribute("name")?);
+            let is_own = pair.xml_id() == Some(&format!("{}.{name}", set.xml_id()?));
+            let owner = set.parent()?;
+            let texts =
+                [set.name(), owner.xml_id().unwrap_or_default(), name, pair.attribute("value")?];
+            (!is_own).then(|| texts.map(str::to_owned))
+        }));
         sets.iter().for_each(|set| self.delete(*set));
+        for [kind, owner, name, value] in foreign {
+            let scope = match &*kind {
+                OPTIONS => Scope::Cluster,
+                META => Scope::Resource(&owner),
+                _ => Scope::Node(&owner),
+            };
+            if let Err(error) = self.set(scope, &name, &value) {
+                log::warn!("failed to keep a value that was added to a hold: {error}");
+            }
+        }
         !sets.is_empty()
     }
 }

@@ -152,3 +152,13 @@ fn only_a_remote_node_gets_a_new_entry() {
     assert!(Settings::at(&standby("far").unwrap(), now()).node("far").is_true("standby"));
     assert_eq!(standby("nobody").unwrap_err(), "node nobody is not configured");
 }
+
+#[test]
+fn a_value_that_another_tool_has_added_to_a_hold_stays() {
+    let held = cib("", ["", "", &role("understudy-hold-probe-web", 9, None, "Stopped"), ""]);
+    let released = edited(&held, |editor| {
+        assert!(editor.release(Holder::Probe, |_| true));
+        Ok(())
+    });
+    assert_eq!(role_of_web(&released.unwrap()), Some("Stopped"));
+}

@@ -299,3 +299,25 @@ fn monitor_interval(cib: &Document, resource: &str) -> Result<u128, ChangeError>
     let monitor = operations.find(|(name, interval)| *name == "monitor" && !interval.is_zero());
     Ok(monitor.map_or(0, |(_, interval)| interval.as_millis()))
 }
+
+#[test]
+fn a_change_reaches_overriding_members_and_its_commands_name_each_pair() {
+    let text = "<cib><configuration><resources><group id='shop'><primitive id='web'><meta_attributes id='m'>\
+        <nvpair id='role' name='target-role' value='Started'/></meta_attributes></primitive></group></resources></configuration></cib>";
+    for (resource, programs) in
+        [("shop", &["cibadmin", "cibadmin"][..]), ("web", &["crm_resource"])]
+    {
+        let mut cib = Document::parse(text).unwrap();
+        let stop = Change::Meta {
+            resource: resource.into(),
+            name: "target-role".into(),
+            value: Some("Stopped".into()),
+        };
+        let commands = stop.edit(&mut cib, None).unwrap().unwrap();
+        assert_eq!(Settings::unconditional(&cib).meta("web").get("target-role"), Some("Stopped"));
+        assert_eq!(
+            Vec::from_iter(commands.iter().filter_map(|line| line.split(' ').next())),
+            programs
+        );
+    }
+}

@@ -18,6 +18,10 @@ const RESOURCES: &str = "node n3:remote
     location far-home far 100: n3
     rsc_ticket needs-site site: ticketed";
 
+const PAST_WINDOW: &str = "<cluster_property_set id='window'>
+    <rule id='past' score='0'><date_expression id='end' operation='lt' end='2001-01-01'/></rule>
+    <nvpair id='paused' name='maintenance-mode' value='true'/></cluster_property_set>";
+
 /// Pacemaker on n1 and n2, of which only n1 starts it at boot, and its remote daemon on any further machine.
 fn start_pacemaker(lab: &Lab, more_resources: &str) {
     let machines = lab.machines();
@@ -36,6 +40,7 @@ fn start_pacemaker(lab: &Lab, more_resources: &str) {
     );
     n1.run("crm_ticket -t site --grant --force");
     load(n1, &format!("{FENCE_DEVICE}\n{RESOURCES}\n{more_resources}"));
+    n1.run(&format!("cibadmin --create --scope crm_config --xml-text \"{PAST_WINDOW}\""));
     n1.until("crm_resource -r db-clone --locate | grep -E 'Promoted|Master'");
 }
 

@@ -141,7 +141,7 @@ impl Selector {
     }
 
     /// The id for a new setting. Different names may get the same one.
-    pub(crate) fn new_id(&self, name: &str) -> String {
+    fn new_id(&self, name: &str) -> String {
         let id = self.id.clone().unwrap_or_else(|| format!("{}-{name}", self.set_id()));
         id.replace(|c: char| !c.is_alphanumeric() && !matches!(c, '-' | '_'), ".")
     }

@@ -106,7 +106,7 @@ pub enum Error {
     RollbackFailed { error: Box<Error>, rollback: Box<Error> },
     #[error(
         "{error}\nMaintenance mode stays on. To let {stack} act on this state:\n    \
-         crm_attribute --name {MAINTENANCE} --delete && rm {}",
+         cibadmin --delete-all --force --xpath '//cluster_property_set[not(rule)]/*[@name=\"{MAINTENANCE}\"]' && rm {}",
         migration::file().display()
     )]
     LeftInMaintenance { error: Box<Error>, stack: &'static str },

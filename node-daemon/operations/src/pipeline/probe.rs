@@ -151,7 +151,8 @@ impl Pipeline<'_> {
             ))
         });
         // It would also end `on-fail=stop`, which is for `resource cleanup` to do.
-        let (status, end) = (self.status.clone(), final_status(&forecast));
+        let (status, end) =
+            (cluster_client::Status::from_cib(after.clone())?, final_status(&forecast));
         let failures = status
             .failures()
             .iter()

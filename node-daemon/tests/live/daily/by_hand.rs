@@ -75,3 +75,14 @@ fn a_missing_resource_may_be_on_a_node_that_nobody_watches() {
     cluster.refuses("maintenance off app", "cannot be probed on node2");
     assert_eq!(cluster.does("maintenance off app"), ["start app node1"]);
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_resource_that_waits_for_a_cleanup_stays_stopped() {
+    let cluster = shop().settled();
+    cluster.run("cibadmin -M -X '<op id=\"app-monitor\" interval=\"1s\" on-fail=\"stop\"/>'; crm_resource --wait");
+    cluster.kill_service("app", "node1");
+    cluster.settled_with("it is stopped", |status| status.places("app").is_empty());
+    cluster.does("maintenance on");
+    assert_eq!(cluster.does("maintenance off"), [""; 0]);
+}

@@ -137,3 +137,11 @@ fn a_user_has_the_same_rights_on_a_remote_node() {
     cluster.create("acls", "<acl_target id='far' name='node4'><role id='reader'/></acl_target>");
     assert!(!cluster.machine("node4").sh("crm_attribute -n maintenance-mode -v true").succeeded());
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_node_cannot_take_the_address_of_a_resource() {
+    let cluster = shop().settled();
+    cluster.run("crm_resource -r ip -p ip -v 192.0.2.99; crm_resource --wait");
+    cluster.refuses("node set-address node2 192.0.2.99", "belongs to the resource ip");
+}

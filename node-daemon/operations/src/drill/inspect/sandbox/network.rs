@@ -167,3 +167,16 @@ pub fn attempt() -> Option<String> {
         .any(|(name, value)| COUNTERS.contains(&name) && value.trim() != "0");
     CONTACTED.get().cloned().or_else(|| has_sent.then(|| "the network".to_owned()))
 }
+
+#[test]
+#[cfg(target_endian = "little")]
+fn only_routes_without_a_gateway_are_copied() {
+    let v4 = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n\
+              eth0 007100CB 010200C0 0003 0 0 0 00FFFFFF 0 0 0\n\
+              eth0 006433C6 00000000 0001 0 0 0 00FFFFFF 0 0 0\n";
+    let v6 =
+        "20010db8000000000000000000000000 40 0 00 0 00000100 00000001 00000000 00000001 eth1\n";
+    let routes =
+        on_link_routes(v4, v6).into_iter().map(|(network, device)| format!("{network} {device}"));
+    assert_eq!(Vec::from_iter(routes), ["198.51.100.0/24 eth0", "2001:db8::/64 eth1"]);
+}
