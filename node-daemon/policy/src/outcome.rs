@@ -15,6 +15,9 @@ use crate::store::{epoch, wall_clock};
 use crate::wait::{Activity, follow, pending};
 use crate::{Error, Store};
 
+const STALLED: &str =
+    "Pacemaker has actions left that are blocked or wait for its next recheck (`crm_simulate -LR`)";
+
 /// A change that has been committed.
 #[derive(Debug, Clone)]
 pub struct Applied {
@@ -231,8 +234,13 @@ impl Applied {
                 stage::remove(&mut upgraded);
                 let actual = census(&upgraded, self.now());
                 let mut missing = self.ran_before.shortfall(&actual);
-                let exempt = self.ran_before.resources.iter().filter(|old| actual.resources.iter().all(|new| new.resource != old.resource));
-                missing.extend(exempt.map(|old| format!("{} is disabled, unmanaged or deleted", old.resource)));
+                let exempt =
+                    self.ran_before.resources.iter().filter(|old| {
+                        actual.resources.iter().all(|new| new.resource != old.resource)
+                    });
+                missing.extend(
+                    exempt.map(|old| format!("{} is disabled, unmanaged or deleted", old.resource)),
+                );
                 Outcome::Reverted(match (missing.is_empty(), pending.is_empty()) {
                     (true, true) => format!("{cause}; everything that ran before is running again"),
                     (true, false) => format!("{cause}; still pending: {}", summary(&pending)),
@@ -244,9 +252,8 @@ impl Applied {
                 Outcome::TimedOut(format!("still pending: {}", summary(&pending)))
             }
             _ => match self.required.shortfall(&census(&upgraded, self.now())).as_slice() {
-                [] if activity == Some(Activity::Stalled) => Outcome::Degraded(
-"Pacemaker has actions left that are blocked or wait for its next recheck (`crm_simulate -LR`)".to_owned()),
-[] => Outcome::Running,
+                [] if activity == Some(Activity::Stalled) => Outcome::Degraded(STALLED.to_owned()),
+                [] => Outcome::Running,
                 missing => Outcome::Degraded(missing.join(", ")),
             },
         };

@@ -146,7 +146,8 @@ fn commit(
     });
     if is_undone && plan.stop_stage.is_some() && source.is_live() {
         eprintln!(
-            "note: resources that have already stopped start again unless they are now disabled or in maintenance; this command does not wait for them"
+            "note: resources that have already stopped start again unless they are now disabled or in maintenance; \
+             this command does not wait for them"
         );
     }
     Ok(result?)
