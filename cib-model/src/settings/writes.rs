@@ -32,7 +32,7 @@ fn address(element: Element<'_>) -> Document {
 }
 
 impl Editor {
-    /// The requests as command lines for Pacemaker's `cibadmin` or ours.
+    /// The requests as invocations of Pacemaker's `cibadmin` or ours.
     #[doc(hidden)]
     pub fn command_lines(&self) -> Vec<Vec<String>> {
         let lines = self.requests.iter().filter_map(|request| {

@@ -149,7 +149,7 @@ fn play(cluster: &Cluster, name: &str, [first, second]: [&Command; 2], is_killed
     first.after.inspect(|earlier| drop(node.run(earlier.line)));
     cluster.agents().inject(first.during, Fault::Hold);
     let one = Run::start(cluster, &format!("{name}-first"), first);
-    cluster.wait("the first is under way", || {
+    cluster.wait("the first is in flight", || {
         cluster.agents().is_delayed(first.during) || one.has_exited()
     });
     if is_killed && !one.has_exited() {
