@@ -136,7 +136,11 @@ impl Account {
     }
 
     fn observe_history(&mut self, node: &str, history: Element<'_>) -> Option<()> {
-        let once = history.children().filter(|entry| entry.attribute("interval") == Some("0"));
+        // A failure that a client has reported stops nothing.
+        let once = history.children().filter(|entry| {
+            entry.attribute("interval") == Some("0")
+                && entry.attribute("operation") != Some("asyncmon")
+        });
         // A pending operation has the call id -1.
         let call = |entry: &Element<'_>| {
             entry.attribute("call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX)

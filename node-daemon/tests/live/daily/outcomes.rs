@@ -12,6 +12,7 @@ fn unannounced_restarts_and_fencing_are_named() {
     let command = cluster.nodes()[0].spawn("command", "node-daemon resource stop app");
     cluster.wait("the stop begins", || cluster.agents().is_delayed("app.stop"));
     cluster.run("crm_resource -r ip -p colour -v red; crm_resource -r d --fail -N node2");
+    cluster.wait("the command sees the failure", || command.log().contains("asyncmon of d"));
     cluster.agents().clear("app.stop");
     assert_eq!(command.wait(TIMEOUT), Some(0));
     assert!(
