@@ -49,6 +49,9 @@ pub mod settings;
 
 pub mod status;
 
+#[doc(hidden)]
+pub mod self_healing;
+
 pub mod patch;
 
 pub mod acl;

@@ -193,6 +193,9 @@ pub fn pending_entry(
     facts.entries(context).pop()
 }
 
+/// The scheduler's digest of a monitor's health check and failure threshold.
+const CRITERIA: &str = "CRM_monitor_criteria";
+
 impl Facts<'_> {
     fn entries(mut self, context: &HistoryContext<'_>) -> Vec<HistoryEntry> {
         let task = match self.action {
@@ -252,7 +255,13 @@ impl Facts<'_> {
             ("crm_feature_set", feature_set.into()),
             ("transition-key", transition.clone()),
             ("transition-magic", format!("{status}:{exit};{transition}")),
-            ("exit-reason", self.reason.filter(|_| failed).unwrap_or_default().into()),
+            (
+                "exit-reason",
+                self.reason
+                    .filter(|_| failed || self.exit.healthy() != self.exit)
+                    .unwrap_or_default()
+                    .into(),
+            ),
             ("on_node", context.node.into()),
             ("call-id", self.call.to_string()),
             ("rc-code", exit.to_string()),
@@ -278,9 +287,11 @@ impl Facts<'_> {
                 attributes.extend(value.map(|value| (attribute, value.into())));
             }
         }
-        if let Some(setting) = self.parameters.get(SETTING) {
+        for (attribute, parameter) in [("monitor-watch", SETTING), ("monitor-criteria", CRITERIA)] {
             // The CIB merges an entry with its predecessor. The key shows whether this attribute is left over.
-            attributes.push(("monitor-watch", format!("{transition};{setting}")));
+            let setting = self.parameters.get(parameter);
+            attributes
+                .extend(setting.map(|setting| (attribute, format!("{transition};{setting}"))));
         }
         self.add_digests(&mut attributes, context);
         attributes
@@ -291,6 +302,7 @@ impl Facts<'_> {
         let recurring = self.interval > 0;
         let kept = |name| match name {
             META_TIMEOUT => recurring,
+            CRITERIA => false,
             // The scheduler of an earlier release does not send this flag, and expects the setting in the digest.
             SETTING => self.parameters.get("CRM_meta_watch_outside_digest").is_none(),
             _ => is_digest_parameter(name),

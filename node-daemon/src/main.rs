@@ -37,6 +37,10 @@ enum Command {
     Node(cluster_tools::node::Arguments),
     /// Suspend or resume monitoring and recovery for the cluster, a node or a resource
     Maintenance(cluster_tools::maintenance::Arguments),
+    /// Turn the retries of failed resources on or off
+    SelfHealing(cluster_tools::self_healing::Arguments),
+    /// Test the alerts
+    Alert(cluster_tools::alert::Arguments),
     /// Turn watchdog fencing on or off: a lost node resets itself, so its resources recover without a fence device
     Watchdog(cluster_tools::watchdog::Arguments),
     /// List the installed agents, or show the parameters of one
@@ -179,6 +183,8 @@ fn main() -> ExitCode {
             Command::Status(arguments) => status::run(&arguments),
             Command::Resource(arguments) => cluster_tools::resource::run(&arguments),
             Command::Node(arguments) => cluster_tools::node::run(&arguments),
+            Command::SelfHealing(arguments) => cluster_tools::self_healing::run(&arguments),
+            Command::Alert(arguments) => cluster_tools::alert::run(&arguments),
             Command::Watchdog(arguments) => cluster_tools::watchdog::run(&arguments),
             Command::Maintenance(arguments) => cluster_tools::maintenance::run(&arguments),
             Command::Agent(arguments) => cluster_tools::agent::run(&arguments),

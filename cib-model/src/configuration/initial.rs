@@ -2,17 +2,25 @@
 
 use super::sets::OPTION_SET;
 use crate::nvpair::BOOTSTRAP_OPTIONS;
-use crate::{Document, Element};
+use crate::{Document, Element, self_healing};
 
 /// Only `init` writes this option, so it identifies the backup of such a cluster.
 const RACE_DELAY: &str = "understudy-fence-race-delay";
 
 /// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
 /// yields to preferences.
-const DEFAULTS: [[&str; 5]; 2] = [
+const DEFAULTS: [[&str; 5]; 4] = [
     ["rsc_defaults", "meta_attributes", "rsc_defaults-meta_attributes", "resource-stickiness", "1"],
     ["crm_config", OPTION_SET, BOOTSTRAP_OPTIONS, RACE_DELAY, "10s"],
+    THRESHOLD,
+    healing("true"),
 ];
+const THRESHOLD: [&str; 5] =
+    ["rsc_defaults", "meta_attributes", "rsc_defaults-meta_attributes", "migration-threshold", "3"];
+
+const fn healing(value: &str) -> [&str; 5] {
+    ["crm_config", OPTION_SET, BOOTSTRAP_OPTIONS, self_healing::OPTION, value]
+}
 
 /// The id records the value, so a pair stops being a default when it gets another.
 fn id(name: &str, value: &str) -> String {
@@ -32,13 +40,37 @@ fn find<'d>(cib: &'d Document, section: &str, name: &str) -> Option<Element<'d>>
 
 /// A `configuration` with the defaults for which the CIB has no value, to be merged into it.
 pub fn missing_in(cib: &Document) -> Document {
+    configuration(
+        DEFAULTS.into_iter().filter(|[section, _, _, name, _]| find(cib, section, name).is_none()),
+    )
+}
+
+/// Turns self-healing on or off. Returns an XPath for the pairs to delete, and the `configuration` to merge then.
+#[doc(hidden)]
+pub fn switch_self_healing(cib: &Document, on: bool) -> (String, Document) {
+    let [section, _, _, name, value] = THRESHOLD;
+    let obsolete = format!(
+        "/cib/configuration/*/*/nvpair[@name='{}' or @id='{}']",
+        self_healing::OPTION,
+        id(name, value)
+    );
+    let threshold =
+        (on && find(cib, section, name).is_none_or(is_initial_default)).then_some(THRESHOLD);
+    (
+        obsolete,
+        configuration(threshold.into_iter().chain([healing(if on { "true" } else { "false" })])),
+    )
+}
+
+fn configuration<'t>(defaults: impl Iterator<Item = [&'t str; 5]>) -> Document {
     let mut data = Document::new("configuration");
-    for [section, kind, set_id, name, value] in DEFAULTS {
-        if find(cib, section, name).is_some() {
-            continue;
-        }
-        let section = data.append_element(data.root_id(), section);
-        let set = data.append_element(section, kind);
+    for [section, kind, set_id, name, value] in defaults {
+        let known =
+            data.root().child(section).and_then(|section| section.child(kind)).map(Element::id);
+        let set = known.unwrap_or_else(|| {
+            let section = data.append_element(data.root_id(), section);
+            data.append_element(section, kind)
+        });
         data.set_attribute(set, "id", set_id);
         let pair = data.append_element(set, "nvpair");
         for (key, text) in [("id", &*id(name, value)), ("name", name), ("value", value)] {

@@ -187,7 +187,7 @@ impl<'d> Settings<'d> {
         self.references.index().all(id).find(|element| element.name() == "template")
     }
 
-    fn agent_of(&self, resource: Element<'d>) -> Option<ResourceInput<'d>> {
+    pub(crate) fn agent_of(&self, resource: Element<'d>) -> Option<ResourceInput<'d>> {
         let source = self.template(resource).unwrap_or(resource);
         let [class, provider, agent] =
             ["class", "provider", "type"].map(|name| source.attribute(name));

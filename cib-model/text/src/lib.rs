@@ -19,6 +19,8 @@ pub mod escape;
 pub mod digest;
 
 #[doc(hidden)]
+pub mod health_check;
+#[doc(hidden)]
 pub mod pacemaker;
 #[doc(hidden)]
 pub mod secret;

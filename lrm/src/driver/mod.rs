@@ -10,6 +10,8 @@ mod agent_log;
 mod bus;
 mod discovery;
 mod early_monitors;
+mod follow_up;
+mod health_check;
 mod journal;
 mod process;
 mod secrets;
@@ -32,9 +34,14 @@ use mio::{Events, Poll, Token, Waker};
 pub use agent_process::User;
 pub use agent_process::scheduling::{Precedence, run_as_nice, run_first};
 #[cfg(feature = "dbus")]
+#[doc(hidden)]
+pub use bus::diagnosis::unit_timeouts;
+#[cfg(feature = "dbus")]
 pub use bus::{SystemdConfig, describe_unit, list_units};
 pub use discovery::{AgentPaths, NoAgents};
 pub use journal::Orphan;
+#[doc(hidden)]
+pub use watch::links::LinkMonitor;
 
 use self::journal::Journal;
 use self::process::{Processes, os_text};
@@ -125,6 +132,7 @@ pub struct Driver {
     processes: Processes,
     watcher: Watcher,
     sources: Sources,
+    follow_ups: follow_up::FollowUps,
     #[cfg(feature = "dbus")]
     systemd: bus::Systemd,
     #[cfg(feature = "dbus")]
@@ -162,6 +170,7 @@ impl Driver {
         Ok(Self {
             processes: Processes::new(poll.registry().try_clone()?, journal)?,
             watcher: Watcher::default(),
+            follow_ups: follow_up::FollowUps::new(),
             sources: Sources::new(poll.registry(), waker.clone(), &config)?,
             poll,
             ready: Events::with_capacity(256),
@@ -198,7 +207,7 @@ impl Driver {
     }
 
     /// The next operation that the caller must run itself, with secrets resolved. The caller enforces the timeout and
-    /// reports the result with [`Input::Ended`].
+    /// reports the result with [`Driver::ended`].
     #[doc(hidden)]
     pub fn poll_own_run(&mut self) -> Option<Invocation> {
         self.own_runs.pop_front()
@@ -379,6 +388,7 @@ impl Driver {
             }
         }
         self.processes.watch_output(self.began.elapsed());
+        self.collect_follow_ups();
         self.turn_systemd();
         self.watch(|driver, now| {
             driver.sources.collect(now, &mut driver.watcher);
@@ -390,8 +400,11 @@ impl Driver {
         Ok(())
     }
 
-    fn ended(&mut self, run: RunId, end: RunEnd) {
-        self.with_core(|core, now| core.handle(now, Input::Ended { run, end }));
+    /// Reports the end of a run, such as one from [`Driver::poll_own_run`].
+    #[doc(hidden)]
+    pub fn ended(&mut self, run: RunId, end: RunEnd) {
+        self.run_ended(run, end);
+        self.drain();
     }
 
     /// Calls a closure with the executor state machine, as a [`Service`](crate::service::Service) needs, and then
@@ -427,8 +440,12 @@ impl Driver {
         match output {
             Output::Event(event) => self.events.push_back(event),
             Output::Start(invocation) => self.start(invocation),
-            Output::Signal { run, signal, scope } => self.processes.signal(run, signal, scope),
+            Output::Signal { run, signal, scope } => {
+                self.processes.signal(run, signal, scope);
+                self.interrupt_follow_up(run);
+            }
             Output::Abandon(run) => {
+                self.follow_ups.remove(&run);
                 #[cfg(feature = "dbus")]
                 {
                     self.systemd.abandon(run);
@@ -544,24 +561,30 @@ impl Driver {
         let run = invocation.run;
         self.tell_core(Input::Started { run, what: Started::Service });
         if let Some(end) = self.systemd.begin(run, action, kind, script) {
-            self.unit_ended(invocation, end);
-        } else {
-            self.units.insert(run, invocation.clone());
+            return self.unit_ended(invocation, end);
+        }
+        self.units.insert(run, invocation.clone());
+        let request = self.executor.request_of(run);
+        let enforcer =
+            request.and_then(|(request, _)| request.parameters.get(bus::diagnosis::UNIT_TIMEOUT));
+        if enforcer.is_some() && action == "start" {
+            self.systemd.reset_failed(kind);
+        }
+        if enforcer == Some("systemd") {
+            self.systemd.supervise(self.began.elapsed(), run);
         }
     }
 
     #[cfg(feature = "dbus")]
     fn unit_ended(&mut self, invocation: &Invocation, end: bus::UnitEnd) {
         let run = invocation.run;
-        match (end, &invocation.task) {
-            (bus::UnitEnd::Answered(outcome), _) => {
-                self.tell_core(Input::Ended { run, end: RunEnd::Answered(outcome) });
-            }
-            (bus::UnitEnd::Script, Task::Resource { agent, .. }) => {
+        let Task::Resource { agent, .. } = &invocation.task else { return };
+        match end {
+            bus::UnitEnd::Answered(outcome) => self.unit_answered(run, agent.kind(), outcome),
+            bus::UnitEnd::Script => {
                 let path = self.config.paths.init_script(agent.kind());
                 self.spawn(invocation, Standard::Lsb, path);
             }
-            (bus::UnitEnd::Script, _) => {}
         }
     }
 

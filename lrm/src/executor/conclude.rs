@@ -27,6 +27,8 @@ impl Ending {
     }
 }
 
+/// How often a degraded resource may report a new reason. Each report runs the scheduler.
+const REASON_INTERVAL: Duration = Duration::from_secs(30);
 /// The longest wait between two looks at a unit that is changing state.
 const LONGEST_LOOK: Duration = Duration::from_secs(2);
 /// Less time than this is not worth another look.
@@ -72,6 +74,9 @@ impl Executor {
         let regular_run = operation.regular_run.take().filter(|at| *at > now.monotonic);
         if !gone && self.withhold(now, op, &ending.outcome, regular_run) {
             return self.note_monitor_change(key);
+        }
+        if let Some(degraded) = self.operations[op].tolerate(&ending.outcome) {
+            ending = Ending::plain(degraded);
         }
         self.note_result(op, &ending.outcome, regular_run);
         if ending.outcome.status == ExecStatus::Pending {
@@ -159,11 +164,15 @@ impl Executor {
             _ => Duration::ZERO,
         };
         let pair = (ending.outcome.exit, ending.outcome.status);
-        let unchanged = request.changes_only && operation.told == Some(pair);
+        let has_new_reason = pair.0.healthy() != pair.0
+            && operation.reported.0 != ending.outcome.reason
+            && now.monotonic >= operation.reported.1 + REASON_INTERVAL;
+        let unchanged = request.changes_only && operation.told == Some(pair) && !has_new_reason;
         operation.told = Some(pair);
         if unchanged {
             return;
         }
+        operation.reported = (ending.outcome.reason.clone(), now.monotonic);
         let to = if request.originator_only {
             Recipients::Client(operation.client)
         } else {

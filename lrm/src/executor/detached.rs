@@ -124,12 +124,17 @@ impl Executor {
     pub(super) fn detached_ended(&mut self, key: usize, end: RunEnd) {
         self.timers.set(Owner::Detached(key), None);
         let detached = self.detached.remove(key);
-        let (outcome, stdout) = settle(&detached, end);
+        let complaint = match (&detached.kind, &end) {
+            (Kind::Alert(alert), RunEnd::Process { stderr, .. }) => last_line(alert, stderr),
+            _ => None,
+        };
+        let (mut outcome, stdout) = settle(&detached, end);
         match detached.kind {
             Kind::Alert(alert) => {
                 if outcome.is_ok() {
                     log::info!("Alert {} completed: {}", alert.id, outcome.exit.text());
                 } else {
+                    outcome.reason = outcome.reason.or(complaint);
                     log::warn!("Alert {} failed: {outcome:?}", alert.id);
                 }
                 self.tell(Recipients::All, EventKind::Alerted { alert, outcome });
@@ -167,4 +172,15 @@ fn settle(detached: &Detached, end: RunEnd) -> (Outcome, String) {
             (outcome, text)
         }
     }
+}
+
+/// The last line of an alert agent's standard error, without a recipient's URL, which often contains a token.
+fn last_line(alert: &Alert, stderr: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(stderr);
+    let mut line = text.lines().rfind(|line| !line.trim().is_empty())?.to_owned();
+    let values = alert.environment.iter().filter_map(|(_, value)| value.as_ref());
+    for url in values.filter(|value| value.contains("://")) {
+        line = line.replace(url, "URL");
+    }
+    Some(cib_text::secret::mask(&line).chars().take(200).collect())
 }

@@ -18,6 +18,7 @@ mod output;
 mod queue;
 mod slow;
 mod task;
+pub(crate) mod threshold;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -387,6 +388,15 @@ impl Executor {
         self.timers.next()
     }
 
+    /// The request behind a run that has neither timed out nor been cancelled, and its deadline if it has one.
+    #[cfg(feature = "driver")]
+    pub(crate) fn request_of(&self, run: RunId) -> Option<(&Request, Option<Duration>)> {
+        let Runner::Operation(op) = *self.runs.get(&run)? else { return None };
+        let Operation { request, phase, .. } = &self.operations[op];
+        matches!(phase, Phase::Running(running) if running.fate == task::Fate::Own)
+            .then(|| (request, self.timers.get(Owner::Operation(op))))
+    }
+
     fn tell(&mut self, to: Recipients, kind: EventKind) {
         self.outputs.push_back(Output::Event(Event { to, kind }));
     }
@@ -424,6 +434,8 @@ impl Executor {
             clock: Clock { queued: Some(now.monotonic), ..Clock::default() },
             exit: OcfExit::Ok,
             health: Health::Unchecked,
+            failures: 0,
+            reported: Default::default(),
             regular_run: None,
             told: None,
             time_left: None,

@@ -36,7 +36,7 @@ pub(crate) struct Monitored {
 }
 
 impl Request {
-    fn is_recurring_monitor(&self) -> bool {
+    pub(crate) fn is_recurring_monitor(&self) -> bool {
         self.interval.recurs() && self.action.asks_status()
     }
 

@@ -57,6 +57,10 @@ pub(super) struct Operation {
     /// Exit code of the latest run.
     pub(super) exit: OcfExit,
     pub(super) health: Health,
+    /// The failed runs of a recurring monitor since its last success.
+    pub(super) failures: u32,
+    /// The reason in the last reported result, and the time of that report.
+    pub(super) reported: (Option<String>, Duration),
     /// While a monitor runs early, the time at which its regular run is due.
     pub(super) regular_run: Option<Duration>,
     /// Last exit and execution status that clients were told, since the latest request.

@@ -125,6 +125,19 @@ pub fn failures(cib: &Document) -> impl Iterator<Item = Failure<'_>> {
     })
 }
 
+/// The CIB after a cleanup whose probes find nothing new. `is_selected` gets a primitive and a node.
+pub fn without_failures(cib: &Document, is_selected: impl Fn(&str, &str) -> bool) -> Document {
+    let counts = failure_attributes(cib).map(|count| (count.primitive, count.node, count.element));
+    let entries = failures(cib).map(|failure| (failure.primitive, failure.node, failure.element));
+    let mut cleared = cib.clone();
+    for (primitive, node, element) in counts.chain(entries) {
+        if is_selected(primitive, node) {
+            cleared.remove(element);
+        }
+    }
+    cleared
+}
+
 pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribute<'_>> {
     per_node(cib, "nvpair").filter_map(|(node, pair)| {
         let (name, value) = (pair.attribute("name")?, pair.attribute("value")?);

@@ -1,7 +1,9 @@
 //! Runs the configured alert agents for cluster events.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER, Room,
     WrittenValue,
@@ -28,23 +30,84 @@ fn timestamp(format: &str, wall: Duration, utc_offset: i32) -> Option<String> {
     written(format).or_else(|_| written(TIMESTAMP_FORMAT)).ok()
 }
 
+/// The kind of a summary, which Pacemaker does not have.
+const SERVICE: &str = "service";
+/// Only this many failures in a row to fence a node are reported, as in Pacemaker, which then stops trying.
+const FENCING_FAILURES: u32 = 10;
+/// After this long without a failure, a resource's results are news again.
+const FOLDED_FOR: Duration = Duration::from_secs(600);
+
+/// For each resource and node with a recent failure: its time, and the actions and exit codes since the first.
+#[derive(Default)]
+pub(crate) struct Repeats(BTreeMap<(String, String), (Duration, Results)>);
+type Results = BTreeSet<(String, i32)>;
+
+impl Repeats {
+    fn is_repeat(
+        &mut self,
+        now: Duration,
+        node: String,
+        end: &OperationEnd,
+        has_failed: bool,
+    ) -> bool {
+        self.0.retain(|_, (last, _)| now < *last + FOLDED_FOR);
+        let place = (end.resource.clone(), node);
+        if has_failed {
+            self.0.entry(place.clone()).or_default().0 = now;
+        }
+        self.0.get_mut(&place).is_some_and(|(_, seen)| !seen.insert((end.action.clone(), end.exit)))
+    }
+}
+
 fn send_alerts(cx: &mut Context, kind: Kind, variables: &[(&str, String)]) {
-    let alerts = cx.options.alerts.iter().filter(|alert| alert.kinds[kind as usize]);
-    for alert in alerts {
+    send_to(cx, |alert| alert.gets(kind), kind.name(), variables);
+}
+
+fn send_to(
+    cx: &mut Context,
+    is_selected: impl Fn(&Alert) -> bool,
+    kind: &str,
+    variables: &[(&str, String)],
+) {
+    for alert in cx.options.alerts.iter().filter(|alert| is_selected(alert)) {
         let run = request(cx, kind, alert, variables);
         cx.out.here(Room::Executor, run);
     }
 }
 
+/// Sends one sentence about a resource. `task` is `down`, `moved` or `back`.
+pub fn summary(cx: &mut Context, task: &str, resource: &str, node: &str, text: String) {
+    log::info!(resource; "controller: {text}");
+    let self_healing = cx.self_healing;
+    let variables = [
+        ("task", task.to_owned()),
+        ("rsc", resource.to_owned()),
+        ("node", node.to_owned()),
+        ("desc", text),
+    ];
+    send_to(cx, |alert| alert.has_summaries(self_healing), SERVICE, &variables);
+}
+
+pub fn test(cx: &mut Context) {
+    let text = format!("This is a test of the cluster's alerts, sent from {}", cx.name);
+    let variables = [
+        ("task", "test".to_owned()),
+        ("rsc", String::new()),
+        ("node", cx.name.clone()),
+        ("desc", text),
+    ];
+    send_to(cx, |_| true, SERVICE, &variables);
+}
+
 fn request(
     cx: &Context,
-    kind: Kind,
+    kind: &str,
     alert: &Alert,
     variables: &[(&str, String)],
 ) -> ExecutorRequest {
     let mut environment = alert.environment.clone();
     let fixed = [
-        ("kind", kind.name().to_owned()),
+        ("kind", kind.to_owned()),
         ("version", PACEMAKER.to_owned()),
         ("recipient", alert.recipient.clone().unwrap_or_default()),
         ("timestamp_epoch", cx.now.epoch().to_string()),
@@ -66,20 +129,21 @@ fn request(
 /// Sends alerts for the values that this node's attribute manager has written.
 pub fn attributes(cx: &mut Context, values: &[WrittenValue]) {
     for WrittenValue { node, node_id, name, value } in values {
+        if name == cib_model::self_healing::ALERT_TEST {
+            value.iter().for_each(|id| cx.out.broadcast(ToController::TestAlerts(id.clone())));
+            continue;
+        }
         let variables = [
             ("node", node.clone()),
             ("nodeid", node_id.clone()),
             ("attribute_name", name.clone()),
             ("attribute_value", value.clone().unwrap_or_default()),
         ];
-        let told = |alert: &&Alert| {
-            let names = &alert.attributes;
-            alert.kinds[Kind::Attribute as usize] && (names.is_empty() || names.contains(name))
+        let is_selected = |alert: &Alert| {
+            alert.gets(Kind::Attribute)
+                && (alert.attributes.is_empty() || alert.attributes.contains(name))
         };
-        for alert in cx.options.alerts.iter().filter(told) {
-            let run = request(cx, Kind::Attribute, alert, &variables);
-            cx.out.here(Room::Executor, run);
-        }
+        send_to(cx, is_selected, Kind::Attribute.name(), &variables);
     }
 }
 
@@ -98,6 +162,12 @@ pub fn member(cx: &mut Context, node: &str, id: &str, member: bool) {
 
 pub fn fencing(cx: &mut Context, notice: &FencerNotice) {
     let FencerNotice { action, target, client, origin, operation, result, .. } = notice;
+    if !result.ok
+        && cx.fencing_limit == u32::MAX
+        && cx.fence_failures.get(target).is_some_and(|count| *count > FENCING_FAILURES)
+    {
+        return;
+    }
     let by = notice.delegate.as_deref().unwrap_or("the cluster");
     let how = if result.ok { "OK" } else { "Error" };
     let desc = format!(
@@ -131,7 +201,17 @@ pub fn resource(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd, exp
         ("exec_time", exec_ms.to_string()),
         ("desc", alert_text(status, end.exit).to_owned()),
     ];
-    send_alerts(cx, Kind::Resource, &variables);
+    let (node, self_healing) = (cx.name_at(place).to_owned(), cx.self_healing);
+    let is_repeat = cx.repeats.is_repeat(
+        cx.now.elapsed,
+        node,
+        end,
+        end.exit != expected && !(probe && matches!(end.exit, 0 | 8)),
+    );
+    let is_selected = |alert: &Alert| {
+        alert.gets(Kind::Resource) && !(is_repeat && alert.has_summaries(self_healing))
+    };
+    send_to(cx, is_selected, Kind::Resource.name(), &variables);
 }
 
 #[cfg(test)]

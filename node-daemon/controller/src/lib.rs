@@ -58,6 +58,7 @@ mod attributes;
 mod older_release;
 mod recorder;
 mod remote;
+mod reports;
 mod start_state;
 mod status;
 

@@ -250,8 +250,7 @@ impl Agents {
             match self.workers.next_answer() {
                 Some(Answer::Attribute(ending)) => self.endings.push_back(ending),
                 Some(Answer::Outcome(run, outcome)) => {
-                    let ended = lrm::executor::Input::Ended { run, end: RunEnd::Answered(outcome) };
-                    self.executor.with_core(|core, now| core.handle(now, ended));
+                    self.executor.ended(run, RunEnd::Answered(outcome));
                 }
                 None => return,
             }

@@ -11,7 +11,7 @@ use policy_engine::lint::{Assumptions, Code, NoAgents, Severity, lint};
 use crate::{Error, now};
 
 /// Options and operation attributes that only the controller of `node-daemon` implements.
-const IGNORED: [&str; 20] = [
+const IGNORED: [&str; 21] = [
     "cluster-delay",
     "cluster-recheck-interval",
     "dc-deadtime",
@@ -32,6 +32,7 @@ const IGNORED: [&str; 20] = [
     "start-delay",
     "stonith-max-attempts",
     "transition-delay",
+    cib_model::self_healing::OPTION,
 ];
 
 /// Upgrades and checks a CIB and drops its status. Returns the names of the nodes by id.

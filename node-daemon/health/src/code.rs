@@ -44,7 +44,8 @@ codes! {
     DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
-    ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence
+    ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence AddressLinkDown
+    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing
 }
 
 #[cfg(test)]

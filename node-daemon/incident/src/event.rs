@@ -18,6 +18,9 @@ pub fn agent_text(text: &str) -> Option<String> {
     (!masked.is_empty()).then(|| masked.chars().take(MAX_CHARS).collect())
 }
 
+/// The number of the [`Event::Link`] that stands for the quorum device's vote. The ring's links are 0 to 7.
+pub const DEVICE_LINK: u8 = u8::MAX;
+
 /// An event with its origin and position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use crate::event::{
-    ConfigurationChange, Decision, Edit, EditKind, Entry, Event, Failure, Operation, Ring,
+    ConfigurationChange, DEVICE_LINK, Decision, Edit, EditKind, Entry, Event, Failure, Operation,
+    Ring,
 };
 use crate::exchange::{Absence, Missing};
 use crate::report::{Cause, Incident, NearMiss, NodeEnd, Outage, Step, Timeout, Unavailable};
@@ -52,6 +53,11 @@ impl Incident {
 
 fn write_reason(f: &mut Formatter<'_>, reason: Option<&String>) -> fmt::Result {
     reason.map_or(Ok(()), |reason| write!(f, ": {reason}"))
+}
+
+/// The execution status "error" covers many causes, so the reason replaces it.
+fn write_failure(f: &mut Formatter<'_>, failure: Failure, has_reason: bool) -> fmt::Result {
+    if has_reason && failure.status == 4 { f.write_str("failed") } else { failure.fmt(f) }
 }
 
 impl Display for NodeEnd {
@@ -118,6 +124,9 @@ impl Display for Cause {
             Cause::SubsystemExited { node, subsystem } => {
                 write!(f, "the {subsystem} process on {node} exited or was killed")
             }
+            Cause::LinkDown { link: DEVICE_LINK, .. } => {
+                write!(f, "the quorum device (arbiter) stopped voting; quorum was not lost")
+            }
             Cause::LinkDown { link, between } => {
                 let pairs: Vec<String> = between.iter().map(|pair| pair.join(" and ")).collect();
                 write!(
@@ -127,10 +136,14 @@ impl Display for Cause {
                 )
             }
             Cause::OperationFailed { resource, node, action, failure, exit_reason } => {
-                write!(f, "{action} of {resource} on {node} {failure}")?;
+                write!(f, "{action} of {resource} on {node} ")?;
+                write_failure(f, *failure, exit_reason.is_some())?;
                 write_reason(f, exit_reason.as_ref())
             }
             Cause::Configuration(change) => change.fmt(f),
+            Cause::Attribute { node, name } if name == "terminate" => {
+                write!(f, "fencing of {node} was requested with its node attribute terminate")
+            }
             Cause::Attribute { node, name } => write!(f, "node attribute {name} changed on {node}"),
             Cause::Cleanup { node } => write!(f, "a fail count on {node} was cleared"),
             Cause::Ticket { tickets } if tickets.is_empty() => {
@@ -198,6 +211,12 @@ impl Display for ConfigurationChange {
             return write!(f, "a roll, run from {origin}, {step} standby");
         }
         let user = self.user.as_deref().unwrap_or("root or hacluster");
+        if !self.edits.is_empty() && self.edits.iter().all(Edit::is_temporary) {
+            return write!(
+                f,
+                "`resource restart` or `resource move` was run on {origin}, by {user}"
+            );
+        }
         let edits: Vec<String> = self.edits.iter().map(Edit::to_string).collect();
         write!(
             f,
@@ -205,6 +224,12 @@ impl Display for ConfigurationChange {
             edits.join(", ")
         )?;
         if *more > 0 { write!(f, " and {more} more") } else { Ok(()) }
+    }
+}
+
+impl Edit {
+    fn is_temporary(&self) -> bool {
+        self.id.as_ref().is_some_and(|id| id.starts_with("cli-") && id.ends_with(".temporary"))
     }
 }
 
@@ -246,6 +271,9 @@ impl Display for Entry {
                 write!(f, "{me} received no token for half of the token timeout")
             }
             Event::Steady { .. } => write!(f, "the token circulates normally again"),
+            Event::Link { link: DEVICE_LINK, up, .. } => {
+                write!(f, "{me} {} the quorum device's vote", if *up { "regained" } else { "lost" })
+            }
             Event::Link { peer, link, up, working } => {
                 let state = if *up { "is up" } else { "went down" };
                 write!(f, "link {link} from {me} to {peer} {state} (working links: {working})")
@@ -322,7 +350,7 @@ impl Display for Operation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} on {} ", self.action, self.resource, self.node)?;
         match self.failure {
-            Some(failure) => failure.fmt(f)?,
+            Some(failure) => write_failure(f, failure, self.exit_reason.is_some())?,
             None => write!(f, "succeeded")?,
         }
         // The executor reports no duration for the repetitions of a monitor.
@@ -338,6 +366,7 @@ impl Display for Outage {
         let node = &self.node;
         match &self.of {
             Unavailable::Node => write!(f, "{node} was out of the cluster")?,
+            Unavailable::Link { link: DEVICE_LINK } => write!(f, "the quorum device did not vote")?,
             Unavailable::Link { link } => write!(f, "link {link} was down")?,
             Unavailable::Resource { resource } => write!(f, "{resource} was down")?,
             Unavailable::PromotedRole { resource } => {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_incident::event::{Entry, Event, Position, Ring, RingId};
+use cluster_incident::event::{DEVICE_LINK, Entry, Event, Position, Ring, RingId};
 use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
@@ -37,6 +37,8 @@ pub(super) struct Recorder {
     left: Vec<cpg::NodeId>,
     /// The ring and quorum state that were recorded last.
     quorum: (u64, bool),
+    /// Whether the quorum device votes; `None` until its first vote.
+    has_device_vote: Option<bool>,
     /// The pages of other nodes; `None` unless the driver polls for them.
     pages: Option<Vec<Page>>,
 }
@@ -73,6 +75,21 @@ impl Messaging {
     /// To be called whenever the ring protocol has run. [`Messaging::look`] includes it.
     #[doc(hidden)]
     pub fn watch_ring(&mut self, node: &Node, time: cpg::Time) {
+        let before = self.recorder.has_device_vote;
+        let vote = self
+            .device
+            .as_ref()
+            .map(|device| device.casts)
+            .filter(|casts| *casts || before.is_some());
+        self.recorder.has_device_vote = vote;
+        if let Some(up) = vote.filter(|up| before == Some(!up)) {
+            self.record(Event::Link {
+                peer: "the quorum device".to_owned(),
+                link: DEVICE_LINK,
+                up,
+                working: 1,
+            });
+        }
         let (protocol, recorder) = (node.protocol(), &mut self.recorder);
         let since_start = |time: cpg::Time| time.since(cpg::Time::ZERO);
         let ring = protocol.ring().zip(protocol.token_deadline());

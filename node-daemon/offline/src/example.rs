@@ -7,6 +7,7 @@ use clap::Args;
 
 /// Names and files. A file's first line is a comment with its summary.
 const RECIPES: &[(&str, &str)] = &[
+    ("service", include_str!("../recipes/service.toml")),
     ("web", include_str!("../recipes/web.toml")),
     ("postgresql", include_str!("../recipes/postgresql.toml")),
     ("redis", include_str!("../recipes/redis.toml")),

@@ -15,6 +15,7 @@ pub mod maintenance;
 pub mod node;
 pub mod pipeline;
 pub mod resource;
+pub mod self_healing;
 
 // Building a cluster.
 pub mod arbiter;
@@ -32,6 +33,7 @@ pub mod install;
 pub mod roll;
 
 // Diagnosis.
+pub mod alert;
 pub mod check;
 pub mod drill;
 pub mod page;

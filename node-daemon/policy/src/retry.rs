@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document};
-use cluster_census::{failure_attributes, failures};
+use cluster_census::{failure_attributes, without_failures};
 use policy_engine::status::{NodeState, Status};
 
 /// The failures that a change clears.
@@ -87,13 +87,5 @@ impl Retry {
 
 /// The CIB after a cleanup whose probes find nothing new.
 pub(crate) fn cleared(cib: &Document, selected: &Failures) -> Document {
-    let counts = failure_attributes(cib).map(|count| (count.primitive, count.node, count.element));
-    let entries = failures(cib).map(|failure| (failure.primitive, failure.node, failure.element));
-    let mut cleared = cib.clone();
-    for (primitive, node, element) in counts.chain(entries) {
-        if selected.contains_key(&(primitive.to_owned(), node.to_owned())) {
-            cleared.remove(element);
-        }
-    }
-    cleared
+    without_failures(cib, |id, node| selected.contains_key(&(id.to_owned(), node.to_owned())))
 }

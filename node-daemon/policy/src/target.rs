@@ -70,7 +70,15 @@ const SETTINGS: &[(&str, &str, &str, &str)] = &[
     (META, "allow-unhealthy-nodes", "2.1.3", ""),
     (META, "multiple-active=stop_unexpected", "2.1.3", ""),
     (META, "monitor-watch", "", ""),
+    (OPTION, cib_model::self_healing::OPTION, "", ""),
+    (META, "health-check", "", ""),
+    (META, "health-check-startup", "", ""),
+    (META, "health-check-timeout", "", ""),
+    (META, "failure-threshold", "", ""),
+    (META, "summary", "", ""),
 ];
+/// Settings that decide whether a resource has failed, so that it is an error to ignore them.
+const ESSENTIAL: [&str; 2] = ["health-check", "failure-threshold"];
 
 /// Understudy, which is the default, or a release of Pacemaker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -284,7 +292,9 @@ impl Target {
             };
             let mut finding = Finding::new(Code::UnsupportedSetting, owner.unwrap_or(name), text);
             finding.element = pair.xml_id().map(str::to_owned);
-            finding.severity = value.map_or(finding.severity, |_| Severity::Error);
+            if value.is_some() || ESSENTIAL.contains(&name) {
+                finding.severity = Severity::Error;
+            }
             finding
         };
         self.unsupported(cib).into_iter().map(finding).collect()

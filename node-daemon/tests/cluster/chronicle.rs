@@ -16,6 +16,8 @@ type Place = (&'static str, u32);
 thread_local! {
     static PRINTS: Cell<bool> = const { Cell::new(false) };
     static TRAIL: RefCell<Option<Vec<(u32, Place)>>> = const { RefCell::new(None) };
+    /// The lines that a node would log by default.
+    pub static LINES: Cell<usize> = const { Cell::new(0) };
     static NOW: Cell<(Duration, u32)> = const { Cell::new((Duration::ZERO, 0)) };
 }
 
@@ -33,6 +35,7 @@ impl Log for Chronicle {
 
     fn log(&self, record: &Record<'_>) {
         let (now, node) = NOW.get();
+        LINES.set(LINES.get() + usize::from(record.level() <= log::Level::Info));
         let place = (record.file_static().unwrap_or_default(), record.line().unwrap_or(0));
         TRAIL.with_borrow_mut(|trail| trail.as_mut().map(|trail| trail.push((node, place))));
         if PRINTS.get() {

@@ -12,6 +12,7 @@ mod agents;
 mod any_cluster;
 mod chronicle;
 mod circumstances;
+mod healing;
 mod histories;
 mod oracle;
 #[cfg(feature = "mutations")]

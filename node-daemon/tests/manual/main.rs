@@ -39,6 +39,7 @@ const EXCERPTED: [&str; 4] = [
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
 const PARSED_ONLY: &[&str] = &[
     "node-daemon adopt",
+    "node-daemon alert",
     "node-daemon apply --try",
     "node-daemon arbiter",
     "node-daemon check",
@@ -58,6 +59,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon ring",
     "node-daemon roll",
     "node-daemon run",
+    "node-daemon self-healing",
     "node-daemon simulate /var/lib/",
     "node-daemon status --",
     "node-daemon token",

@@ -15,4 +15,5 @@ mod recipes;
 mod remedies;
 mod ring;
 mod roll;
+mod service;
 mod tutorial;

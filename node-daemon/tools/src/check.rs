@@ -129,6 +129,7 @@ fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettin
     let mut findings = check::check(&node, &Environment::of_unit());
     // `run` finds out by opening them.
     check::check_log_files(&node, &mut findings);
+    check::service_warnings(&node).into_iter().for_each(|warning| findings.warning(warning));
     if findings.errors().is_empty() {
         return Some((node, findings));
     }

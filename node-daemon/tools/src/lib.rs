@@ -23,6 +23,8 @@ pub mod adopt;
 #[doc(hidden)]
 pub mod agent;
 #[doc(hidden)]
+pub mod alert;
+#[doc(hidden)]
 pub mod arbiter;
 mod arguments;
 mod attrd_updater;
@@ -86,6 +88,8 @@ pub mod ring;
 pub mod roll;
 #[doc(hidden)]
 pub mod rollback;
+#[doc(hidden)]
+pub mod self_healing;
 #[doc(hidden)]
 pub mod simulate;
 mod source;

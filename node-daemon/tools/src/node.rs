@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use cluster_client::control::Control;
 use cluster_configuration::directories::local_state;
 use cluster_operations::node::{
-    NewAddress, confirm_down, fence, online, replace, set_address, standby,
+    NewAddress, confirm_down, drain, fence, online, replace, set_address,
 };
 
 use crate::pipeline::Common;
@@ -30,7 +30,13 @@ struct Target {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Move all resources off a node, and keep them off, also after a reboot
-    Standby(Target),
+    Standby {
+        #[command(flatten)]
+        target: Target,
+        /// Do it even if the node has a primary that no replica can replace
+        #[arg(long)]
+        force: bool,
+    },
     /// Take a node out of standby
     Online(Target),
     /// Reboot another node with its fence device
@@ -88,8 +94,8 @@ enum Command {
 /// Runs a subcommand.
 pub fn run(arguments: &Arguments) -> ExitCode {
     match &arguments.command {
-        Command::Standby(Target { node, common }) => {
-            common.run("node standby", None, |options, events| standby(node, options, events))
+        Command::Standby { target: Target { node, common }, force } => {
+            common.run("node standby", None, |options, events| drain(node, *force, options, events))
         }
         Command::Online(Target { node, common }) => {
             common.run("node online", None, |options, events| online(node, options, events))

@@ -62,6 +62,8 @@ pub struct Options {
     pub maintenance_mode: bool,
     /// `start-failure-is-fatal`: a resource that fails to start on a node is not tried there again.
     pub start_failure_is_fatal: bool,
+    /// `understudy-self-healing`: the DC's records in the status count, and units have their own timeouts.
+    pub self_healing: bool,
     /// `enable-startup-probes`: whether to probe joining nodes for resources that are already running.
     pub startup_probes: bool,
     /// `fencing-enabled`: nodes that fail are fenced.

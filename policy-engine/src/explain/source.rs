@@ -2,6 +2,7 @@
 
 use super::reason::origin;
 use crate::actions::Graph;
+use crate::cluster::input::self_healing::DEAD_LINK;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use crate::model::role::Role;
@@ -99,6 +100,9 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
     let name = &graph.node(node).name;
     match cause {
         Cause::Symmetric => plain("symmetric", "symmetric-cluster: base score of the node"),
+        Cause::Location(l) if graph.cluster.locations[l.index()].id == DEAD_LINK => {
+            plain("link", format!("its network link on {name} is down"))
+        }
         Cause::Location(l) => location(graph, l, Some(node)),
         Cause::Stickiness => plain("stickiness", format!("resource-stickiness: active on {name}")),
         Cause::NotManaged => plain("unmanaged", format!("unmanaged and active on {name}")),

@@ -69,7 +69,8 @@ pub fn cluster() -> Vec<Described> {
              watchdog fencing; a negative value means twice the watchdog's timeout")
             .formerly("stonith-watchdog-timeout"),
         option(Controller, "fencing-max-attempts", Kind::Score, "10",
-            "How often fencing a node may fail before the cluster stops retrying immediately")
+            "How often fencing a node may fail before the cluster stops retrying. The limit applies only if the \
+             option is set")
             .formerly("stonith-max-attempts"),
         option(Scheduler, "concurrent-fencing", Kind::Boolean, "true",
             "Fence several nodes at the same time").deprecated(),
@@ -220,6 +221,13 @@ pub fn other_meta() -> Vec<Described> {
         option("monitor-watch", Kind::BooleanOrPath, "true",
             "Run the recurring monitor as soon as the resource's process, unit, address or mount disappears. A path \
              names the pid file of the process to watch"),
+        option("health-check", Kind::Text, "",
+            "A port, tcp://HOST:PORT or http://HOST:PORT/PATH that must answer after the start and at each \
+             recurring monitor"),
+        option("health-check-startup", Kind::Timeout, "60s",
+            "How long a start waits for the health check to pass. It is added to the start's timeout"),
+        option("health-check-timeout", Kind::Timeout, "5s",
+            "How long one health check may take, within the monitor's timeout"),
         option("provides", Kind::Select(&["unfencing"]), "",
             "For a fence device: it must unfence a node before resources are probed or started there"),
         option("description", Kind::Text, "",
@@ -248,6 +256,9 @@ pub fn operation() -> Vec<Described> {
         option("on-fail", Kind::Select(ON_FAIL), "",
             "The reaction to a failure. By default restart; for a stop, fence if fencing is enabled and \
              otherwise block"),
+        option("failure-threshold", Kind::NonNegative, "",
+            "A meta attribute of a recurring monitor: how many runs in a row must fail before the cluster reacts. \
+             By default 1; with a health-check, 3 for errors and timeouts"),
         option("role", Kind::Text, "",
             "The role in which a recurring monitor runs: Started, Unpromoted, Promoted or Stopped. Without it, \
              the promoted role is not monitored"),

@@ -249,6 +249,26 @@ impl Resource {
         self.instances.iter().map(|instance| &**instance)
     }
 
+    /// The wanted primitives of each clone instance or bundle replica; a primitive or group is one replica.
+    #[doc(hidden)]
+    pub fn replicas(&self) -> Vec<Vec<&Instance>> {
+        let mut all = BTreeMap::<_, Vec<&Instance>>::new();
+        for one in self.instances().filter(|one| !one.removed) {
+            all.entry(one.number).or_default().push(one);
+        }
+        for parts in all.values_mut() {
+            // A disabled member of a group also stops the members after it.
+            parts.truncate(parts.iter().take_while(|one| !one.is_disabled()).count());
+        }
+        all.into_values().filter(|parts| !parts.is_empty()).collect()
+    }
+
+    /// Whether an instance runs in the promoted role.
+    #[doc(hidden)]
+    pub fn has_primary(&self) -> bool {
+        self.instances().any(|instance| instance.role == Role::Promoted && instance.is_running())
+    }
+
     /// It runs, or is stopped, if that holds for all of its primitives. An anonymous clone needs one running instance.
     pub fn state(&self) -> State {
         let mut best = BTreeMap::new();

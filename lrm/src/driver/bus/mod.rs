@@ -3,6 +3,7 @@
 //! One thread connects and sends, and another reads. The driver passes calls to the first and takes replies from the
 //! second, so it never blocks, even if the bus hangs.
 
+pub(super) mod diagnosis;
 mod watch;
 mod window;
 
@@ -37,6 +38,9 @@ const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const UNIT: &str = "org.freedesktop.systemd1.Unit";
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
+
+/// systemd counts as hung if it leaves a call unanswered from one check to the next.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Settings for running systemd units as resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,12 +96,15 @@ pub(super) struct Systemd {
     watched: WatchedUnits,
     /// The calls of inspections, by serial number.
     queries: BTreeMap<u32, WatchId>,
+    /// The actions whose timeouts systemd enforces, each with the time of its next check, and the call that was
+    /// unanswered at the last one.
+    supervised: BTreeMap<RunId, (Duration, Option<u32>)>,
 }
 
 impl Systemd {
     pub(super) fn new(config: SystemdConfig, waker: Arc<Waker>) -> Self {
-        let (window, actions, calls, watched, queries) = Default::default();
-        Self { config, waker, link: None, window, actions, calls, watched, queries }
+        let (window, actions, calls, watched, queries, supervised) = Default::default();
+        Self { config, waker, link: None, window, actions, calls, watched, queries, supervised }
     }
 
     /// Begins an action; its end comes from here or from [`turn`](Self::turn).
@@ -126,13 +133,45 @@ impl Systemd {
     /// Forgets an action; answers to it are ignored.
     pub(super) fn abandon(&mut self, run: RunId) {
         self.actions.remove(&run);
+        self.supervised.remove(&run);
         let calls = self.calls.iter().filter(|(_, other)| **other == run);
         calls.for_each(|(serial, _)| self.window.cancel(*serial));
         self.calls.retain(|_, other| *other != run);
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
-        self.window.paused_until
+        self.supervised.values().map(|(at, _)| *at).chain(self.window.paused_until).min()
+    }
+
+    /// Clears the unit's start limit, which would refuse the cluster's retries. No reply is awaited.
+    pub(super) fn reset_failed(&mut self, agent: &str) {
+        let call = Message::method_call(MANAGER_PATH, "ResetFailedUnit").and_then(|call| {
+            call.destination(SYSTEMD)?
+                .interface(MANAGER)?
+                .build(&(UnitName::for_action(agent).as_str(),))
+        });
+        // The start that follows reports a broken connection.
+        let _ = self.send(call);
+    }
+
+    /// Makes an action fail if systemd hangs, since it then enforces no timeout.
+    pub(super) fn supervise(&mut self, now: Duration, run: RunId) {
+        let unanswered = self.calls.iter().find(|(_, of)| **of == run).map(|(serial, _)| *serial);
+        self.supervised.insert(run, (now + CHECK_INTERVAL, unanswered));
+    }
+
+    fn end_unanswered(&mut self, now: Duration, ended: &mut Vec<(RunId, UnitEnd)>) {
+        let due = self.supervised.iter().filter(|(_, (at, _))| *at <= now);
+        for (run, call) in Vec::from_iter(due.map(|(run, (_, call))| (*run, *call))) {
+            if call.is_some_and(|serial| self.calls.contains_key(&serial)) {
+                self.abandon(run);
+                let outcome =
+                    Outcome::new(OcfExit::Error, ExecStatus::Timeout, "systemd does not answer");
+                ended.push((run, UnitEnd::Answered(outcome)));
+            } else {
+                self.supervise(now, run);
+            }
+        }
     }
 
     /// Processes the messages from the reading thread, and returns the actions that completed.
@@ -186,6 +225,7 @@ impl Systemd {
                 }
             }
         }
+        self.end_unanswered(now, &mut ended);
         self.window.paused_until.take_if(|until| *until <= now);
         self.flush();
         ended
@@ -196,6 +236,7 @@ impl Systemd {
         self.link = None;
         self.window = Window::default();
         self.calls.clear();
+        self.supervised.clear();
         std::mem::take(&mut self.actions).into_iter()
     }
 
@@ -368,12 +409,12 @@ fn no_connection() -> UnitEnd {
     UnitEnd::Answered(Outcome::new(OcfExit::Error, ExecStatus::Error, "No DBus connection"))
 }
 
+fn builder(config: &SystemdConfig) -> zbus::Result<Builder<'static>> {
+    config.address.as_deref().map_or_else(Builder::system, Builder::address)
+}
+
 fn open(config: &SystemdConfig) -> zbus::Result<Connection> {
-    let builder = match &config.address {
-        Some(address) => Builder::address(address.as_str())?,
-        None => Builder::system()?,
-    };
-    builder.max_queued(1024).build()
+    builder(config)?.max_queued(1024).build()
 }
 
 fn message(call: &Call) -> zbus::Result<Message> {

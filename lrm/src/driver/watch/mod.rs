@@ -2,6 +2,7 @@
 
 mod daemons;
 mod inspector;
+pub(super) mod links;
 mod pidfds;
 mod survey;
 mod tables;

@@ -83,22 +83,28 @@ struct Home {
     had_others: bool,
 }
 
-struct Assigned {
+pub(super) struct Assigned {
     /// `None` in the entry for the link itself.
-    address: Option<IpAddr>,
-    link: String,
-    is_up: bool,
+    pub address: Option<IpAddr>,
+    pub netmask: Option<IpAddr>,
+    pub link: String,
+    /// The link is enabled, and has a carrier.
+    pub is_up: bool,
+    pub is_enabled: bool,
 }
 
-fn addresses() -> nix::Result<Vec<Assigned>> {
+pub(super) fn addresses() -> nix::Result<Vec<Assigned>> {
+    let ip = |socket: nix::sys::socket::SockaddrStorage| {
+        let v4 = socket.as_sockaddr_in().map(|socket| IpAddr::V4(socket.ip()));
+        v4.or(socket.as_sockaddr_in6().map(|socket| IpAddr::V6(socket.ip())))
+    };
     let assigned = nix::ifaddrs::getifaddrs()?.map(|entry| Assigned {
-        address: entry.address.and_then(|socket| {
-            let v4 = socket.as_sockaddr_in().map(|it| IpAddr::V4(it.ip()));
-            v4.or(socket.as_sockaddr_in6().map(|it| IpAddr::V6(it.ip())))
-        }),
+        address: entry.address.and_then(ip),
+        netmask: entry.netmask.and_then(ip),
         // An address with a label is listed as `eth0:label`.
         link: entry.interface_name.split(':').next().unwrap_or_default().to_owned(),
         is_up: entry.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING),
+        is_enabled: entry.flags.contains(InterfaceFlags::IFF_UP),
     });
     Ok(assigned.collect())
 }

@@ -32,6 +32,8 @@ pub(crate) enum Call {
     Scores { number: u64 },
     /// The CIB by which a change on trial is kept or reverted.
     Trial,
+    /// The CIB that self-healing reviews.
+    Review,
     /// A change that planning waits for.
     Write { what: &'static str },
     /// A node is recorded as fenced.

@@ -83,6 +83,11 @@ pub(crate) struct Context {
     pub shutting_down: bool,
     /// The number of failed fencing attempts since the last success, by target node.
     pub fence_failures: BTreeMap<String, u32>,
+    /// `fencing-max-attempts` if that is set, and otherwise no limit.
+    pub fencing_limit: u32,
+    pub self_healing: bool,
+    pub reports: crate::reports::Reports,
+    pub repeats: crate::alerts::Repeats,
     pub handover: Handover,
     pub calls: Calls,
     pub recorder: Recorder,
@@ -127,10 +132,19 @@ impl Context {
             summaries_above: cluster_mailbox::SMALL_CLUSTER,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
+            fencing_limit: u32::MAX,
+            self_healing: false,
+            reports: Default::default(),
+            repeats: Default::default(),
             handover: Handover::default(),
             recorder: Recorder::default(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),
         }
+    }
+
+    /// Whether any alert gets the summaries of what happens to resources.
+    pub fn has_summaries(&self) -> bool {
+        self.options.alerts.iter().any(|alert| alert.has_summaries(self.self_healing))
     }
 
     pub fn is_quorate(&self) -> bool {

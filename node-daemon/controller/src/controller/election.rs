@@ -209,6 +209,7 @@ impl Controller {
             let updates = crate::start_state::updates(&id, &[("uname", &name)], standby);
             self.cx.write(updates.into(), crate::context::Call::Write { what: "start state" });
         }
+        crate::reports::joined(&mut self.cx);
         let confirmation = self.resources.confirm(&self.cx);
         if let Role::Leader(leader) = &mut self.role {
             // A message to itself could be overtaken by a result, which would then be written over.

@@ -16,7 +16,7 @@ use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
 use crate::task::Task;
-use crate::{alerts, joiner, leader, older_release, remote, requests, summary};
+use crate::{alerts, joiner, leader, older_release, remote, reports, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
@@ -110,6 +110,9 @@ impl Controller {
                     self.cx.handover.received(state);
                 }
             }
+            ToController::DeadLinks(links) => reports::links_changed(&mut self.cx, links),
+            ToController::Alerted(delivery) => reports::delivered(&mut self.cx, delivery),
+            ToController::TestAlerts(id) => reports::test_alerts(&mut self.cx, id),
             ToController::Tolerance(time) => self.cx.tolerance = time,
             ToController::SchedulerStarted => {
                 self.as_leader(|leader, cx| leader.scheduler_started(cx))
@@ -255,6 +258,10 @@ impl Controller {
             (Call::Trial, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.trial_polled(cx, &cib))
             }
+            (Call::Review, result) => {
+                let cib = result.ok().flatten().map(cluster_mailbox::SharedDocument::into_document);
+                self.as_leader(|leader, cx| leader.review(cx, cib));
+            }
             (Call::Scores { number }, Ok(Some(cib))) => {
                 self.as_leader(|leader, cx| leader.scores_read(cx, number, &cib))
             }
@@ -274,7 +281,12 @@ impl Controller {
 
     fn configure(&mut self, configuration: &Document) {
         let date = DateTime::from_epoch(self.cx.now.epoch(), self.cx.utc_offset);
-        self.cx.options = Options::read(configuration, date);
+        let former = std::mem::replace(&mut self.cx.options, Options::read(configuration, date));
+        reports::configured(&mut self.cx, configuration, &former.alerts);
+        let values = cib_model::settings::Settings::at(configuration, date).options();
+        self.cx.self_healing = values.is_true(cib_model::self_healing::OPTION);
+        let limit = values.configured("fencing-max-attempts");
+        self.cx.fencing_limit = limit.map_or(u32::MAX, |_| self.cx.options.fencing_max_attempts);
         self.cx.arms_watchdogs = cib_model::configuration::watchdog::is_on(configuration);
         let timeout = cluster_fence_config::watchdog_option(configuration);
         if std::mem::replace(&mut self.has_watchdog_option, timeout.is_some()) || timeout.is_some()

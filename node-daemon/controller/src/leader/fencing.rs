@@ -1,14 +1,20 @@
 //! The DC's handling of fencing results, for its own requests and those of other clients.
 
+use std::time::Duration;
+
+use cib_model::self_healing::{Kind, Record};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
 use policy_engine::transition::GraphAction;
-use policy_engine::transition::executor::{CompletionAction, INFINITY};
 
-use super::Leader;
+use super::healing::backoff;
+use super::{Leader, Timer};
 use crate::context::{Call, Context, Phase};
 use crate::status::{delete_all, modify_status};
 use crate::{attributes, remote};
+
+/// This many attempts to fence a node follow each other without a pause.
+const IMMEDIATE_ATTEMPTS: u32 = 3;
 
 impl Leader {
     /// Handles the result of a fencing action of the current transition.
@@ -87,12 +93,14 @@ impl Leader {
         number: u32,
         target: &str,
         reason: &str,
-        is_final: bool,
+        lacks_device: bool,
     ) {
         self.confirm_action(number, true);
-        // Otherwise the actions that do not depend on it continue, and the rest waits for the next event.
-        if count_failure(cx, target, reason, is_final) {
-            self.abort(cx, INFINITY, CompletionAction::Restart, "Stonith failed");
+        // During a pause, the actions that do not depend on it continue.
+        match count_failure(cx, target, reason, lacks_device) {
+            Some(Duration::ZERO) => self.restart_transition(cx, "Stonith failed"),
+            Some(pause) => self.timers.arm(Timer::Fencing, cx.now.elapsed + pause),
+            None => {}
         }
     }
 
@@ -117,18 +125,36 @@ pub(super) fn reason(result: &FencingResult) -> &str {
     result.reason.as_deref().unwrap_or(fallback)
 }
 
-/// Returns whether to try again.
-pub(super) fn count_failure(cx: &mut Context, target: &str, reason: &str, is_final: bool) -> bool {
+/// Returns the pause before the next attempt; `None` at the administrator's limit. A device that cannot be reached may
+/// also fail to list its targets, so even the lack of a device can pass.
+pub(super) fn count_failure(
+    cx: &mut Context,
+    target: &str,
+    reason: &str,
+    lacks_device: bool,
+) -> Option<Duration> {
     let failures = cx.fence_failures.entry(target.to_owned()).or_default();
-    *failures += 1;
-    if is_final || *failures >= cx.options.fencing_max_attempts {
-        log::warn!(
+    *failures = failures.saturating_add(1);
+    let failures = *failures;
+    let pause =
+        (failures < cx.fencing_limit).then(|| match failures.checked_sub(IMMEDIATE_ATTEMPTS) {
+            _ if lacks_device => backoff(u32::MAX),
+            later => later.map_or(Duration::ZERO, backoff),
+        });
+    let seconds = pause.map(|pause| pause.as_secs());
+    match seconds {
+        Some(seconds) => {
+            log::info!("controller: failed to fence {target}: {reason}; retrying in {seconds} s")
+        }
+        None => log::warn!(
             "controller: too many failures ({failures}) to fence {target}, giving up: {reason}"
-        );
-        return false;
+        ),
     }
-    log::info!("controller: failed to fence {target}: {reason}; retrying");
-    true
+    let next = seconds.map(|seconds| cx.now.epoch().saturating_add_unsigned(seconds));
+    cx.change_history(modify_status(
+        Kind::FencingRetry.element(&Record::new("", target, next, "")),
+    ));
+    pause
 }
 
 /// Records that a node is fenced: it runs nothing and is expected to be gone.

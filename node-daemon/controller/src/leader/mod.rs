@@ -4,6 +4,7 @@
 mod actions;
 mod adoption;
 mod fencing;
+mod healing;
 mod independence;
 mod join;
 mod overtaking;
@@ -89,6 +90,10 @@ enum Timer {
     Released,
     /// The controller of a member may be restarting.
     ControllerReturn,
+    /// Self-healing is due to read the CIB.
+    Review,
+    /// The pause after failed fencing.
+    Fencing,
 }
 
 /// What a controller has while it leads.
@@ -103,6 +108,7 @@ pub(crate) struct Leader {
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
+    healing: healing::Healing,
     /// The clients, by node and session, for which [`Timer::Cleanup`] was last armed.
     cleanups: BTreeSet<(NodeId, u64)>,
     /// Paths of the stale history that the last transition was scheduled without.
@@ -143,6 +149,7 @@ impl Leader {
 
             rules: None,
             refusals: Refusals::default(),
+            healing: healing::Healing::default(),
             cleanups: BTreeSet::new(),
             deleted_history: Vec::new(),
             timers: Timers::default(),
@@ -225,6 +232,8 @@ impl Leader {
             Some(Timer::Overtake) => self.overtake(cx),
             Some(Timer::Released) => self.schedule_released(cx),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
+            Some(Timer::Review) => self.request_review(cx),
+            Some(Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(
                 Timer::Pace

@@ -109,7 +109,7 @@ impl Leader {
         let slow: Vec<_> =
             run.executor.under_way().map(|action| &*action.head.operation_key).collect();
         log::info!(
-            "controller: recovering from a node failure without waiting for transition {} (in flight: {})",
+            "controller: recovering from a failure without waiting for transition {} (in flight: {})",
             run.id,
             slow.join(", ")
         );

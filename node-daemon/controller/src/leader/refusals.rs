@@ -207,9 +207,7 @@ impl Leader {
         // One at a time, which `concurrent-fencing` may demand.
         let is_busy = run.is_fencing() || !self.refusals.fencing.is_empty();
         let action = rules.fencing_action(cx.is_quorate()).and_then(FenceVerb::from_name);
-        let Some(action) =
-            action.filter(|_| !is_busy && failures < cx.options.fencing_max_attempts)
-        else {
+        let Some(action) = action.filter(|_| !is_busy && failures < cx.fencing_limit) else {
             return;
         };
         log::warn!(

@@ -88,6 +88,11 @@ impl Leader {
                 attributes::write_anew(cx);
             }
         }
+        let link = cib_model::self_healing::Kind::DeadLink.tag();
+        if patch.changes.iter().any(|change| change.path().contains(link) || creates(change, link))
+        {
+            self.review_now(cx);
+        }
         for change in &patch.changes {
             let path = change.path();
             if matches!(change, Change::Modify { path, .. } if path == "/cib") {
@@ -383,6 +388,9 @@ impl Leader {
         }
         attributes::set_together(cx, &entry.node, &values);
         if !ignore {
+            // Units and health checks can take minutes, for which this recovery must not wait.
+            self.failover.is_active |= cx.self_healing;
+            self.review_soon(cx);
             // Planned with the count, what follows need not be planned twice.
             self.timers.arm(Timer::Count, cx.now.elapsed + COUNTED_WITHIN);
         }

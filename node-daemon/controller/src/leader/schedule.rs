@@ -164,6 +164,7 @@ impl Leader {
         if self.pause_for_trial(cx, &cib) {
             return;
         }
+        self.prepare_healing(cx, &mut cib);
         let rules = self.start_rules(cx, &cib);
         cx.tenures.startup_fencing = rules.startup_fencing();
         self.refusals.read_nodes(&cib);

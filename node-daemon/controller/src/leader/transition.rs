@@ -99,6 +99,7 @@ impl Leader {
             }
             CompletionAction::Shutdown => return Next::Leave,
         }
+        self.review_soon(cx);
         self.check_join(cx);
         Next::Stay
     }

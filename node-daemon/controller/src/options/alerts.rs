@@ -41,6 +41,9 @@ pub struct Alert {
     pub(crate) recipient: Option<String>,
     pub(crate) timeout_ms: u64,
     pub(crate) kinds: [bool; 4],
+    has_select: bool,
+    /// The meta attribute `summary`.
+    summary: Option<bool>,
     /// The attributes it is told of; all if none is named.
     pub(crate) attributes: Vec<String>,
     pub(crate) timestamp_format: String,
@@ -75,6 +78,8 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
             recipient: None,
             timeout_ms: 30_000,
             kinds,
+            has_select: select.is_some(),
+            summary: None,
             attributes: attributes.collect(),
             timestamp_format: TIMESTAMP_FORMAT.to_owned(),
             environment: Vec::new(),
@@ -95,6 +100,15 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
 }
 
 impl Alert {
+    pub(crate) fn has_summaries(&self, self_healing: bool) -> bool {
+        self.summary.unwrap_or(self_healing)
+    }
+
+    /// An alert that asks for summaries gets only the events that it selects.
+    pub(crate) fn gets(&self, kind: Kind) -> bool {
+        self.kinds[kind as usize] && (self.has_select || self.summary != Some(true))
+    }
+
     /// With the attributes of an `alert` or a `recipient`; nothing if they disable it.
     fn with(
         mut self,
@@ -125,6 +139,7 @@ impl Alert {
         if let Some(millis) = meta.get("timeout").and_then(|text| parse_interval_ms(text).ok()) {
             self.timeout_ms = millis;
         }
+        self.summary = meta.get("summary").and_then(parse_boolean).or(self.summary);
         if let Some(format) = meta.get("timestamp-format") {
             format.clone_into(&mut self.timestamp_format);
         }

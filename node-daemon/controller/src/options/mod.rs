@@ -30,7 +30,7 @@ pub struct Options {
     pub recheck_interval: Duration,
     /// How long a member may be without a running controller before it is fenced; zero for no limit.
     pub node_pending_timeout: Duration,
-    /// How often fencing of a node may fail before the DC stops retrying.
+    /// How often fencing of a node may fail before the DC stops retrying, if the option is set.
     pub fencing_max_attempts: u32,
     /// Whether a node that learns that it was fenced self-fences, instead of only leaving the cluster.
     pub panic_when_fenced: bool,

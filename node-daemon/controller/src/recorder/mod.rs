@@ -40,6 +40,8 @@ pub(crate) struct Recorder {
     collectives: BTreeMap<String, Collective>,
     delayed: BTreeMap<String, BTreeSet<String>>,
     refusals: refusals::Refusals,
+    /// The nodes that were fenced, and have not asked to shut down since.
+    pub fenced: BTreeSet<String>,
 }
 
 impl Recorder {
@@ -95,10 +97,12 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
             cx.recorder.add(Trigger::QuorumLost);
         }
         Body::FencerNotice(notice) if notice.result.ok && notice.action != "on" => {
+            cx.recorder.fenced.insert(notice.target.clone());
             cx.recorder.add(Trigger::Fenced { node: notice.target.clone() });
         }
         Body::ControllerPeer(message) => match **message {
             ControllerPeer::ShutdownRequest => {
+                cx.recorder.fenced.remove(cx.peers.name(from));
                 cx.out.record(Event::ShutdownRequested { node: name(cx, from) });
             }
             ControllerPeer::JoinConfirm { .. } if cx.recorder.newcomers.remove(&from) => {
@@ -217,6 +221,22 @@ fn result(
         }
     }
     cx.out.record(Event::Operation(operation));
+}
+
+/// The DC moves an address away from a dead link. Its outage begins here, as with a failed monitor.
+pub(crate) fn link_lost(cx: &mut Context, resource: &str, node: &str, link: &str) {
+    let operation = Operation {
+        resource: resource.to_owned(),
+        node: node.to_owned(),
+        action: "link check".to_owned(),
+        key: String::new(),
+        call: cx.now.epoch(),
+        failure: None,
+        exit_reason: None,
+        duration_ms: None,
+    };
+    let failure = Failure { exit: 1, status: lrm::outcome::ExecStatus::Error.code() };
+    result(cx, operation, true, failure, Some(&format!("{link} is down")));
 }
 
 fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {

@@ -1,6 +1,7 @@
 //! The checks, one module for each area.
 
 mod fencing;
+mod healing;
 mod host;
 mod nodes;
 mod quorum;
@@ -37,7 +38,9 @@ struct Cluster<'f> {
 pub fn assess(facts: &Facts) -> Assessment {
     let mut findings = host::check(facts);
     let cluster = facts.cib.known().map(|cib| {
-        let (status, typed) = monitor_with_status(cib, facts.now);
+        let (mut status, typed) = monitor_with_status(cib, facts.now);
+        // `crm_mon` lists degraded results among the failures.
+        status.details.failures.retain(|result| !resources::DEGRADED.contains(&result.exit_code));
         let options = Settings::at(cib, facts.now).options();
         Cluster { facts, cib, status, typed, options, stage: Stage::read(cib) }
     });
@@ -54,6 +57,7 @@ pub fn assess(facts: &Facts) -> Assessment {
             fencing::check(cluster, &mut findings);
             settings::check(cluster, &mut findings);
             resources::check(cluster, &mut findings);
+            healing::check(cluster, &mut findings);
         }
         (None, Some(_)) => findings.push(no_dc()),
         (None, None) => {}

@@ -106,7 +106,9 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
         "Its resources cannot be recovered until it is fenced.{progress}{}",
         failure.as_deref().unwrap_or_default()
     );
-    let finding = finding(&reason);
+    let is_paused = failure.is_some() && progress.is_empty();
+    let next = super::healing::fencing_retry(cluster, name).filter(|_| is_paused);
+    let finding = finding(&(reason + &next.unwrap_or_default()));
     if needs_quorum {
         return finding.fix(
             "Restore quorum first. Show the votes",

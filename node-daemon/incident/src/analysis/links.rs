@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::Cases;
 use super::timeline::Timeline;
-use crate::event::Event;
+use crate::event::{DEVICE_LINK, Event};
 use crate::report::{Cause, Unavailable};
 
 /// The links that are down, by number.
@@ -17,11 +17,12 @@ pub(super) struct DownLink {
 }
 
 /// Whether the ring became steady again before the last link to the peer failed, too.
-fn peer_stays_reachable(timeline: &Timeline<'_>, index: usize, peer: &str) -> bool {
+fn peer_stays_reachable(timeline: &Timeline<'_>, index: usize, peer: &str, link: u8) -> bool {
     let outcome = timeline.next_of_node(index).find_map(|(_, entry)| match &entry.event {
         Event::Steady { .. } => Some(true),
         Event::Link { peer: other, working: 0, .. } if other == peer => Some(false),
         Event::Started { .. } => Some(false),
+        Event::Quorum { quorate: false, .. } | Event::Stopped if link == DEVICE_LINK => Some(false),
         _ => None,
     });
     outcome == Some(true)
@@ -35,7 +36,7 @@ impl Cases {
         pair.sort();
         if *up {
             self.link_up(index, *link, &pair);
-        } else if *working > 0 && peer_stays_reachable(timeline, index, peer) {
+        } else if *working > 0 && peer_stays_reachable(timeline, index, peer, *link) {
             self.link_down(timeline, index, *link, pair);
         }
     }

@@ -213,6 +213,9 @@ impl Cases {
                 {
                     failure_cause(timeline, index, resource, on, action)
                 }
+                Trigger::Attribute { node: on, name } if on == node && name == "terminate" => {
+                    Some((index, Cause::Attribute { node: node.clone(), name: name.clone() }))
+                }
                 _ => None,
             });
             self.open_fenced(node, index, failure);

@@ -107,6 +107,32 @@ pub enum ToController {
     SchedulerStarted,
     /// The local fencer has started and has its devices. It knows of no earlier request.
     FencerReady,
+    /// From the executor: the node's links that are down, each with its networks. Sent on each change.
+    DeadLinks(BTreeMap<String, String>),
+    /// From the executor: the result of an alert agent.
+    Alerted(Delivery),
+    /// To all controllers: send a test, which has this id, to each alert.
+    TestAlerts(String),
+}
+
+/// The result of an alert agent.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Delivery {
+    pub alert: String,
+    /// The agent's environment.
+    pub variables: HiddenValues,
+    pub error: Option<String>,
+}
+
+impl Delivery {
+    pub fn of(alert: &lrm::executor::Alert, error: Option<String>) -> Delivery {
+        let variables = alert
+            .environment
+            .iter()
+            .filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
+        Delivery { alert: alert.id.clone(), variables: variables.collect(), error }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -231,12 +257,15 @@ impl ToController {
             | Self::Tolerance(_)
             | Self::SchedulerStarted => sender == Room::Messaging,
             Self::FencerReady => sender == Room::Fencer,
-            Self::OperationRefused { .. } => sender == Room::Executor,
+            Self::OperationRefused { .. } | Self::DeadLinks(_) | Self::Alerted(_) => {
+                sender == Room::Executor
+            }
             Self::Invoke { terms, .. } => terms.is_none() || sender == Room::Controller,
             Self::ActionRefused { .. }
             | Self::Reprobe { .. }
             | Self::RemoteDefinition { .. }
             | Self::DcState(_)
+            | Self::TestAlerts(_)
             | Self::ProbeDeleted(_) => sender == Room::Controller,
             Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
         }

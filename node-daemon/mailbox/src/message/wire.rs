@@ -11,8 +11,8 @@ use cluster_tenure::{Refusal, Stamp, Summary};
 use serde::{Deserialize, Serialize};
 
 use super::internal::{
-    DcState, Definition, LeaseState, Message, ToAttributes, ToClients, ToController, ToExecutor,
-    ToFencer, ToMessaging, ToObserver, ToWatchdog, WatchdogState,
+    DcState, Definition, Delivery, LeaseState, Message, ToAttributes, ToClients, ToController,
+    ToExecutor, ToFencer, ToMessaging, ToObserver, ToWatchdog, WatchdogState,
 };
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{
@@ -56,6 +56,9 @@ enum Wire {
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
     Watchdog(ToWatchdog),
     RemoteWatchdogs(BTreeMap<String, String>),
+    DeadLinks(BTreeMap<String, String>),
+    Alerted(Delivery),
+    TestAlerts(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -118,6 +121,9 @@ impl Message {
             Message::Controller(ToController::Tolerance(time)) => Wire::Tolerance(time),
             Message::Controller(ToController::SchedulerStarted) => Wire::SchedulerStarted,
             Message::Controller(ToController::FencerReady) => Wire::FencerReady,
+            Message::Controller(ToController::DeadLinks(links)) => Wire::DeadLinks(links),
+            Message::Controller(ToController::Alerted(delivery)) => Wire::Alerted(delivery),
+            Message::Controller(ToController::TestAlerts(id)) => Wire::TestAlerts(id),
             Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
             Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
             Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
@@ -217,6 +223,9 @@ impl Wire {
             Wire::Tolerance(time) => ToController::Tolerance(time).into(),
             Wire::SchedulerStarted => ToController::SchedulerStarted.into(),
             Wire::FencerReady => ToController::FencerReady.into(),
+            Wire::DeadLinks(links) => ToController::DeadLinks(links).into(),
+            Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
+            Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
             Wire::Lease(state) => ToFencer::Lease(state).into(),
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),

@@ -10,6 +10,7 @@ mod network;
 mod ports;
 mod quorum;
 mod remote_key;
+mod services;
 pub mod variables;
 mod watchdog;
 
@@ -19,6 +20,7 @@ pub use cluster_configuration::environment::Environment;
 pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;
 pub(crate) use ports::socket;
+pub use services::service_warnings;
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::findings::ReloadChecks;

@@ -13,9 +13,9 @@ pub use set_address::{NewAddress, set_address};
 use std::time::Duration;
 
 use cluster_client::control::{Control, RingReport};
-use policy_engine::status::{Instance, NodeState};
+use policy_engine::status::{Instance, NodeState, Resource};
 
-use crate::pipeline::goal::Goal;
+use crate::pipeline::goal::{Goal, final_status};
 use crate::pipeline::settings::Change;
 use crate::pipeline::{self, Error, Event, Events, Options, Outcome};
 
@@ -23,6 +23,16 @@ const STANDBY: &str = "standby";
 
 /// Puts a node in standby permanently, and waits until its resources have moved or stopped.
 pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
+    drain(name, true, options, events)
+}
+
+/// As [`standby`], but without `force` it refuses to leave a promotable clone without a primary.
+pub fn drain(
+    name: &str,
+    force: bool,
+    options: &Options<'_>,
+    events: Events<'_>,
+) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
         let (node, status) = (pipeline.node(name)?, pipeline.status.clone());
         let name = &node.name;
@@ -31,6 +41,23 @@ pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<
         );
         let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);
         let change = Change::of_node(status.cib(), name, STANDBY, true)?;
+        let after = final_status(&pipeline.settle(change.applied_to(status.cib())?)?);
+        let primaries = status.typed().resources().filter(|resource| resource.has_primary());
+        for Resource { id, .. } in primaries
+            .filter(|resource| !after.resource(&resource.id).is_some_and(Resource::has_primary))
+        {
+            if !force {
+                let reason = format!(
+                    "without {name}, no replica can become the primary. --force drains the node anyway"
+                );
+                return Err(Error::Impossible {
+                    subject: id.clone(),
+                    wanted: "promoted anywhere".to_owned(),
+                    reason,
+                });
+            }
+            pipeline.note(format!("{id} is left without a primary"));
+        }
         pipeline.change(&change, &goal, |_| format!("{name} is in standby, and runs no resources"))
     })
 }

@@ -1,6 +1,6 @@
 //! The executor's backend for running agents: child processes, or a simulation of them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
 use std::os::unix::fs::MetadataExt;
@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 
 use cluster_mailbox::Now;
 use lrm::agent::AgentSpec;
-use lrm::driver::{Driver, DriverConfig, Fencer};
+use lrm::driver::{Driver, DriverConfig, Fencer, LinkMonitor};
 use lrm::executor::{
-    Alert, CancelError, Event, ExecuteError, Executor, FenceRequest, RunId, SlowRun,
+    Alert, CancelError, Event, EventKind, ExecuteError, Executor, FenceRequest, Recipients, RunId,
+    SlowRun,
 };
 use lrm::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
-use lrm::outcome::Outcome;
+use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 
 use crate::fencer::BootMark;
 
@@ -97,6 +98,12 @@ pub trait LocalExecutor {
         None
     }
 
+    /// The links that are down and that a floating address may need, each with its networks.
+    #[doc(hidden)]
+    fn dead_links(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
     /// When to call [`LocalExecutor::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
 
@@ -132,6 +139,12 @@ pub struct RealExecutor {
     mark: Option<BootMark>,
     /// Each agent's file at the last request for its metadata.
     described: BTreeMap<AgentSpec, FileVersion>,
+    /// Started with the first address resource.
+    links: Option<LinkMonitor>,
+    /// The links that resources name. Other links without an address, such as those of containers, do not matter.
+    named_links: BTreeSet<String>,
+    /// The results of the alerts that could not be run.
+    refused_alerts: VecDeque<Event>,
 }
 
 impl RealExecutor {
@@ -150,6 +163,9 @@ impl RealExecutor {
             no_alert_user,
             mark: None,
             described: BTreeMap::new(),
+            links: None,
+            named_links: BTreeSet::new(),
+            refused_alerts: VecDeque::new(),
         })
     }
 
@@ -174,6 +190,15 @@ impl AsRawFd for RealExecutor {
 
 impl LocalExecutor for RealExecutor {
     fn register(&mut self, _: Now, resource: Resource) -> CallId {
+        if self.links.is_none()
+            && cib_model::self_healing::address_parameter(resource.agent.kind()).is_some()
+        {
+            self.links = LinkMonitor::start(self.driver.waker())
+                .inspect_err(|error| {
+                    log::warn!("executor: failed to monitor the network links: {error}")
+                })
+                .ok();
+        }
         self.driver.register(resource)
     }
 
@@ -187,6 +212,8 @@ impl LocalExecutor for RealExecutor {
         {
             mark.set();
         }
+        let link = request.parameters.get("nic").and_then(|name| name.split(':').next());
+        self.named_links.extend(link.map(str::to_owned));
         self.driver.execute(client, request).map(drop)
     }
 
@@ -218,10 +245,11 @@ impl LocalExecutor for RealExecutor {
 
     fn alert(&mut self, _: Now, alert: Alert) -> Result<(), ExecuteError> {
         if self.no_alert_user {
-            log::error!(
-                "executor: cannot run alert {}: this node has no unprivileged user to run alert agents as",
-                alert.id
-            );
+            let reason = "this node has no unprivileged user to run alert agents as";
+            log::error!("executor: cannot run alert {}: {reason}", alert.id);
+            let outcome = Outcome::new(OcfExit::Error, ExecStatus::Error, reason);
+            let kind = EventKind::Alerted { alert: Arc::new(alert), outcome };
+            self.refused_alerts.push_back(Event { to: Recipients::All, kind });
             return Ok(());
         }
         self.driver.alert(alert).map(drop)
@@ -246,7 +274,14 @@ impl LocalExecutor for RealExecutor {
     }
 
     fn poll_event(&mut self) -> Option<Event> {
-        self.driver.poll_event()
+        self.driver.poll_event().or_else(|| self.refused_alerts.pop_front())
+    }
+
+    fn dead_links(&self) -> BTreeMap<String, String> {
+        let all = self.links.iter().flat_map(LinkMonitor::dead);
+        all.filter(|(link, networks)| !networks.is_empty() || self.named_links.contains(link))
+            .map(|(link, networks)| (link, Vec::from_iter(networks).join(" ")))
+            .collect()
     }
 
     fn poll_fence(&mut self) -> Option<FenceRequest> {

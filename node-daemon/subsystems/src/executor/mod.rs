@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::internal::{Message, ToController, ToExecutor};
+use cluster_mailbox::internal::{Delivery, Message, ToController, ToExecutor};
 use cluster_mailbox::operation::{acceptance, agent_of, attributes, context, lrm_request};
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
@@ -69,6 +69,8 @@ pub struct ExecutorRoom<E> {
     programs: Programs,
     checks: Checks,
     visitors: Visitors,
+    /// As last reported to the controller.
+    dead_links: BTreeMap<String, String>,
     stopping: bool,
 }
 
@@ -88,6 +90,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             programs: Programs::new(Now::default()),
             checks: Checks::default(),
             visitors: Visitors::default(),
+            dead_links: BTreeMap::new(),
             stopping: false,
         }
     }
@@ -263,6 +266,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 let (ended, under_way) = self.memory.recall(connected);
                 // Whoever begins anew knows of no connection, and has them made again.
                 self.connections.forget_all(now);
+                self.dead_links.clear();
                 out.here(Room::Controller, ExecutorEvent::Recalled { ended, under_way });
             }
             (_, ExecutorRequest::Echo(round)) => {
@@ -385,12 +389,14 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         match event.kind {
             EventKind::Completed(result) => self.completed(ExecutorPlace::Here, &result, out),
             EventKind::Metadata { agent, result, .. } => self.learn(now, &agent, result, out),
-            EventKind::Alerted { alert, outcome } if !outcome.is_ok() => {
-                log::warn!("executor: alert {} failed: {}", alert.id, outcome.exit.text());
+            EventKind::Alerted { alert, outcome } => {
+                let error = (!outcome.is_ok()).then(|| {
+                    log::warn!("executor: alert {} failed: {}", alert.id, outcome.exit.text());
+                    outcome.reason.unwrap_or_else(|| "its program exited with an error".to_owned())
+                });
+                out.send(ToController::Alerted(Delivery::of(&alert, error)));
             }
-            EventKind::Alerted { .. }
-            | EventKind::Registered { .. }
-            | EventKind::Unregistered { .. } => {}
+            EventKind::Registered { .. } | EventKind::Unregistered { .. } => {}
         }
     }
 
@@ -498,6 +504,11 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             } else {
                 break;
             }
+        }
+        let dead_links = self.local.dead_links();
+        if self.dead_links != dead_links {
+            self.dead_links.clone_from(&dead_links);
+            out.send(ToController::DeadLinks(dead_links));
         }
         self.visitors.see_off(|node| self.connections.is_open(node), out);
         self.programs.answer(out);

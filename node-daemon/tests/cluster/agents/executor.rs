@@ -220,7 +220,18 @@ impl LocalExecutor for VirtualExecutor {
     }
 
     fn alert(&mut self, now: Now, alert: Alert) -> Result<(), ExecuteError> {
+        let variable = |name| alert.environment.iter().find(|(known, _)| known == name)?.1.clone();
+        self.reality
+            .lock()
+            .unwrap()
+            .alerts
+            .extend(variable("CRM_alert_kind").zip(variable("CRM_alert_desc")));
         self.with(now, |core, at| core.alert(at, alert)).map(drop)
+    }
+
+    fn dead_links(&self) -> std::collections::BTreeMap<String, String> {
+        let is_unplugged = self.reality.lock().unwrap().unplugged.contains(&self.node);
+        is_unplugged.then(|| ("eth1".to_owned(), "192.0.2.0/24".to_owned())).into_iter().collect()
     }
 
     fn fence_answered(&mut self, now: Now, run: RunId, outcome: Outcome) {

@@ -112,6 +112,10 @@ pub struct Reality {
     pub keys: BTreeSet<(NodeId, String, String)>,
     /// Cloned resources whose names do not show it.
     pub clones: BTreeSet<String>,
+    /// The kind and the description of each alert that was delivered.
+    pub alerts: Vec<(String, String)>,
+    /// Nodes whose link `eth1`, to 192.0.2.0/24, has no carrier.
+    pub unplugged: BTreeSet<NodeId>,
     pub recorder: Recorder,
     pub random: fastrand::Rng,
 }

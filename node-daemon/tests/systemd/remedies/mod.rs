@@ -41,6 +41,17 @@ fn of_resources() -> Vec<Case> {
         case("apply-unfinished cluster", "--unfinished", "settle; hold web.stop; understudy export | sed s/lab:App/lab:Service/ \
             | understudy apply - --yes --force >/dev/null 2>&1 & echo $! >/run/apply.pid; \
             until test -e /share/delayed/web.stop; kill -KILL $(</run/apply.pid); repair web.stop; settle").then("settle; healthy"),
+        case("agent-degraded db", "crm_resource", "fail db.monitor 190").shows("rc=190").then("repair db.monitor; healthy"),
+        case("alert-failed chat", "alert test", r#"cibadmin -C -o configuration -X '<alerts><alert id="chat" path="/share/chat"/></alerts>'; ! understudy alert test"#)
+            .first("ln -s /bin/true /share/chat").then("delete chat"),
+        case("address-link-down ip", "ip link", "ip link add svc up type veth peer cable; ip address add 198.51.100.1/24 dev svc; \
+            crm_attribute -n stop-all-resources -v true; add <primitive id=\"ip\" class=\"ocf\" provider=\"heartbeat\" type=\"IPaddr2\">\
+            <instance_attributes id=\"ip-i\"><nvpair id=\"ip-ip\" name=\"ip\" value=\"198.51.100.10\"/></instance_attributes></primitive>")
+            .shows("NO-CARRIER").then("delete ip; settle; crm_resource --cleanup; option stop-all-resources false; settle; healthy"),
+        case("no-promotable-replica pair", "crm_mon", "add <clone id=\"pair\"><meta_attributes id=\"pair-m\"><nvpair id=\"pair-p\" name=\"promotable\" value=\"true\"/>\
+            </meta_attributes><primitive id=\"half\" class=\"ocf\" provider=\"understudy\" type=\"Stateful\"/></clone>; exclude pair n2; settle")
+            .shows("master-half").then("understudy node standby n1 --dry-run --force; ! understudy node standby n1; delete not-n2; delete pair; settle; healthy"),
+        case("no-self-healing cluster", "self-healing on", "").then("understudy self-healing off; ! cibadmin -Q | grep migration-threshold"),
         case("resource-disabled dbs", "resource start", "meta dbs target-role Stopped"),
         case("resource-unmanaged web", "maintenance off", "meta web is-managed false"),
         case("resource-unmanaged dbs", "maintenance off", "meta dbs maintenance true"),

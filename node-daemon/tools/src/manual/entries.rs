@@ -84,6 +84,10 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Work on a resource by hand", "maintenance on web"),
             ("Show what ending the cluster's maintenance would do", "maintenance off --dry-run"),
         ]),
+        "self-healing" => (USUAL, &[STATE], &[
+            ("Show whether recorded failures would move a resource", "self-healing on --dry-run"),
+        ]),
+        "alert" => (USUAL, &[STATE], &[("Check that every node can notify you", "alert test")]),
         "agent" => (USUAL, &[AGENTS], &[
             ("List the fence agents", "agent list stonith:"),
             ("Show the parameters of an agent", "agent describe IPaddr2"),

@@ -7,10 +7,20 @@ pub const TASKS: [(&str, &[&str]); 7] = [
     ("Daily work", &["status", "resource", "node", "maintenance", "roll"]),
     (
         "Configuration",
-        &["example", "agent", "save-agents", "export", "verify", "plan", "apply", "rollback"],
+        &[
+            "example",
+            "agent",
+            "save-agents",
+            "export",
+            "verify",
+            "plan",
+            "apply",
+            "rollback",
+            "self-healing",
+        ],
     ),
     ("Troubleshooting", &["why", "history", "check", "claims", "report", "page"]),
-    ("Testing failover", &["drill", "survey", "simulate", "demo"]),
+    ("Testing failover", &["drill", "survey", "simulate", "alert", "demo"]),
     (
         "Building a cluster",
         &["install", "init", "join", "token", "arbiter", "watchdog", "ring", "keygen"],

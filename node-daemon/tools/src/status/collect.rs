@@ -25,6 +25,14 @@ pub(super) fn facts(arguments: &Arguments) -> Facts {
 
 fn of_file(path: &Path) -> Facts {
     let facts = |cib| Facts::of_cib(cib, source::now(), program::name());
+    if let Some(name) =
+        path.to_str().filter(|name| *name != "-" && !name.contains(['/', '.']) && !path.exists())
+    {
+        let program = program::name();
+        return facts(Probe::Failed(format!(
+            "there is no file {name}; for a resource or node, use `{program} why {name}`"
+        )));
+    }
     let read = || -> Result<Facts, Box<dyn std::error::Error>> {
         let file = File::open(path)?;
         let votes = VotesArguments::default().or_report(file.corosync_conf.as_deref()).given()?;

@@ -157,9 +157,13 @@ fn head(assessment: &Assessment, columns: usize) -> Lines {
     lines
 }
 
-/// As many resources as fit into `rows`, and the count of the others.
+/// As many resources as fit into `rows`, those that do not run first, and the count of the others.
 fn placement(resources: &[Placement], columns: usize, mut rows: usize) -> String {
     const MAX_NAME: usize = 24;
+    let mut resources = Vec::from_iter(resources);
+    if resources.len() > rows {
+        resources.sort_by_key(|resource| resource.state == "running");
+    }
     let names = resources.iter().take(rows).map(|it| it.resource.chars().count());
     let width = names.max().unwrap_or(0).min(MAX_NAME);
     let mut text = String::new();

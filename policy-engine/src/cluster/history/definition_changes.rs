@@ -239,7 +239,13 @@ impl<'s, 'd, S: Situation<'d>> Comparison<'s, 'd, S> {
             let remedy = match self.verdict(r, node, entry) {
                 Verdict::Match => {
                     if recurring
-                        && self.digests.is_watch_outdated(self.at, r, node, entry, &mut self.notes)
+                        && self.digests.is_monitor_outdated(
+                            self.at,
+                            r,
+                            node,
+                            entry,
+                            &mut self.notes,
+                        )
                     {
                         self.add(r, node, entry.element, Remedy::Reschedule);
                     }

@@ -36,10 +36,21 @@ pub struct Digests {
     pub restart: Option<Rc<str>>,
     /// The digest of all parameters and `monitor-watch`, if that is set. An earlier release records it instead of `all`.
     with_watch: Option<Rc<str>>,
+    /// The digest of a monitor's failure criteria.
+    criteria: Option<String>,
+    /// What releases that know no such criteria record instead of `all` and `with_watch`.
+    with_criteria: Vec<Rc<str>>,
     /// The history entry for which the digests were computed; it lists the secret parameters.
     first: ElementId,
     /// The operation's definition has parameters of its own.
     own_parameters: bool,
+}
+
+impl Digests {
+    /// Whether the entry is from an executor that takes the criteria for an ordinary parameter.
+    fn lacks_criteria(&self, entry: &Entry<'_>) -> bool {
+        self.with_criteria.iter().any(|digest| entry.digest() == Some(digest))
+    }
 }
 
 /// Digests already computed.
@@ -70,7 +81,18 @@ impl<'d> Cache<'d> {
 
         let all = sources.parameters();
         let watch = at.cluster().watch_parameter(r, entry.task, entry.interval_ms);
+        let criteria = at.cluster().criteria_parameter(r, entry.task, entry.interval_ms);
+        let with_criteria = criteria.iter().flat_map(|(name, digest)| {
+            [None, watch].map(|watch| {
+                self.hash(&ParameterSet::new(
+                    all.iter().chain(watch).chain([(*name, &**digest)]),
+                    true,
+                ))
+            })
+        });
         let digests = Rc::new(Digests {
+            with_criteria: with_criteria.collect(),
+            criteria: criteria.map(|(_, digest)| digest),
             with_watch: watch
                 .map(|watch| self.hash(&ParameterSet::new(all.iter().chain([watch]), true))),
             all: self.hash(&all),
@@ -102,14 +124,16 @@ impl<'d> Cache<'d> {
             None => Verdict::Unknown,
             Some(recorded) if recorded == &*digests.all => Verdict::Match,
             recorded if recorded == digests.with_watch.as_deref() => Verdict::Match,
+            Some(_) if digests.lacks_criteria(entry) => Verdict::Match,
             Some(_) if entry.interval_ms == 0 && digests.own_parameters => Verdict::Restart,
             Some(_) => Verdict::Mismatch,
         }
     }
 
-    /// Whether a monitor whose digest matches must be rescheduled for `monitor-watch`: the setting has changed, or it is
-    /// in the digest, which Pacemaker's tools take for a pending change, and the node can now record it separately.
-    pub(super) fn is_watch_outdated(
+    /// Whether a monitor whose digest matches must be rescheduled: its failure criteria or `monitor-watch` have changed,
+    /// or the latter is in the digest, which Pacemaker's tools take for a pending change, and the node can now record it
+    /// separately.
+    pub(super) fn is_monitor_outdated(
         &mut self,
         at: &impl Situation<'d>,
         r: ResourceId,
@@ -117,12 +141,21 @@ impl<'d> Cache<'d> {
         entry: &Entry<'d>,
         notes: &mut Notes,
     ) -> bool {
-        let wanted = at.cluster().watch_parameter(r, entry.task, entry.interval_ms);
-        let (wanted, recorded) = (wanted.map(|(_, value)| value), entry.monitor_watch());
-        if wanted.or(recorded).is_none() || entry.is_last_failure() {
+        if entry.interval_ms == 0 || entry.is_last_failure() {
             return false;
         }
-        if entry.digest() != Some(&*self.compute(at, r, node, entry, notes).all) {
+        let digests = self.compute(at, r, node, entry, notes);
+        if digests.lacks_criteria(entry) {
+            return false;
+        } else if digests.criteria.as_deref() != entry.setting("monitor-criteria") {
+            return true;
+        }
+        let wanted = at.cluster().watch_parameter(r, entry.task, entry.interval_ms);
+        let (wanted, recorded) = (wanted.map(|(_, value)| value), entry.setting("monitor-watch"));
+        if wanted.or(recorded).is_none() {
+            return false;
+        }
+        if entry.digest() != Some(&*digests.all) {
             return recorded.is_some();
         }
         // A configured parameter of that name overrides the meta attribute.

@@ -140,9 +140,9 @@ impl<'d> Entry<'d> {
         LrmRscOp(self.element).last_rc_change().get()
     }
 
-    /// The `monitor-watch` with which the operation ran. It is recorded as `TRANSITION-KEY;VALUE`.
-    pub(super) fn monitor_watch(&self) -> Option<&'d str> {
-        let (key, value) = self.element.attribute("monitor-watch")?.split_once(';')?;
+    /// The `monitor-watch` or `monitor-criteria` with which the operation ran. It is recorded as `TRANSITION-KEY;VALUE`.
+    pub(super) fn setting(&self, name: &str) -> Option<&'d str> {
+        let (key, value) = self.element.attribute(name)?.split_once(';')?;
         (LrmRscOp(self.element).transition_key().text() == Some(key)).then_some(value)
     }
 

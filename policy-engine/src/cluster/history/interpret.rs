@@ -150,7 +150,12 @@ fn handle_failure<'d>(
     entry: &Entry<'d>,
     outcome: Outcome,
 ) {
-    let handling = cluster.on_fail(reading.resource, entry.task, entry.interval_ms);
+    let mut handling = cluster.on_fail(reading.resource, entry.task, entry.interval_ms);
+    if (entry.task, handling.0) == ("stop", OnFail::Fence)
+        && cluster.spares_node(reading.resource, entry.element.attribute("transition-key"))
+    {
+        handling.0 = OnFail::Block;
+    }
     let pretend = handling.0 == OnFail::Ignore
         || (handling.0 == OnFail::RestartContainer && entry.task == "stop");
     if !pretend {

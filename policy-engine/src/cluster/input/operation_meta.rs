@@ -47,7 +47,9 @@ impl<'d> Cluster<'d> {
             }
         }
         let timeout = meta.get("timeout").and_then(|t| parse_timeout_ms(t).ok());
-        let timeout = timeout.filter(|ms| *ms > 0).unwrap_or(DEFAULT_TIMEOUT_MS);
+        let timeout = self.unit_timeout(resource, task, timeout.filter(|ms| *ms > 0), &mut meta);
+        let startup = self.add_health_check(resource, task, interval_ms, &mut meta);
+        let timeout = timeout.unwrap_or(DEFAULT_TIMEOUT_MS).saturating_add(startup);
         meta.insert("timeout".into(), timeout.min(i64::from(i32::MAX)).to_string().into());
         self.validate_on_fail(resource, task, definition, &mut meta, notes);
         self.set_start_delay(interval_ms, &mut meta, notes);

@@ -86,6 +86,7 @@ fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
         symmetric: values.flag("symmetric-cluster"),
         stop_all_resources: values.flag("stop-all-resources"),
         maintenance_mode: values.flag("maintenance-mode"),
+        self_healing: values.flag(cib_model::self_healing::OPTION),
         start_failure_is_fatal: values.flag("start-failure-is-fatal"),
         startup_probes: values.flag("enable-startup-probes"),
         fencing_enabled,

@@ -330,6 +330,21 @@ codes! {
     /// DLM cannot ask the cluster about fencing, so its locks stay frozen after a node failure.
     DlmCannotFence = "dlm-cannot-fence", Error, Critical,
         "Install the library that the finding names.";
+    /// The network link of a floating address is down on a node; critical if the address is there.
+    AddressLinkDown = "address-link-down", Warning, Warning,
+        "Repair the link.";
+    /// A resource runs, but its agent or its health check reports a problem.
+    AgentDegraded = "agent-degraded", Warning, Warning,
+        "Remove the cause that the finding names.";
+    /// No replica could be promoted if the primary failed.
+    NoPromotableReplica = "no-promotable-replica", Warning, Warning,
+        "Start a replica, or let it catch up.";
+    /// The last delivery of an alert failed.
+    AlertFailed = "alert-failed", Warning, Warning,
+        "Correct the alert's path or recipient, then test it.";
+    /// Self-healing has been turned neither on nor off, so failed resources wait for a cleanup.
+    NoSelfHealing = "no-self-healing", Note, Note,
+        "Turn self-healing on or off.";
 }
 
 impl Code {
@@ -358,7 +373,8 @@ impl Code {
     #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
-            || matches!(self, Code::LateToken | Code::DlmCannotFence)
+            || matches!(self, Code::LateToken)
+            || (Code::DlmCannotFence as u8..=Code::NoSelfHealing as u8).contains(&(self as u8))
     }
 }
 

@@ -9,11 +9,19 @@ use crate::options::{self, Described, Kind};
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use cib_model::settings::options::present_name;
 use cib_model::{Element, configuration};
+use cib_text::health_check;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Known names with the kinds of their values.
 type Table = BTreeMap<Cow<'static, str>, Kind>;
+
+/// Options that are not in the table, which is also printed in imitation of Pacemaker.
+const UNLISTED: [(&str, Kind); 3] = [
+    ("last-lrm-refresh", Kind::Text),
+    ("understudy-fence-race-delay", Kind::Duration),
+    (cib_model::self_healing::OPTION, Kind::Boolean),
+];
 
 fn table(described: Vec<Described>, more: &[(&'static str, Kind)]) -> Table {
     let former = described.iter().filter_map(|option| Some((option.former?, option.kind)));
@@ -33,7 +41,7 @@ pub(super) fn is_meta_attribute(name: &str) -> bool {
 }
 
 pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Vec<Finding> {
-    let options = table(options::cluster(), &[("last-lrm-refresh", Kind::Text)]);
+    let options = table(options::cluster(), &UNLISTED);
     let (of_resources, of_operations) = (meta_attributes(), table(options::operation(), &[]));
     let mut out = Vec::new();
     for block in configuration.descendants() {
@@ -43,8 +51,16 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
             let setting = Setting { name, pair, block, owner };
             out.extend(match (block.name(), owner.name()) {
                 ("cluster_property_set", _) => setting.as_option(&options, &of_resources),
-                ("meta_attributes", "op" | "op_defaults") => setting.as_meta(&of_operations),
+                ("meta_attributes", "op" | "op_defaults") => {
+                    setting.as_meta(&of_operations).or(setting.unused_threshold())
+                }
+                ("meta_attributes", "alert" | "recipient") if name == "summary" => {
+                    setting.invalid(Kind::Boolean, &format!("summary of {}", setting.subject()))
+                }
                 ("meta_attributes", "alert" | "recipient") => None,
+                ("meta_attributes", _) if name == "health-check" => {
+                    setting.as_health_check(cluster)
+                }
                 ("meta_attributes", _) => setting.as_meta(&of_resources).or(setting.misplaced()),
                 _ => None,
             });
@@ -90,10 +106,6 @@ impl Setting<'_> {
                 return Some(self.finding(Code::IneffectiveSetting, text));
             }
             return self.invalid(*kind, name);
-        }
-        // The table is also printed in imitation of Pacemaker, which lacks this option.
-        if name == "understudy-fence-race-delay" {
-            return self.invalid(Kind::Duration, name);
         }
         if let Some(key) = name.strip_prefix(configuration::Suppression::OPTION) {
             let error = key.strip_prefix(':').unwrap_or_default().parse::<Suppression>().err()?;
@@ -153,6 +165,31 @@ impl Setting<'_> {
             self.finding(
                 Code::InvalidValue,
                 format!("{what} is '{value}', but must be {expected}"),
+            ),
+        )
+    }
+
+    fn unused_threshold(&self) -> Option<Finding> {
+        let action = self.owner.attribute("name").filter(|_| self.name == "failure-threshold")?;
+        let text = format!("failure-threshold has no effect on the {action} of {}", self.subject());
+        (action != "monitor").then(|| self.finding(Code::IneffectiveSetting, text))
+    }
+
+    fn as_health_check(&self, cluster: &Cluster<'_>) -> Option<Finding> {
+        let flags = cluster.resource_named(self.subject()).map(|id| cluster.resource(id).flags);
+        let problem = if !matches!(self.owner.name(), "primitive" | "template") {
+            "would apply to every resource in it; set it on a primitive".to_owned()
+        } else if flags.is_some_and(|flags| flags.fence_device || flags.remote_connection) {
+            "is not supported for a fence device or a remote connection".to_owned()
+        } else if health_check::Target::parse(self.pair.attribute("value")?).is_none() {
+            format!("must be {}", health_check::FORMS)
+        } else {
+            return None;
+        };
+        Some(
+            self.finding(
+                Code::InvalidValue,
+                format!("health-check of {} {problem}", self.subject()),
             ),
         )
     }

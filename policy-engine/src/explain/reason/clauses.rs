@@ -1,6 +1,7 @@
 //! Describes one cause of a node score as a clause for an explanation sentence.
 
 use super::{Decider, origin};
+use crate::cluster::input::self_healing::DEAD_LINK;
 use crate::cluster::situation::Situation;
 use crate::explain::source;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
@@ -46,6 +47,9 @@ impl Decider<'_, '_> {
         let around = |before: String, after: &str| Objection::Around(before, after.to_owned());
         let source = || source::of_step(graph, cause, r, node);
         match cause {
+            Cause::Location(l) if graph.cluster.locations[l.index()].id == DEAD_LINK => {
+                around("its network link is down on ".to_owned(), "")
+            }
             Cause::Location(l) => {
                 let (by, score, inputs) = self.location(l, node);
                 let inputs = inputs.map(|inputs| format!(", where {inputs}")).unwrap_or_default();
@@ -62,6 +66,10 @@ impl Decider<'_, '_> {
                 let ban = self.ban_of_dependent(c, node).unwrap_or_default();
                 around(format!("{} avoids ", self.dependent(c, it)), &ban)
             }
+            Cause::FailLimit if graph.cluster.counted_failures(r, node).is_infinity() => around(
+                format!("a failed start or stop bans {} from ", self.failing(r)),
+                " (its fail count is INFINITY)",
+            ),
             Cause::FailLimit => around(
                 format!("{} has failed too often on ", self.failing(r)),
                 &format!(" ({})", self.failure_limit(r)),

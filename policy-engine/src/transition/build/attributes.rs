@@ -102,6 +102,8 @@ fn is_plain(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
         && res.meta("remote-node").is_none()
         && res.meta("external-ip").is_none()
         && res.meta("monitor-watch").is_none()
+        && res.meta("health-check").is_none()
+        && !graph.cluster.heals_unit(r)
         && graph
             .cluster
             .definition(r)
@@ -326,6 +328,9 @@ fn add_parameters(
                 _ => add(name, value),
             }
         }
+    }
+    if let Some((name, digest)) = graph.cluster.criteria_parameter(r, &task, interval_ms) {
+        out.set(name, digest);
     }
     if let Some((name, value)) = graph.cluster.watch_parameter(r, &task, interval_ms)
         && out.get(name).is_none()

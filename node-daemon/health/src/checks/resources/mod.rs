@@ -5,6 +5,7 @@ mod history;
 mod placement;
 mod refusals;
 mod state;
+mod weakness;
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -16,7 +17,8 @@ use policy_engine::{Options, Plan, plan};
 
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
 pub(super) use self::placement::placement;
-use self::state::{Shortfall, is_up, replicas, shortfall, wanted};
+use self::state::{Shortfall, is_up, shortfall, wanted};
+pub(super) use self::weakness::DEGRADED;
 use super::{Cluster, counted, listed, settings};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, Finding};
@@ -40,6 +42,8 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         out.extend(disabled(cluster, resource));
         out.extend(unmanaged(cluster, resource));
     }
+    out.extend(weakness::degraded(cluster));
+    out.extend(weakness::without_replica(cluster));
     out.extend(devices::unfenceable(cluster));
     out.extend(past_failures(cluster, &covered));
     out.extend(checker.transition());
@@ -137,7 +141,7 @@ impl Checker<'_> {
             return Some(finding);
         }
         let asked = stopped
-            .filter(|_| code == Code::ResourceDegraded || replicas(resource).len() == 1)
+            .filter(|_| code == Code::ResourceDegraded || resource.replicas().len() == 1)
             .map_or(id, |one| &one.id);
         Some(self.with_fix(finding(self.reason(asked)), resource))
     }

@@ -1,7 +1,5 @@
 //! How a top-level resource falls short of its configuration.
 
-use std::collections::BTreeMap;
-
 use policy_engine::status::{Instance, Resource, Role, State};
 
 use crate::Severity::{Critical, Note, Warning};
@@ -21,21 +19,8 @@ pub(super) fn wanted(resource: &Resource) -> impl Iterator<Item = &Instance> {
     resource.instances().filter(|one| !one.removed && !one.is_disabled())
 }
 
-/// The wanted primitives of each clone instance or bundle replica; a primitive or group is one replica.
-pub(super) fn replicas(resource: &Resource) -> Vec<Vec<&Instance>> {
-    let mut all = BTreeMap::<_, Vec<&Instance>>::new();
-    for one in resource.instances().filter(|one| !one.removed) {
-        all.entry(one.number).or_default().push(one);
-    }
-    for parts in all.values_mut() {
-        // A disabled member of a group also stops the members after it.
-        parts.truncate(parts.iter().take_while(|one| !one.is_disabled()).count());
-    }
-    all.into_values().filter(|parts| !parts.is_empty()).collect()
-}
-
 pub(super) fn shortfall(resource: &Resource) -> Option<Shortfall<'_>> {
-    let replicas = replicas(resource);
+    let replicas = resource.replicas();
     let down =
         replicas.iter().filter_map(|parts| parts.iter().copied().find(|it| !it.is_running()));
     let (first, up) = (down.clone().next(), replicas.len() - down.count());
@@ -74,12 +59,11 @@ pub(super) fn shortfall(resource: &Resource) -> Option<Shortfall<'_>> {
 }
 
 pub(super) fn is_up(resource: &Resource) -> bool {
-    replicas(resource).iter().any(|parts| parts.iter().all(|one| one.is_running()))
+    resource.replicas().iter().any(|parts| parts.iter().all(|one| one.is_running()))
 }
 
 fn lacks_promotion(resource: &Resource) -> bool {
     let is_promotable =
         |one: &Instance| one.runs_as(Role::Unpromoted) && one.target_role != Some(Role::Unpromoted);
-    let is_promoted = |one: &Instance| one.role == Role::Promoted && one.is_running();
-    wanted(resource).any(is_promotable) && !resource.instances().any(is_promoted)
+    wanted(resource).any(is_promotable) && !resource.has_primary()
 }

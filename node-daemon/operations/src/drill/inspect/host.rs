@@ -99,6 +99,7 @@ fn configuration(
     host.faults.extend(
         findings.errors().iter().map(|error| format!("the node would not start again: {error}")),
     );
+    host.faults.extend(check::service_warnings(node));
     let in_effect = ring.map.iter().map(|(key, _, value)| (&**key, &**value)).collect();
     if let Ok((_, mut restart)) = drift::differences(&here.configuration, &in_effect) {
         restart.retain(|key| !is_local(key));

@@ -1,0 +1,159 @@
+//! The option `understudy-self-healing`, and the records that controllers keep in the CIB's status for it. The
+//! scheduler and `status` read them there, so forecasts and saved inputs agree with the live cluster.
+
+#![allow(missing_docs, reason = "items are documented where the name does not suffice")]
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use crate::settings::Settings;
+use crate::{DateTime, Document, Element};
+
+pub const OPTION: &str = "understudy-self-healing";
+/// A new value of this transient attribute makes every node send a test to each alert.
+pub const ALERT_TEST: &str = "understudy-alert-test";
+/// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
+pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
+
+/// The meaning of a [`Record`]. The DC writes the first five kinds, and each node its own records of the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Kind {
+    /// The primitive `subject` is tried again at `time`. Without a time, `text` names what that would disturb.
+    Retry,
+    /// The fencing of `node` is tried again at `time`. Without a time, the configured limit is reached.
+    FencingRetry,
+    /// Of the failed stops of `subject` since `time`, only the one with the transition key `text` leads to fencing.
+    FailedStop,
+    /// The address `subject` may not run on `node`, because of its link there.
+    LinkBan,
+    /// The alerts were last notified at `time` that the resource `subject` is in the state `text`.
+    Announced,
+    /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`.
+    DeadLink,
+    /// The last delivery of the alert `subject` from `node` failed at `time`, for the reason `text`.
+    AlertFailure,
+    /// `node` has completed the test whose value of [`ALERT_TEST`] is `text`. `subject` counts the recipients.
+    AlertTest,
+}
+
+/// A child of `status`. The fields that its [`Kind`] does not mention are empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Record {
+    pub subject: String,
+    pub node: String,
+    /// In seconds since 1970.
+    pub time: Option<i64>,
+    pub text: String,
+}
+
+impl Record {
+    pub fn new(subject: &str, node: &str, time: Option<i64>, text: &str) -> Record {
+        Record { subject: subject.to_owned(), node: node.to_owned(), time, text: text.to_owned() }
+    }
+}
+
+impl Kind {
+    pub const fn tag(self) -> &'static str {
+        match self {
+            Kind::Retry => "understudy_retry",
+            Kind::FencingRetry => "understudy_fencing_retry",
+            Kind::FailedStop => "understudy_failed_stop",
+            Kind::LinkBan => "understudy_link_ban",
+            Kind::Announced => "understudy_announced",
+            Kind::DeadLink => "understudy_dead_link",
+            Kind::AlertFailure => "understudy_alert_failure",
+            Kind::AlertTest => "understudy_alert_test",
+        }
+    }
+
+    fn elements(self, cib: &Document) -> impl Iterator<Item = Element<'_>> {
+        cib.root()
+            .child("status")
+            .into_iter()
+            .flat_map(move |status| status.children_named(self.tag()))
+    }
+
+    pub fn read(self, cib: &Document) -> impl Iterator<Item = Record> {
+        self.elements(cib).map(|element| {
+            let text = |name| element.attribute(name).unwrap_or_default();
+            Record::new(text("subject"), text("node"), text("time").parse().ok(), text("text"))
+        })
+    }
+
+    /// The id of a record's element. It is a digest, because the name of a link may contain quotes.
+    pub fn id(self, record: &Record) -> String {
+        let digest = crate::digest::md5_hex(format!("{} {}", record.subject, record.node));
+        format!("{}-{}", self.tag(), &digest[..16])
+    }
+
+    pub fn element(self, record: &Record) -> Document {
+        let Record { subject, node, time, text } = record;
+        let (id, time) = (self.id(record), time.map(|time| time.to_string()).unwrap_or_default());
+        let mut element = Document::new(self.tag());
+        for (name, value) in
+            [("id", &id), ("subject", subject), ("node", node), ("time", &time), ("text", text)]
+        {
+            element.set_attribute(element.root_id(), name, value);
+        }
+        element
+    }
+
+    /// Replaces all records of this kind.
+    pub fn write<'r>(self, cib: &mut Document, records: impl IntoIterator<Item = &'r Record>) {
+        Vec::from_iter(self.elements(cib).map(Element::id))
+            .into_iter()
+            .for_each(|old| cib.remove(old));
+        let Some(status) = cib.root().child("status").map(Element::id) else { return };
+        for record in records {
+            cib.copy_subtree(status, self.element(record).root());
+        }
+    }
+}
+
+/// The parameter that holds the address, if the agent manages a floating one.
+pub fn address_parameter(agent: &str) -> Option<&'static str> {
+    match agent {
+        "IPaddr" | "IPaddr2" => Some("ip"),
+        "IPv6addr" => Some("ipv6addr"),
+        _ => None,
+    }
+}
+
+/// Each address resource with each [`Kind::DeadLink`] that it uses or would use.
+pub fn dead_links(cib: &Document, now: DateTime) -> Vec<(&str, Record)> {
+    let links = Vec::from_iter(Kind::DeadLink.read(cib));
+    let (settings, mut found) = (Settings::at(cib, now), Vec::new());
+    for resource in settings.resources().take_while(|_| !links.is_empty()) {
+        let parameter =
+            settings.agent_of(resource).and_then(|agent| address_parameter(agent.agent));
+        let Some((id, parameter)) = resource.xml_id().zip(parameter) else { continue };
+        for link in &links {
+            let parameters = settings.parameters(id, Some(&link.node));
+            let address = parameters.get(parameter).unwrap_or_default();
+            let is_used = match parameters.get("nic").filter(|name| !name.is_empty()) {
+                Some(name) => name.split(':').next() == Some(&link.subject),
+                None => {
+                    link.text.split(' ').any(|network| contains(network, address) == Some(true))
+                }
+            };
+            found.extend(is_used.then(|| (id, link.clone())));
+        }
+    }
+    found
+}
+
+fn contains(network: &str, address: &str) -> Option<bool> {
+    let (base, length) = network.split_once('/')?;
+    let common = match (base.parse().ok()?, address.parse().ok()?) {
+        (IpAddr::V4(base), IpAddr::V4(address)) => {
+            (base.to_bits() ^ address.to_bits()).leading_zeros()
+        }
+        (IpAddr::V6(base), IpAddr::V6(address)) => {
+            (base.to_bits() ^ address.to_bits()).leading_zeros()
+        }
+        _ => return None,
+    };
+    Some(common >= length.parse().ok()?)
+}

@@ -1,0 +1,129 @@
+//! Completes the result of a run with steps that block: the health check, and the diagnosis of a unit. Each runs on a
+//! thread of its own, while the executor still takes the run for pending.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{Receiver, TryRecvError, channel};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use super::Driver;
+use super::health_check::HealthCheck;
+use crate::executor::{Input, RunEnd, RunId};
+use crate::outcome::{ExecStatus, OcfExit, Outcome};
+
+/// A follow-up ends this long before its operation would time out.
+const MARGIN: Duration = Duration::from_millis(500);
+/// The daemon locks its memory, so the default stack would be wasteful.
+const STACK: usize = 512 * 1024;
+
+pub(super) type FollowUps = BTreeMap<RunId, FollowUp>;
+
+pub(super) struct FollowUp {
+    end: RunEnd,
+    /// The outcome that replaces `end`, if any does.
+    correction: Receiver<Option<Outcome>>,
+    /// The thread stops waiting when this is dropped.
+    _wanted: Arc<()>,
+}
+
+/// The limits of a follow-up.
+pub(super) struct Allowance {
+    time: Duration,
+    wanted: Weak<()>,
+}
+
+impl Allowance {
+    /// The outcome for a resource that runs in this role, if it is unhealthy. That is never "not running".
+    pub(super) fn check(
+        &self,
+        check: &HealthCheck,
+        role: OcfExit,
+        may_come_up: impl Fn() -> Result<(), String>,
+    ) -> Option<Outcome> {
+        let go_on = || self.wanted.upgrade().map_or(Err(String::new()), |_| may_come_up());
+        let reason = check.run(self.time, go_on).err()?;
+        let exit = if role == OcfExit::Promoted { OcfExit::FailedPromoted } else { OcfExit::Error };
+        Some(Outcome::new(exit, ExecStatus::Done, reason))
+    }
+}
+
+impl Driver {
+    /// Reports the end of a run, after its health check if it has one.
+    pub(super) fn run_ended(&mut self, run: RunId, end: RunEnd) {
+        let check = self.executor.request_of(run).and_then(|(request, _)| {
+            let check = HealthCheck::after(request)?;
+            let outcome = match &end {
+                RunEnd::Process { standard, end, .. } => {
+                    Outcome::of_process(standard, request.action.as_str(), *end, &[])
+                }
+                RunEnd::Answered(outcome) => outcome.clone(),
+                RunEnd::NotStarted(_) => return None,
+            };
+            let role = outcome.exit.healthy();
+            (outcome.status == ExecStatus::Done && matches!(role, OcfExit::Ok | OcfExit::Promoted))
+                .then_some((check, role))
+        });
+        match check {
+            Some((check, role)) => {
+                self.follow_up(run, end, move |allowed| allowed.check(&check, role, || Ok(())))
+            }
+            None => self.tell_core(Input::Ended { run, end }),
+        }
+    }
+
+    pub(super) fn follow_up(
+        &mut self,
+        run: RunId,
+        end: RunEnd,
+        correct: impl FnOnce(Allowance) -> Option<Outcome> + Send + 'static,
+    ) {
+        let deadline = self.executor.request_of(run).and_then(|(_, deadline)| deadline);
+        let left = deadline.unwrap_or(Duration::MAX).saturating_sub(self.began.elapsed());
+        let (wanted, waker, (sender, correction)) = (Arc::new(()), self.waker.clone(), channel());
+        let allowance =
+            Allowance { time: left - MARGIN.min(left / 2), wanted: Arc::downgrade(&wanted) };
+        let thread = std::thread::Builder::new().name("follow-up".into()).stack_size(STACK).spawn(
+            move || {
+                let _ = sender.send(correct(allowance));
+                let _ = waker.wake();
+            },
+        );
+        match thread {
+            Ok(_) => {
+                drop(self.follow_ups.insert(run, FollowUp { end, correction, _wanted: wanted }))
+            }
+            Err(error) => {
+                log::warn!(
+                    "failed to start a thread: {error}; reporting the agent's result unchecked"
+                );
+                self.tell_core(Input::Ended { run, end });
+            }
+        }
+    }
+
+    pub(super) fn collect_follow_ups(&mut self) {
+        let completed = self.follow_ups.iter().filter_map(|(run, pending)| {
+            match pending.correction.try_recv() {
+                Err(TryRecvError::Empty) => None,
+                received => Some((*run, received.ok().flatten())),
+            }
+        });
+        for (run, correction) in Vec::from_iter(completed) {
+            if let Some(FollowUp { end, .. }) = self.follow_ups.remove(&run) {
+                self.tell_core(Input::Ended { run, end: correction.map_or(end, RunEnd::Answered) });
+            }
+        }
+    }
+
+    /// Ends the run, if all that is left of it is a follow-up. Its process has exited, so there is nothing to signal.
+    pub(super) fn interrupt_follow_up(&mut self, run: RunId) {
+        if self.follow_ups.remove(&run).is_some() {
+            let outcome = Outcome::new(
+                OcfExit::Error,
+                ExecStatus::Timeout,
+                "the health check did not complete in time",
+            );
+            self.tell_core(Input::Ended { run, end: RunEnd::Answered(outcome) });
+        }
+    }
+}

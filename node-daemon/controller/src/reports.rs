@@ -1,0 +1,109 @@
+//! The records that a node keeps about itself in the CIB: its dead links, and the results of its alerts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::self_healing::{Kind, Record};
+use cluster_incident::event::agent_text;
+use cluster_mailbox::CibOperation;
+use cluster_mailbox::internal::Delivery;
+
+use crate::context::Context;
+use crate::options::alerts::Alert;
+use crate::status::{delete_all, modify_status};
+
+const KINDS: [Kind; 3] = [Kind::DeadLink, Kind::AlertFailure, Kind::AlertTest];
+
+/// An alert's id, and one of its recipients.
+type Receiver = (String, String);
+
+#[derive(Default)]
+pub(crate) struct Reports {
+    dead_links: BTreeMap<String, String>,
+    /// The receivers whose last delivery has failed, with the time of the first such failure and its reason.
+    failures: BTreeMap<Receiver, (i64, String)>,
+    /// The id of the latest test, and the receivers whose results are missing.
+    test: Option<(String, BTreeSet<Receiver>)>,
+    /// Whether the configuration has alerts or addresses, so that the CIB may have records from before a restart.
+    may_have_records: bool,
+}
+
+fn receiver(alert: &Alert) -> Receiver {
+    (alert.id.clone(), alert.recipient.clone().unwrap_or_default())
+}
+
+/// Forgets the failures of the `former` alerts that were changed or removed.
+pub fn configured(cx: &mut Context, configuration: &cib_model::Document, former: &[Alert]) {
+    cx.reports.may_have_records |= configuration.elements().any(|element| {
+        element.name() == "alert"
+            || element
+                .attribute("type")
+                .and_then(cib_model::self_healing::address_parameter)
+                .is_some()
+    });
+    let changed = former.iter().filter(|alert| !cx.options.alerts.contains(alert));
+    if changed.filter_map(|alert| cx.reports.failures.remove(&receiver(alert))).count() > 0 {
+        write(cx);
+    }
+}
+
+/// A join may have replaced the CIB.
+pub fn joined(cx: &mut Context) {
+    if cx.reports.may_have_records {
+        write(cx);
+    }
+}
+
+pub fn links_changed(cx: &mut Context, dead: BTreeMap<String, String>) {
+    cx.reports.dead_links = dead;
+    write(cx);
+}
+
+pub fn test_alerts(cx: &mut Context, id: String) {
+    // A new writer of the attributes reports their values again.
+    if cx.reports.test.as_ref().is_some_and(|(last, _)| *last == id) {
+        return;
+    }
+    cx.reports.test = Some((id, cx.options.alerts.iter().map(receiver).collect()));
+    crate::alerts::test(cx);
+    write(cx);
+}
+
+pub fn delivered(cx: &mut Context, Delivery { alert, variables, error, .. }: Delivery) {
+    let variable = |name: &str| variables.get(name).cloned().unwrap_or_default();
+    let key = (alert, variable("CRM_alert_recipient"));
+    let is_configured = cx.options.alerts.iter().any(|alert| receiver(alert) == key);
+    let Reports { failures, test, .. } = &mut cx.reports;
+    let is_test = variable("CRM_alert_task") == "test"
+        && test.as_mut().is_some_and(|(_, missing)| missing.remove(&key));
+    match error.filter(|_| is_configured) {
+        Some(error) if is_test || !failures.contains_key(&key) => {
+            failures.insert(key, (cx.now.epoch(), agent_text(&error).unwrap_or_default()));
+        }
+        None if failures.remove(&key).is_some() || is_test => {}
+        _ => return,
+    }
+    write(cx);
+}
+
+fn write(cx: &mut Context) {
+    cx.reports.may_have_records = true;
+    let (Reports { dead_links, failures, test, .. }, node) = (&cx.reports, &cx.name);
+    let links = dead_links
+        .iter()
+        .map(|(link, networks)| (Kind::DeadLink, Record::new(link, node, None, networks)));
+    let failures = failures.iter().map(|((alert, _), (time, reason))| {
+        (Kind::AlertFailure, Record::new(alert, node, Some(*time), reason))
+    });
+    let completed = test.iter().filter(|(_, missing)| missing.is_empty());
+    let tests = completed.map(|(id, _)| {
+        (Kind::AlertTest, Record::new(&cx.options.alerts.len().to_string(), node, None, id))
+    });
+    let removals =
+        KINDS.map(|kind| delete_all(format!("/cib/status/{}[@node='{node}']", kind.tag())));
+    let additions = links
+        .chain(failures)
+        .chain(tests)
+        .map(|(kind, record)| modify_status(kind.element(&record)));
+    let updates = removals.into_iter().chain(additions).collect();
+    cx.cib(CibOperation::Transaction(updates), None);
+}

@@ -1,0 +1,137 @@
+//! The records of self-healing: the next attempts, dead links and failed alerts.
+
+use cib_model::self_healing::{Kind, OPTION, dead_links};
+use policy_engine::status::{NodeState, Resource};
+
+use super::{Cluster, listed};
+use crate::Severity::{Critical, Note, Warning};
+use crate::{Code, Finding, STANDALONE};
+
+/// Also completes the findings in `out` with what the cluster will try next.
+pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
+    for finding in out.iter_mut() {
+        match finding.code {
+            Code::ResourceBlocked => add_stop_retry(cluster, finding),
+            Code::ResourceStopped
+            | Code::ResourceNotPromoted
+            | Code::ResourceDegraded
+            | Code::FenceDevice
+            | Code::OperationFailed => add_retry(cluster, finding),
+            _ => {}
+        }
+    }
+    out.extend(links(cluster));
+    out.extend(alerts(cluster));
+    out.extend(offer(cluster));
+}
+
+fn next_attempt(cluster: &Cluster<'_>, time: i64) -> String {
+    match time.saturating_sub(cluster.facts.now.epoch()) {
+        seconds @ 1.. => format!(" The next attempt is in {seconds} s."),
+        _ => " The next attempt is due now.".to_owned(),
+    }
+}
+
+/// What follows the failed fencing of a node, as a sentence with a leading space.
+pub(super) fn fencing_retry(cluster: &Cluster<'_>, node: &str) -> Option<String> {
+    let retry = Kind::FencingRetry.read(cluster.cib).find(|retry| retry.node == node)?;
+    let limit = || {
+        Some(format!(
+            " The cluster has stopped trying, because of {}.",
+            cluster.options.configured("fencing-max-attempts")?.0
+        ))
+    };
+    retry.time.map(|time| next_attempt(cluster, time)).or_else(limit)
+}
+
+fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
+    let stop = cib_model::settings::Settings::at(cluster.cib, cluster.facts.now).operation(
+        &finding.subject,
+        "stop",
+        std::time::Duration::ZERO,
+    );
+    if Kind::FailedStop.read(cluster.cib).any(|first| first.subject == finding.subject)
+        && stop.get("on-fail") != Some("block")
+    {
+        if cluster.status.facts.fencing_enabled {
+            finding.reason += " Its node is not fenced, because another stop has failed too, so all nodes may share the fault.";
+        }
+        finding.reason += " The stop is repeated until it succeeds.";
+    }
+}
+
+fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
+    let parts = cluster.typed.resource(&finding.subject).into_iter().flat_map(Resource::instances);
+    let retries = Kind::Retry
+        .read(cluster.cib)
+        .filter(|retry| parts.clone().any(|part| part.primitive == retry.subject));
+    let Some(retry) = retries.min_by_key(|retry| retry.time.unwrap_or(i64::MAX)) else { return };
+    match retry.time {
+        Some(time) => {
+            finding.reason += &next_attempt(cluster, time);
+            finding
+                .fix
+                .iter_mut()
+                .filter(|fix| fix.command.contains("cleanup"))
+                .for_each(|fix| "To try at once".clone_into(&mut fix.advice));
+        }
+        None => finding.reason += &format!(" The failures are kept, because {}.", retry.text),
+    }
+}
+
+fn is_online(cluster: &Cluster<'_>, node: &str) -> bool {
+    cluster.typed.node(node).is_some_and(|node| node.state == NodeState::Online)
+}
+
+fn links(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let dead = dead_links(cluster.cib, cluster.facts.now)
+        .into_iter()
+        .filter(|(_, link)| is_online(cluster, &link.node));
+    let findings = dead.filter_map(|(id, link)| {
+        let (node, name) = (&link.node, &link.subject);
+        let mut instances = cluster.typed.resource(id)?.instances().filter(|instance| !instance.is_disabled()).peekable();
+        instances.peek()?;
+        let (severity, reason) = match (instances.any(|instance| instance.nodes.contains(node)), cluster.options.is_true(OPTION)) {
+            (false, _) => (Warning, "Clients could not reach the address there."),
+            (true, true) => (Critical, "Clients cannot reach the address. It moves once a node with a working link can take it."),
+            (true, false) => (Critical, "Clients cannot reach the address. It stays there, because self-healing is off."),
+        };
+        let finding = Finding::new(severity, Code::AddressLinkDown, id, format!("Link {name} of {id} is down on {node}"), reason);
+        Some(finding.fix(format!("On {node}, show the link"), &["ip", "link", "show", "dev", name]))
+    });
+    findings.collect()
+}
+
+fn alerts(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let configured = cluster.configured("alerts").filter(|element| element.name() == "alert");
+    let findings = configured.filter_map(|alert| {
+        let id = alert.xml_id()?;
+        let failures = Kind::AlertFailure
+            .read(cluster.cib)
+            .filter(|failure| failure.subject == id && is_online(cluster, &failure.node));
+        let failures = Vec::from_iter(failures);
+        let latest = failures.iter().max_by_key(|failure| failure.time)?;
+        let nodes = listed(&Vec::from_iter(failures.iter().map(|failure| &failure.node)));
+        let (title, reason) = (
+            format!("Alert {id} was not delivered"),
+            format!("It has failed on {nodes}: {}.", latest.text),
+        );
+        Some(
+            Finding::new(Warning, Code::AlertFailed, id, title, reason)
+                .fix("Once the cause is fixed", &[cluster.facts.program, "alert", "test"]),
+        )
+    });
+    findings.collect()
+}
+
+fn offer(cluster: &Cluster<'_>) -> Option<Finding> {
+    let program = cluster.facts.program;
+    let is_available =
+        cluster.options.get("dc-version")?.contains("understudy") && program != STANDALONE;
+    let has_services = cluster.typed.instances().any(|instance| !instance.is_fence_device());
+    (is_available && has_services && cluster.options.get(OPTION).is_none()).then(|| {
+        let reason = "With it, a resource that has failed on all nodes is tried again. `self-healing off` ends this note.";
+        Finding::new(Note, Code::NoSelfHealing, "cluster", "Self-healing is available", reason)
+            .fix("Turn it on", &[program, "self-healing", "on"])
+    })
+}

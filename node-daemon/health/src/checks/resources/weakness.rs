@@ -1,0 +1,124 @@
+//! Resources that run, but are degraded or could not fail over.
+
+use std::collections::BTreeMap;
+
+use cib_model::Element;
+use cib_model::settings::Settings;
+use policy_engine::forecast::{Event, settle};
+use policy_engine::status::{Instance, Resource, Role, Status};
+
+use crate::Severity::Warning;
+use crate::checks::Cluster;
+use crate::{Code, Finding};
+
+/// `OCF_DEGRADED` and `OCF_DEGRADED_PROMOTED`.
+pub(in crate::checks) const DEGRADED: [i32; 2] = [190, 191];
+
+pub(super) fn degraded(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let number =
+        |entry: Element<'_>, name| entry.attribute(name).and_then(|text| text.parse::<i32>().ok());
+    let histories = cluster.cib.elements().filter(|element| element.name() == "lrm_resource");
+    let findings = histories.filter_map(|history| {
+        let entry = history.children().find(|entry| {
+            // Only the recurring monitors of the current run are up to date, or else the last probe.
+            let replaces = |other: Element<'_>| {
+                number(other, "call-id") > number(*entry, "call-id")
+                    && [*entry, other].map(|op| number(op, "interval")).contains(&Some(0))
+            };
+            number(*entry, "rc-code").is_some_and(|code| DEGRADED.contains(&code))
+                && !history.children().any(replaces)
+        })?;
+        let (id, node) =
+            (history.xml_id()?, history.ancestors().find_map(|state| state.attribute("uname"))?);
+        cluster
+            .typed
+            .resource(id)?
+            .instances()
+            .find(|instance| instance.is_running() && instance.nodes.iter().any(|on| on == node))?;
+        let reason = entry.attribute("exit-reason").and_then(cluster_incident::event::agent_text);
+        let reason = reason.map_or("Its agent gives no reason.".to_owned(), |text| {
+            format!("Its monitor reports: {}.", text.trim_end_matches('.'))
+        });
+        let finding = Finding::new(
+            Warning,
+            Code::AgentDegraded,
+            id,
+            format!("Resource {id} is degraded on {node}"),
+            reason,
+        );
+        Some(finding.fix(
+            "Show its operations",
+            &["crm_resource", "--list-all-operations", "--resource", id],
+        ))
+    });
+    findings.collect()
+}
+
+/// The promotable clones that would have no primary if its node were in standby.
+pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let facts = cluster.facts;
+    let (settings, mut suspects) =
+        (Settings::at(cluster.cib, facts.now), BTreeMap::<_, Vec<_>>::new());
+    for resource in cluster
+        .typed
+        .resources()
+        .filter(|resource| resource.managed && resource.replicas().len() > 1)
+    {
+        let primary = resource.instances().find(|instance| instance.runs_as(Role::Promoted));
+        if let Some(node) = primary
+            .filter(|_| is_suspect(cluster, &settings, resource))
+            .and_then(|instance| instance.nodes.first())
+        {
+            suspects.entry(node).or_default().push(resource);
+        }
+    }
+    let start = (!suspects.is_empty())
+        .then(|| settle(cluster.cib, facts.now, &facts.environment.clone().assumptions()));
+    let Some(Ok(start)) = start else { return Vec::new() };
+    let mut findings = Vec::new();
+    for (node, resources) in suspects {
+        let Ok(forecast) = start.then(&[Event::Standby { node: node.clone(), on: true }]) else {
+            continue;
+        };
+        let after = Status::of_current(forecast.cib(), facts.now);
+        for Resource { id, .. } in resources
+            .into_iter()
+            .filter(|resource| !after.resource(&resource.id).is_some_and(Resource::has_primary))
+        {
+            let reason = format!(
+                "Without {node}, it would have no primary. {}",
+                forecast.reason(id).unwrap_or_default()
+            );
+            let finding = Finding::new(
+                Warning,
+                Code::NoPromotableReplica,
+                id,
+                format!("Resource {id} has no promotable replica"),
+                reason,
+            );
+            findings.push(
+                finding
+                    .fix("Show the promotion scores", &["crm_mon", "-1", "--show-node-attributes"]),
+            );
+        }
+    }
+    findings
+}
+
+/// Spares a healthy cluster the forecast: it has a replica with a promotion score, and no ban of that role.
+fn is_suspect(cluster: &Cluster<'_>, settings: &Settings<'_>, resource: &Resource) -> bool {
+    let has_score = |replica: &Instance| {
+        let score =
+            |node: &String| settings.node(node).score(&format!("master-{}", replica.name()));
+        replica.runs_as(Role::Unpromoted)
+            && replica.nodes.iter().filter_map(score).any(|score| score.value() > 0)
+    };
+    let is_ban = |element: Element<'_>| {
+        element.attribute("score").is_some_and(|score| score.starts_with('-'))
+    };
+    let mut constraints = cluster
+        .configured("constraints")
+        .filter(|element| element.attribute("rsc") == Some(&resource.id));
+    !resource.instances().any(has_score)
+        || constraints.any(|constraint| constraint.descendants().any(is_ban))
+}

@@ -1,0 +1,73 @@
+//! `alert test`.
+
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use cib_model::self_healing::{ALERT_TEST, Kind};
+use cluster_client::Lifetime;
+use policy_engine::status::{NodeKind, NodeState};
+
+use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
+
+/// Twice the default timeout of an alert. A node of an older release never answers.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Makes each online node send a message to every recipient, as it would for a real event, and waits for the results.
+pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
+    pipeline::run(options, events, |pipeline| {
+        let dc = pipeline.status.typed().dc().unwrap_or_default().to_owned();
+        if options.dry_run {
+            return Ok(Outcome::DryRun);
+        }
+        let (id, started) =
+            (UNIX_EPOCH.elapsed().unwrap_or_default().as_micros().to_string(), Instant::now());
+        let silent = |now: &Pipeline<'_>| {
+            let mut nodes = members(now);
+            nodes.retain(|node| {
+                !Kind::AlertTest
+                    .read(now.status.cib())
+                    .any(|test| test.node == *node && test.text == id)
+            });
+            nodes
+        };
+        pipeline.cluster.set_attribute(&dc, ALERT_TEST, &id, Lifetime::Transient)?;
+        let waited = pipeline.until(|now| {
+            let nodes = silent(now);
+            Ok((!nodes.is_empty() && started.elapsed() < TIMEOUT)
+                .then(|| format!("the alerts of {}", nodes.join(", "))))
+        });
+        pipeline.cluster.delete_attribute(&dc, ALERT_TEST, Lifetime::Transient)?;
+        waited?;
+
+        let (cib, nodes) = (pipeline.status.cib(), members(pipeline));
+        let failures = Kind::AlertFailure.read(cib).filter(|failure| nodes.contains(&failure.node));
+        let mut problems = Vec::from_iter(failures.map(|failure| {
+            format!("{} failed on {}: {}", failure.subject, failure.node, failure.text)
+        }));
+        problems.extend(
+            silent(pipeline)
+                .iter()
+                .map(|node| format!("{node} has not answered, and may run an older release")),
+        );
+        if Kind::AlertTest.read(cib).any(|test| test.text == id && test.subject == "0") {
+            problems.push("no alert is configured and enabled".to_owned());
+        }
+        if problems.is_empty() {
+            return Ok(Outcome::Reached(format!(
+                "Every recipient got a test from {}",
+                nodes.join(", ")
+            )));
+        }
+        Err(Error::Failed {
+            subject: "the test".to_owned(),
+            wanted: "delivered".to_owned(),
+            reason: problems.join("; "),
+        })
+    })
+}
+
+fn members(pipeline: &Pipeline<'_>) -> Vec<String> {
+    let nodes = pipeline.status.typed().nodes().iter();
+    let online =
+        nodes.filter(|node| node.kind == NodeKind::Cluster && node.state == NodeState::Online);
+    online.map(|node| node.name.clone()).collect()
+}
