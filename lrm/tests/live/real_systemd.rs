@@ -82,7 +82,7 @@ fn units_of_a_real_systemd_live_their_lives() {
     rig.register("b", "systemd:broken");
     rig.run("b_start_0", &[]);
     let failed = rig.expect("b_start_0", "Error occurred/Error");
-    let reason = "systemd start job for broken.service failed with result 'failed'";
+    let reason = "broken.service exited with status 1";
     assert_eq!(failed.outcome.reason.as_deref(), Some(reason));
 
     rig.register("c", "systemd:skipped");

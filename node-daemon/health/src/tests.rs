@@ -81,7 +81,11 @@ impl Case {
             has_device: true,
             constraints: String::new(),
             states: [ONLINE; 3],
-            attributes: vec![("anna", "master-db", "10")],
+            attributes: vec![
+                ("anna", "master-db", "10"),
+                ("bert", "master-db", "5"),
+                ("cleo", "master-db", "5"),
+            ],
             history,
             unprobed: &[],
             facts: Facts {

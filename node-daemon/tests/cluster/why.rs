@@ -504,7 +504,10 @@ fn failed_or_delayed_fencing_has_its_cause_and_repeats_are_folded() {
     let watchdog = Bed { watchdogs: true, ..device("node1", None) };
     for (bed, expected) in [
         (device("node1", None), "no fence device can fence it"),
-        (Bed::three(), "failed: the agent exited with code 1 (10 times)"),
+        (
+            Bed::three().option("stonith-max-attempts", "5"),
+            "failed: the agent exited with code 1 (5 times)",
+        ),
         (device("node2", Some(("pcmk_delay_base", "3"))), "device F waits 3s"),
         (device("node2", Some(("delay", "4"))), "the delay parameter of device F is 4s"),
         (watchdog.option("stonith-watchdog-timeout", "20"), "waiting for its watchdog"),

@@ -90,7 +90,9 @@ fn play(seed: u64) -> Result<u32, &'static str> {
     let mut needed = 0;
     for second in 1..=LIMIT + 20 {
         // A node that has left after its own fencing is restarted.
-        scene.world.mend();
+        if second % 10 == 0 {
+            scene.world.mend();
+        }
         needed = if incomplete(&scene).is_empty() { needed } else { second };
         scene.run(1.0);
     }

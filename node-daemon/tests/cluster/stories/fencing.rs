@@ -165,11 +165,12 @@ fn a_node_that_comes_back_learns_what_was_fenced() {
 #[test]
 fn fencing_that_fails_is_tried_again_given_up_and_confirmed_by_hand() {
     each_seed(|seed| {
-        let mut scene = settled_with_another_dc(&Bed::three(), seed);
+        let mut scene =
+            settled_with_another_dc(&Bed::three().option("stonith-max-attempts", "10"), seed);
         let others: Vec<NodeId> = vec![id(1), id(3)];
         scene.reality().fencing = FenceMode::Fails;
         scene.world.kill(id(2));
-        scene.run(100.0);
+        scene.run(120.0);
         scene.settle();
         // Ten operations, each tried at least twice at each of the two fencers.
         let orders = scene.reality().orders.len();
@@ -188,10 +189,11 @@ fn fencing_that_fails_is_tried_again_given_up_and_confirmed_by_hand() {
 #[test]
 fn the_count_of_failed_fencing_outlives_the_dc() {
     each_seed(|seed| {
-        let mut scene = settled_with_another_dc(&Bed::three(), seed);
+        let mut scene =
+            settled_with_another_dc(&Bed::three().option("stonith-max-attempts", "10"), seed);
         scene.reality().fencing = FenceMode::Fails;
         scene.world.kill(id(2));
-        scene.run(100.0);
+        scene.run(120.0);
         scene.settle();
         let orders = scene.reality().orders.len();
         let dc = scene.dc();

@@ -49,7 +49,7 @@ fn of_resources() -> Vec<Case> {
             <instance_attributes id=\"ip-i\"><nvpair id=\"ip-ip\" name=\"ip\" value=\"198.51.100.10\"/></instance_attributes></primitive>")
             .shows("NO-CARRIER").then("delete ip; settle; crm_resource --cleanup; option stop-all-resources false; settle; healthy"),
         case("no-promotable-replica pair", "crm_mon", "add <clone id=\"pair\"><meta_attributes id=\"pair-m\"><nvpair id=\"pair-p\" name=\"promotable\" value=\"true\"/>\
-            </meta_attributes><primitive id=\"half\" class=\"ocf\" provider=\"understudy\" type=\"Stateful\"/></clone>; exclude pair n2; settle")
+            </meta_attributes><primitive id=\"half\" class=\"ocf\" provider=\"lab\" type=\"App\"/></clone>; attrd_updater -n master-half -U 5; exclude pair n2; settle")
             .shows("master-half").then("understudy node standby n1 --dry-run --force; ! understudy node standby n1; delete not-n2; delete pair; settle; healthy"),
         case("no-self-healing cluster", "self-healing on", "").then("understudy self-healing off; ! cibadmin -Q | grep migration-threshold"),
         case("resource-disabled dbs", "resource start", "meta dbs target-role Stopped"),

@@ -72,7 +72,7 @@ pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
             suspects.entry(node).or_default().push(resource);
         }
     }
-    let start = (!suspects.is_empty())
+    let start = (!suspects.is_empty() && cluster.typed.has_quorum())
         .then(|| settle(cluster.cib, facts.now, &facts.environment.clone().assumptions()));
     let Some(Ok(start)) = start else { return Vec::new() };
     let mut findings = Vec::new();
