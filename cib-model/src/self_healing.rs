@@ -15,7 +15,7 @@ pub const ALERT_TEST: &str = "understudy-alert-test";
 /// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
 pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// The meaning of a [`Record`]. The DC writes the first five kinds, and each node its own records of the others.
+/// The meaning of a [`Record`]. The DC writes the first six kinds, and each node its own records of the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
@@ -23,8 +23,11 @@ pub enum Kind {
     Retry,
     /// The fencing of `node` is tried again at `time`. Without a time, the configured limit is reached.
     FencingRetry,
-    /// Of the failed stops of `subject` since `time`, only the one with the transition key `text` leads to fencing.
+    /// A stop of `subject` has failed at `time`. Only on `node`, if any, does that lead to fencing. `text` is not empty
+    /// once it has failed on a second node.
     FailedStop,
+    /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
+    NoFailback,
     /// The address `subject` may not run on `node`, because of its link there.
     LinkBan,
     /// The alerts were last notified at `time` that the resource `subject` is in the state `text`.
@@ -60,6 +63,7 @@ impl Kind {
             Kind::Retry => "understudy_retry",
             Kind::FencingRetry => "understudy_fencing_retry",
             Kind::FailedStop => "understudy_failed_stop",
+            Kind::NoFailback => "understudy_no_failback",
             Kind::LinkBan => "understudy_link_ban",
             Kind::Announced => "understudy_announced",
             Kind::DeadLink => "understudy_dead_link",

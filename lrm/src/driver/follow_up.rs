@@ -11,7 +11,7 @@ use super::health_check::HealthCheck;
 use crate::executor::{Input, RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
-/// A follow-up ends this long before its operation would time out.
+/// A follow-up completes this long before its operation would time out.
 const MARGIN: Duration = Duration::from_millis(500);
 /// The daemon locks its memory, so the default stack would be wasteful.
 const STACK: usize = 512 * 1024;
@@ -115,7 +115,7 @@ impl Driver {
         }
     }
 
-    /// Ends the run, if all that is left of it is a follow-up. Its process has exited, so there is nothing to signal.
+    /// Completes the run, if all that is left of it is a follow-up. Its process has exited, so there is nothing to signal.
     pub(super) fn interrupt_follow_up(&mut self, run: RunId) {
         if self.follow_ups.remove(&run).is_some() {
             let outcome = Outcome::new(

@@ -1,5 +1,6 @@
 //! `alert test`.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use cib_model::self_healing::{ALERT_TEST, Kind};
@@ -40,8 +41,12 @@ pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error>
 
         let (cib, nodes) = (pipeline.status.cib(), members(pipeline));
         let failures = Kind::AlertFailure.read(cib).filter(|failure| nodes.contains(&failure.node));
-        let mut problems = Vec::from_iter(failures.map(|failure| {
-            format!("{} failed on {}: {}", failure.subject, failure.node, failure.text)
+        let mut senders = BTreeMap::<_, Vec<_>>::new();
+        for failure in failures {
+            senders.entry((failure.subject, failure.text)).or_default().push(failure.node);
+        }
+        let mut problems = Vec::from_iter(senders.iter().map(|((alert, reason), nodes)| {
+            format!("{alert} failed on {}: {reason}", nodes.join(", "))
         }));
         problems.extend(
             silent(pipeline)
@@ -59,7 +64,7 @@ pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error>
         }
         Err(Error::Failed {
             subject: "the test".to_owned(),
-            wanted: "delivered".to_owned(),
+            wanted: "delivered to every recipient".to_owned(),
             reason: problems.join("; "),
         })
     })

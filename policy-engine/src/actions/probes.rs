@@ -19,7 +19,11 @@ pub fn create(graph: &mut Graph<'_, '_>) {
     let swept = unseen::choose(graph);
     for &node in &graph.cluster.node_order {
         if !graph.presence(node).online {
+            // A retry of the connection must not reset a host that is booting after its fencing.
+            let is_known_down =
+                graph.cluster.options.self_healing && graph.node(node).remote_fenced;
             if graph.cluster.is_remote(node)
+                && !is_known_down
                 && super::remote::state(graph, node) == super::remote::State::Failed
             {
                 graph.mark_for_fencing(node, "the connection is unrecoverable");

@@ -167,9 +167,7 @@ impl Driver {
             });
         } else if !outcome.is_ok() {
             self.run_ended(run, end);
-        } else if request.action.is("stop")
-            && request.parameters.get(UNIT_TIMEOUT) == Some("systemd")
-        {
+        } else if request.action.is("stop") && request.parameters.get(UNIT_TIMEOUT).is_some() {
             self.follow_up(run, end, move |_| {
                 let reason = verify_stop(|| read(AT_LENGTH)?.survivors())?;
                 Some(Outcome::new(OcfExit::Error, ExecStatus::Error, reason))
@@ -183,7 +181,7 @@ impl Driver {
     }
 }
 
-/// Why the stop has failed, if it has. That costs the node, so a process that is about to exit gets some more time.
+/// Why the stop has failed, if it has. That causes fencing, so a process that is about to exit gets some more time.
 fn verify_stop(survivors: impl Fn() -> zbus::Result<usize>) -> Option<String> {
     let started = std::time::Instant::now();
     loop {

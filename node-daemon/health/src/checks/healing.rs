@@ -1,8 +1,11 @@
 //! The records of self-healing: the next attempts, dead links and failed alerts.
 
-use cib_model::self_healing::{Kind, OPTION, dead_links};
-use policy_engine::status::{NodeState, Resource};
+use std::collections::BTreeMap;
 
+use cib_model::self_healing::{Kind, OPTION, dead_links};
+use policy_engine::status::{NodeState, Resource, without_number};
+
+use super::resources::last_failure;
 use super::{Cluster, listed};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, Finding, STANDALONE};
@@ -20,6 +23,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
             _ => {}
         }
     }
+    out.extend(holds(cluster));
     out.extend(links(cluster));
     out.extend(alerts(cluster));
     out.extend(offer(cluster));
@@ -45,16 +49,12 @@ pub(super) fn fencing_retry(cluster: &Cluster<'_>, node: &str) -> Option<String>
 }
 
 fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
-    let stop = cib_model::settings::Settings::at(cluster.cib, cluster.facts.now).operation(
-        &finding.subject,
-        "stop",
-        std::time::Duration::ZERO,
-    );
-    if Kind::FailedStop.read(cluster.cib).any(|first| first.subject == finding.subject)
-        && stop.get("on-fail") != Some("block")
+    if Kind::FailedStop
+        .read(cluster.cib)
+        .any(|first| first.subject == without_number(&finding.subject))
     {
         if cluster.status.facts.fencing_enabled {
-            finding.reason += " Its node is not fenced, because another stop has failed too, so all nodes may share the fault.";
+            finding.reason += " Its node is not fenced, because a stop has failed on another node too, so all may share the fault.";
         }
         finding.reason += " The stop is repeated until it succeeds.";
     }
@@ -62,21 +62,35 @@ fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
 
 fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
     let parts = cluster.typed.resource(&finding.subject).into_iter().flat_map(Resource::instances);
+    let waiting = parts.filter(|part| part.managed && part.pending.is_none());
     let retries = Kind::Retry
         .read(cluster.cib)
-        .filter(|retry| parts.clone().any(|part| part.primitive == retry.subject));
+        .filter(|retry| waiting.clone().any(|part| part.primitive == retry.subject));
     let Some(retry) = retries.min_by_key(|retry| retry.time.unwrap_or(i64::MAX)) else { return };
     match retry.time {
+        Some(_) if finding.code == Code::OperationFailed => {}
         Some(time) => {
-            finding.reason += &next_attempt(cluster, time);
-            finding
-                .fix
-                .iter_mut()
-                .filter(|fix| fix.command.contains("cleanup"))
-                .for_each(|fix| "To try at once".clone_into(&mut fix.advice));
+            // The scheduler's reason is only that failures ban the resource.
+            finding.reason = last_failure(cluster, &retry.subject)
+                .unwrap_or(std::mem::take(&mut finding.reason))
+                + &next_attempt(cluster, time);
+            *finding = finding.clone().fix(
+                "To try at once",
+                &[cluster.facts.program, "resource", "cleanup", &retry.subject],
+            );
         }
         None => finding.reason += &format!(" The failures are kept, because {}.", retry.text),
     }
+}
+
+fn holds(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
+    let all = BTreeMap::from_iter(
+        Kind::NoFailback.read(cluster.cib).map(|hold| (hold.subject, hold.text)),
+    );
+    all.into_iter().map(|(id, node)| {
+        let reason = "After failures on another node, it does not move back by itself. `resource move` moves it.";
+        Finding::new(Note, Code::OperationFailed, &id, format!("Resource {id} stays on {node}"), reason)
+    })
 }
 
 fn is_online(cluster: &Cluster<'_>, node: &str) -> bool {
@@ -130,7 +144,7 @@ fn offer(cluster: &Cluster<'_>) -> Option<Finding> {
         cluster.options.get("dc-version")?.contains("understudy") && program != STANDALONE;
     let has_services = cluster.typed.instances().any(|instance| !instance.is_fence_device());
     (is_available && has_services && cluster.options.get(OPTION).is_none()).then(|| {
-        let reason = "With it, a resource that has failed on all nodes is tried again. `self-healing off` ends this note.";
+        let reason = "With it, a resource that has failed on all nodes is tried again. `self-healing off` hides this note.";
         Finding::new(Note, Code::NoSelfHealing, "cluster", "Self-healing is available", reason)
             .fix("Turn it on", &[program, "self-healing", "on"])
     })

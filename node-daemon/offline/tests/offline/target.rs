@@ -161,3 +161,25 @@ fn a_patch_that_cibadmin_drops_or_refuses_is_not_reported_as_applied() {
         has(&directory.run(1, "apply new.toml --no-agents --yes")[1], message);
     }
 }
+
+#[test]
+fn health_checks_are_refused_where_they_cannot_work() {
+    let directory = Directory::new(&[], UNFENCED);
+    for (settings, problem) in [
+        ("meta.health-check = '80'\n[assume]\npacemaker = '2.1.5'", "ignores health-check"),
+        (
+            "monitor = { interval = '5s', meta.failure-threshold = 3 }\n[assume]\npacemaker = '2.1.5'",
+            "ignores failure-threshold",
+        ),
+        ("meta.health-check = 'https://localhost/'", "without TLS"),
+        ("meta.health-check = 'http://192.0.2.10/'", "uses the address of ip"),
+    ] {
+        let policy = format!(
+            "nodes = ['a']\noptions.stonith-enabled = false\nresource.shop.group = ['web', 'ip']\n\
+             resource.ip = {{ agent = 'ocf:heartbeat:IPaddr2', params.ip = '192.0.2.10' }}\n\
+             [resource.web]\nagent = 'systemd:web'\n{settings}"
+        );
+        directory.write("new.toml", &policy);
+        has(&directory.run(1, "verify new.toml --no-agents").concat(), problem);
+    }
+}

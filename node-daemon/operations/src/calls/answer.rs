@@ -37,6 +37,7 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::report::calls::NextPiece>(),
         entry::<crate::cibsecret::List>(),
         entry::<crate::cibsecret::Store>(),
+        entry::<crate::self_healing::Supported>(),
         entry::<crate::watchdog::inspect::Inspect>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);

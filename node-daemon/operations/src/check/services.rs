@@ -17,7 +17,7 @@ pub fn service_warnings(node: &NodeSettings) -> Vec<String> {
     let settings = Settings::at(&cib, cluster_client::now());
     let warnings = cib.elements().flat_map(|element| match (element.name(), element.xml_id()) {
         ("primitive", Some(id)) => short_timeouts(&settings, id),
-        ("alert", Some(id)) => Vec::from_iter(missing_program(element, id)),
+        ("alert", Some(id)) => Vec::from_iter(missing_agent(element, id)),
         _ => Vec::new(),
     });
     warnings.collect()
@@ -53,7 +53,7 @@ fn short_timeouts(settings: &Settings<'_>, id: &str) -> Vec<String> {
     short.collect()
 }
 
-fn missing_program(alert: Element<'_>, id: &str) -> Option<String> {
+fn missing_agent(alert: Element<'_>, id: &str) -> Option<String> {
     let path = alert.attribute("path")?;
     let problem = match std::fs::metadata(path) {
         Ok(file) if file.is_file() && file.permissions().mode() & 0o111 != 0 => return None,

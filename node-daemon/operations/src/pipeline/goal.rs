@@ -166,7 +166,14 @@ impl Goal {
     /// Fails unless the goal holds at the end of the forecast.
     pub fn require(&self, forecast: &Forecast) -> Result<(), Error> {
         let Some(unmet) = self.unmet(&final_status(forecast)) else { return Ok(()) };
-        let reason = unmet.reason(forecast);
+        let mut reason = unmet.reason(forecast);
+        let after = final_status(forecast);
+        if after.fail_counts().keys().any(|(id, _)| {
+            instances(&after, &unmet.subject).any(|part| part.name() == id)
+                || reason.split(' ').any(|word| word == id)
+        }) {
+            reason += ". `resource cleanup` clears the recorded failures";
+        }
         Err(Error::Impossible { subject: unmet.subject, wanted: unmet.wanted, reason })
     }
 }

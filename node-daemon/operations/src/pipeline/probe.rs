@@ -161,7 +161,7 @@ impl Pipeline<'_> {
             (
                 &failure.resource,
                 &failure.node,
-                "a failure keeps it stopped until `resource cleanup`",
+                "a failure keeps it stopped until `resource cleanup`, or a retry by self-healing",
             )
         });
         for (resource, node, reason) in restarts.chain(failures) {

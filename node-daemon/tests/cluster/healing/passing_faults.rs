@@ -78,6 +78,10 @@ fn play(seed: u64) -> Result<u32, &'static str> {
     let mut bed = bed(&members).resource(&clone).resource(&primitive("client", "Dummy", ""));
     bed.constraints += "<rsc_colocation id='c' rsc='client' with-rsc='s-clone' with-rsc-role='Promoted' score='INFINITY'/>\
                         <rsc_order id='o' first='s-clone' first-action='promote' then='client' then-action='start'/>";
+    if seed.is_multiple_of(2) {
+        bed.constraints += "<rsc_location id='p' rsc='shop' node='node1' score='50'/>\
+                            <rsc_location id='q' rsc='s-clone' role='Promoted' node='node3' score='50'/>";
+    }
     let mut scene = start(&bed, seed);
     for _ in 0..random.u8(1..=5) {
         inject(&mut scene, &mut random);

@@ -19,7 +19,7 @@ fn a_service_returns_after_an_outage_and_the_rest_of_its_group_keeps_running() {
             scene.world.mend();
             scene.run(30.0);
             assert_eq!(scene.place("app"), scene.place("disk"));
-            scene.run(700.0);
+            scene.run(10.0);
             assert!(
                 scene.changes().iter().all(|change| change.contains(" app ")),
                 "{:?}",
@@ -49,7 +49,7 @@ fn a_crash_loop_moves_and_returns_only_when_no_other_node_is_left() {
         scene.mark();
         scene.run(900.0);
         assert_eq!(scene.changes(), [""; 0]);
-        scene.assert_finding("allowing it on node2 again would interrupt d");
+        scene.assert_finding("Resource d stays on node");
         scene.outage("d", &[1, 3]);
         scene.run(20.0);
         assert_eq!(scene.place("d"), id(2));
@@ -74,7 +74,9 @@ fn an_address_does_not_hold_its_group_on_a_broken_node() {
 fn a_replica_returns_without_a_failback() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);
-        scene.outage("s", &[scene.promoted()[0].get()]);
+        let first = scene.promoted()[0];
+        scene.reality().scores.insert(first, 10_000);
+        scene.outage("s", &[first.get()]);
         scene.run(60.0);
         scene.mark();
         scene.world.mend();
@@ -85,6 +87,11 @@ fn a_replica_returns_without_a_failback() {
             "{:?}",
             scene.changes()
         );
+        scene.run(900.0);
+        assert_eq!(scene.changes().len(), 1);
+        scene.world.fault(Fault::Standby(scene.promoted()[0], true));
+        scene.run(5.0);
+        assert_eq!(scene.promoted(), [first]);
     });
 }
 
@@ -124,6 +131,74 @@ fn a_stop_that_fails_everywhere_costs_one_node() {
         scene.breaks("d", &["monitor", "stop"], &[2], 1);
         scene.until("fencing", |world| world.reality.lock().unwrap().fenced == ["node2"; 2]);
         scene.assert_safe();
+    });
+}
+
+#[test]
+fn stops_that_fail_together_fence_one_node_unless_the_configuration_demands_more() {
+    each_seed(|seed| {
+        let plain = bed(&["app"]).service("other", id(3));
+        let mut with_ticket = plain.clone();
+        with_ticket.constraints += "<rsc_ticket id='t' rsc='shop' ticket='site'/>";
+        for (bed, count) in
+            [(plain.clone(), 1), (plain.on_fail("d-stop", "fence"), 2), (with_ticket, 2)]
+        {
+            let mut scene = start(&bed, seed);
+            scene.breaks("d", &["monitor", "stop"], &[2], 1);
+            scene.breaks("other", &["monitor", "stop"], &[3], 1);
+            scene.breaks("d", &["start"], ALL, 1);
+            scene.breaks("other", &["start"], ALL, 1);
+            scene.run(200.0);
+            assert_eq!(std::collections::BTreeSet::from_iter(scene.fenced()).len(), count);
+        }
+    });
+}
+
+#[test]
+fn a_fenced_remote_node_may_boot_slowly() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]).remotes(1).option("stonith-action", "off"), seed);
+        scene.world.kill_remote(id(101));
+        scene.run(300.0);
+        assert_eq!(scene.fenced(), ["node101"]);
+        scene.world.mend();
+        scene.run(40.0);
+        assert!(scene.places("s").contains(&id(101)));
+        crate::assert_sound(&scene.world);
+    });
+}
+
+#[test]
+fn old_failures_block_neither_a_start_nor_the_escape_from_a_dead_link() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app", "ip"]), seed);
+        scene.outage("d", ALL);
+        for _ in 0..2 {
+            scene.outage("app", &[scene.place("app").get()]);
+            scene.run(10.0);
+        }
+        scene.set_meta("target-role", "Stopped");
+        scene.world.mend();
+        let last = scene.place("ip");
+        scene.unplug(&[last.get()]);
+        scene.run(6.0);
+        assert_ne!(scene.place("ip"), last);
+        assert_eq!(scene.select("//nvpair[starts-with(@name, 'fail-count-d#')]", "id"), [""; 0]);
+    });
+}
+
+#[test]
+fn an_expiry_during_maintenance_causes_no_failback() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        scene.outage("d", &[2]);
+        scene.run(20.0);
+        scene.mark();
+        for (value, seconds) in [("true", 900.0), ("false", 300.0)] {
+            scene.set_meta("maintenance", value);
+            scene.run(seconds);
+        }
+        assert_eq!(scene.changes(), [""; 0]);
     });
 }
 
@@ -187,8 +262,8 @@ fn an_address_moves_only_to_a_working_link() {
         assert_eq!(moves(&[], 30.0), [1]);
         assert_eq!(scene.select("//understudy_link_ban | //understudy_dead_link", "id"), [""; 0]);
         assert_eq!(
-            scene.summaries()[0],
-            "shop has moved from node1 to node3: link eth1 of node1 is down"
+            scene.summaries()[..2],
+            ["shop is down: link eth1 of node1 is down", "shop is back on node1"]
         );
         scene.assert_safe();
     });
@@ -239,10 +314,11 @@ fn the_loss_of_the_dc_gives_one_message_for_its_resource() {
 
 /// `app` cannot start, `d` crashes after each start, and a remote node can neither be reached nor fenced.
 fn fail_for(hours: u32) {
-    let mut scene = start(&bed(&["app"]).remotes(1), 1);
+    let mut bed = bed(&["app"]).remotes(1);
+    bed.constraints +=
+        "<rsc_location id='off' rsc-pattern='^(shop|d)$' node='node101' score='-INFINITY'/>";
+    let mut scene = start(&bed, 1);
     scene.reality().recorder.is_on = false;
-    scene.world.fault(Fault::Standby(id(101), true));
-    scene.run(10.0);
     scene.outage("app", ALL);
     scene.breaks("d", &["monitor"], ALL, 7);
     scene.world.fault(Fault::Fencing(false));

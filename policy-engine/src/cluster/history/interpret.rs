@@ -152,7 +152,7 @@ fn handle_failure<'d>(
 ) {
     let mut handling = cluster.on_fail(reading.resource, entry.task, entry.interval_ms);
     if (entry.task, handling.0) == ("stop", OnFail::Fence)
-        && cluster.spares_node(reading.resource, entry.element.attribute("transition-key"))
+        && cluster.spares_node(reading.resource, reading.node)
     {
         handling.0 = OnFail::Block;
     }
@@ -249,6 +249,12 @@ pub(super) fn record_failed<'d>(
     }
     let key = |e: cib_model::Element<'d>| Entry::read(e).key;
     let known = |f: &FailedOperation<'d>| f.node == node && key(f.element) == entry.key;
+    // A degraded result must not hide the failure that follows it.
+    let is_degraded =
+        |element| matches!(Entry::read(element).rc, Some(rc::DEGRADED | rc::DEGRADED_PROMOTED));
+    if !is_degraded(entry.element) {
+        cluster.failed_operations.retain(|other| !(known(other) && is_degraded(other.element)));
+    }
     if !cluster.failed_operations.iter().any(known) {
         cluster.failed_operations.push(FailedOperation { element: entry.element, node, resource });
     }

@@ -79,13 +79,13 @@ pub(super) fn status(cluster: &mut Cluster<'_>) -> bool {
 /// Node health and the constraints section.
 pub(super) fn constraints(cluster: &mut Cluster<'_>) {
     health::unpack(cluster);
-    self_healing::ban_dead_links(cluster);
+    self_healing::add_locations(cluster);
     constraints::unpack(cluster);
 }
 
 /// Node health and the location constraints alone.
 pub(super) fn locations(cluster: &mut Cluster<'_>) {
     health::unpack(cluster);
-    self_healing::ban_dead_links(cluster);
+    self_healing::add_locations(cluster);
     constraints::unpack_locations(cluster);
 }

@@ -2,11 +2,12 @@
 
 use cib_model::Score;
 use cib_model::scalar::parse_timeout_ms;
-use cib_model::self_healing::{Kind, UNIT_LIMIT};
+use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
-use crate::model::ids::ResourceId;
+use crate::cluster::situation::Situation;
+use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::role::Role;
 use crate::model::table::ProbeMode;
@@ -14,36 +15,84 @@ use crate::model::texts::Texts;
 
 /// The id of the location constraints that stand for dead links. No configured one has a space in its id.
 pub(crate) const DEAD_LINK: &str = "dead link";
+const NO_FAILBACK: &str = "\"no failback\" of self-healing";
+/// Outweighs ordinary preferences, and yields to mandatory ones.
+const HOLD_SCORE: i32 = 100_000;
 /// The times of a health check, with their defaults in milliseconds.
 const TIMEOUT: (&str, i64) = ("health-check-timeout", 5_000);
 const STARTUP: (&str, i64) = ("health-check-startup", 60_000);
 
-pub(super) fn ban_dead_links(cluster: &mut Cluster<'_>) {
+pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
     if !cluster.options.self_healing {
         return;
     }
-    for ban in Kind::LinkBan.read(cluster.document) {
-        let found =
-            cluster.resource_named(&ban.subject).zip(cluster.find_node(None, Some(&ban.node)));
-        let Some((address, node)) = found else { continue };
-        cluster.add_location(Location {
-            id: DEAD_LINK.into(),
-            resource: cluster.top(address),
-            role: Role::Unknown,
-            probe: ProbeMode::Always,
-            nodes: vec![(node, Score::MINUS_INFINITY)],
-        });
+    let bans = Kind::LinkBan.read(cluster.document).filter_map(|ban| {
+        let (address, node) =
+            (cluster.resource_named(&ban.subject)?, cluster.find_node(None, Some(&ban.node))?);
+        Some(location(
+            DEAD_LINK,
+            cluster.top(address),
+            Role::Unknown,
+            (node, Score::MINUS_INFINITY),
+        ))
+    });
+    let mut all = Vec::from_iter(bans);
+    for hold in
+        Kind::NoFailback.read(cluster.document).filter_map(|hold| no_failback(cluster, &hold))
+    {
+        if !all.iter().any(|known| (known.resource, &known.nodes) == (hold.resource, &hold.nodes)) {
+            all.push(hold);
+        }
+    }
+    for location in all {
+        cluster.add_location(location);
     }
 }
 
+fn location(
+    id: &'static str,
+    resource: ResourceId,
+    role: Role,
+    score: (NodeId, Score),
+) -> Location<'static> {
+    Location { id: id.into(), resource, role, probe: ProbeMode::Always, nodes: vec![score] }
+}
+
+/// A preference for the present node would override an agent that withdraws its promotion score. So for a primary, the
+/// other node is banned instead, for as long as nothing asks the primary to leave.
+fn no_failback(cluster: &Cluster<'_>, hold: &Record) -> Option<Location<'static>> {
+    let (top, present) =
+        (cluster.resource_named(&hold.subject)?, cluster.find_node(None, Some(&hold.text))?);
+    let leaves = cluster.leaves(top).into_iter().map(|leaf| cluster.resource(leaf));
+    let mut active = leaves.filter(|leaf| leaf.active_on.contains(&present));
+    if !cluster.resource(top).flags.promotable {
+        return Some(location(NO_FAILBACK, top, Role::Unknown, (present, Score::from(HOLD_SCORE))));
+    }
+    let node = cluster.node(present);
+    let is_available = node.online
+        && !(node.unclean || node.standby || node.shutdown)
+        && Kind::LinkBan.read(cluster.document).all(|ban| ban.node != hold.text);
+    let mut constraints =
+        cluster.document.root().child("configuration")?.child("constraints")?.children();
+    let is_moved = constraints.any(|constraint| {
+        constraint.attribute("rsc") == Some(&hold.subject)
+            && constraint.xml_id().is_some_and(|id| id.starts_with("cli-prefer-"))
+    });
+    let ban = (cluster.find_node(None, Some(&hold.node))?, Score::MINUS_INFINITY);
+    (is_available
+        && !is_moved
+        && active.any(|leaf| leaf.current_role == Role::Promoted && !leaf.flags.failed))
+    .then(|| location(NO_FAILBACK, top, Role::Promoted, ban))
+}
+
 impl<'d> Cluster<'d> {
-    /// Whether the failed stop with this transition key blocks, because the resource has already cost a node.
-    pub(in crate::cluster) fn spares_node(&self, resource: ResourceId, key: Option<&str>) -> bool {
-        let id = &*self.resource(resource).base_id;
+    /// Whether a failed stop on this node blocks instead of causing fencing, because all nodes may share the fault.
+    pub(in crate::cluster) fn spares_node(&self, resource: ResourceId, node: NodeId) -> bool {
+        let (id, node) = (&*self.resource(resource).base_id, &*self.node(node).name);
         self.options.self_healing
             && Kind::FailedStop
                 .read(self.document)
-                .any(|first| first.subject == id && Some(&*first.text) != key)
+                .any(|first| first.subject == id && first.node != node)
     }
 
     pub(crate) fn heals_unit(&self, resource: ResourceId) -> bool {

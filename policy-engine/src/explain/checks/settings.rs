@@ -57,9 +57,23 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
                 ("meta_attributes", "alert" | "recipient") if name == "summary" => {
                     setting.invalid(Kind::Boolean, &format!("summary of {}", setting.subject()))
                 }
-                ("meta_attributes", "alert" | "recipient") => None,
+                ("meta_attributes", "alert" | "recipient") => {
+                    nearest(name, ["summary"]).and_then(|meant| {
+                        setting.as_meta(&table(Vec::new(), &[(meant, Kind::Boolean)]))
+                    })
+                }
                 ("meta_attributes", _) if name == "health-check" => {
                     setting.as_health_check(cluster)
+                }
+                ("meta_attributes", _) if name.starts_with("health-check-") => {
+                    setting.as_meta(&of_resources).or(setting.unused_time(cluster))
+                }
+                ("meta_attributes", _) if name == "failure-threshold" => {
+                    let text = format!(
+                        "{name} of {} belongs among the meta attributes of its monitor",
+                        setting.subject()
+                    );
+                    Some(setting.finding(Code::IneffectiveSetting, text))
                 }
                 ("meta_attributes", _) => setting.as_meta(&of_resources).or(setting.misplaced()),
                 _ => None,
@@ -175,6 +189,40 @@ impl Setting<'_> {
         (action != "monitor").then(|| self.finding(Code::IneffectiveSetting, text))
     }
 
+    /// The later member of the group whose address the health check names.
+    fn later_address(&self) -> Option<&str> {
+        let target = health_check::Target::parse(self.pair.attribute("value")?)?;
+        let group = self.owner.parent().filter(|parent| parent.name() == "group")?;
+        let mut later = group.children().skip_while(|member| *member != self.owner);
+        let has_host = |pair: Element<'_>| {
+            pair.attribute("value") == Some(target.host.trim_matches(['[', ']']))
+        };
+        let address = later.find(|member| {
+            *member != self.owner
+                && member
+                    .attribute("type")
+                    .and_then(cib_model::self_healing::address_parameter)
+                    .is_some()
+                && member.descendants().any(has_host)
+        });
+        address?.xml_id()
+    }
+
+    /// A time of a health check that is zero, or that has no check.
+    fn unused_time(&self, cluster: &Cluster<'_>) -> Option<Finding> {
+        let (name, subject) = (self.name, self.subject());
+        let resource = cluster.resource_named(subject).map(|id| cluster.resource(id));
+        let problem = if resource.is_some_and(|resource| {
+            resource.is_primitive() && resource.meta("health-check").is_none()
+        }) {
+            "has no effect without a health-check"
+        } else {
+            (cib_model::scalar::parse_timeout_ms(self.pair.attribute("value")?).ok()? == 0)
+                .then_some("is 0, so its default applies")?
+        };
+        Some(self.finding(Code::IneffectiveSetting, format!("{name} of {subject} {problem}")))
+    }
+
     fn as_health_check(&self, cluster: &Cluster<'_>) -> Option<Finding> {
         let flags = cluster.resource_named(self.subject()).map(|id| cluster.resource(id).flags);
         let problem = if !matches!(self.owner.name(), "primitive" | "template") {
@@ -183,6 +231,10 @@ impl Setting<'_> {
             "is not supported for a fence device or a remote connection".to_owned()
         } else if health_check::Target::parse(self.pair.attribute("value")?).is_none() {
             format!("must be {}", health_check::FORMS)
+        } else if let Some(address) = self.later_address() {
+            format!(
+                "uses the address of {address}, which starts only after the check has passed; use 127.0.0.1"
+            )
         } else {
             return None;
         };

@@ -120,6 +120,12 @@ fn each_mistake_is_one_finding() {
             "error[invalid-value] shop",
             "an absolute path",
         ),
+        (with_meta("health-check", "80"), "error[invalid-value] shop", "set it on a primitive"),
+        (
+            with_meta("failure-threshold", "3"),
+            "warning[ineffective-setting] shop",
+            "of its monitor",
+        ),
         (with_meta("clone-max", "2"), "warning[ineffective-setting] shop", "not a clone"),
         (edited(&plain, "name=\"ip\"", "name=\"ipp\""), "error[unknown-parameter] vip", "ip?"),
         (

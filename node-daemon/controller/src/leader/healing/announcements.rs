@@ -30,13 +30,13 @@ const UP: &str = "up";
 
 #[derive(Default)]
 pub(super) struct Announcements {
-    services: BTreeMap<String, Service>,
+    resources: BTreeMap<String, Watched>,
     /// The failures at the last review; `None` before the first.
     known: Option<BTreeSet<String>>,
 }
 
 #[derive(Default)]
-struct Service {
+struct Watched {
     /// The state at the last review, and the time of its last change or failure.
     state: String,
     since: Duration,
@@ -61,11 +61,12 @@ impl Announcements {
         let mut announced = BTreeMap::from_iter(
             Kind::Announced.read(view.cib).map(|record| (record.subject.clone(), record)),
         );
-        let (mut earlier, mut records) = (std::mem::take(&mut self.services), BTreeSet::new());
+        let (mut earlier, mut records) = (std::mem::take(&mut self.resources), BTreeSet::new());
+        let dead = dead_links(view.cib, view.date);
         for resource in view.status().resources().filter(|resource| is_watched(view, resource)) {
-            let (id, state) = (&resource.id, state(resource));
+            let (id, state) = (&resource.id, state(resource, &dead));
             let first = || Record::new(id, "", None, if state == DOWN { "" } else { &state });
-            let (mut last, mut service) = (
+            let (mut last, mut watched) = (
                 announced.remove(id).unwrap_or_else(first),
                 earlier.remove(id).unwrap_or_default(),
             );
@@ -77,24 +78,30 @@ impl Announcements {
                         || state == DOWN
                         || nodes(&last.text).any(|node| node == failure.node))
             });
-            service.observe(view.now, &state, failure.is_some());
-            if service.cause.is_none() && (failure.is_some() || state != last.text) {
+            watched.observe(view.now, &state, failure.is_some());
+            if watched.cause.is_none() && (failure.is_some() || state != last.text) {
                 let related =
                     || new.iter().find(|failure| view.set_of(failure.primitive) == view.set_of(id));
                 let failure = failure.or_else(related).map(|failure| describe(view, failure));
-                service.cause = failure.or_else(|| node_cause(cx, view, id, &last.text));
+                watched.cause = failure.or_else(|| node_cause(cx, view, id, &last.text));
             }
-            if service.announce(cx, view, resource, &last.text) {
-                last = Record::new(id, "", Some(view.date.epoch()), &service.state);
+            if watched.announce(cx, view, resource, &last.text) {
+                last = Record::new(id, "", Some(view.date.epoch()), &watched.state);
             }
             records.insert(last);
-            self.services.insert(id.clone(), service);
+            self.resources.insert(id.clone(), watched);
         }
+        // A resource that was stopped for its repair is still announced when it is back.
+        records.extend(
+            announced.into_values().filter(|last| {
+                last.text == DOWN && view.status().resource(&last.subject).is_some()
+            }),
+        );
         publish(cx, view.cib, Kind::Announced, &records);
     }
 }
 
-impl Service {
+impl Watched {
     fn observe(&mut self, now: Duration, state: &str, has_failed: bool) {
         if self.state != DOWN && now >= self.since + CALM {
             self.incidents = 0;
@@ -132,7 +139,17 @@ impl Service {
                 .iter()
                 .filter(|failure| view.set_of(failure.primitive) == view.set_of(id));
             let latest = old.max_by_key(|failure| view.attribute(failure, "last-rc-change"));
-            let cause = self.cause.clone().or(latest.map(|failure| describe(view, failure)));
+            let (first, latest) =
+                (self.cause.clone(), latest.map(|failure| describe(view, failure)));
+            let unfenced = nodes(last)
+                .find(|node| cx.fence_failures.contains_key(*node) && !view.is_online(node));
+            let cause = match unfenced {
+                Some(node) => {
+                    Some(format!("node {node} failed, and so did the attempts to fence it"))
+                }
+                None if self.failures > 0 => latest.or(first),
+                None => first.or(latest),
+            };
             let cause = cause.as_deref().unwrap_or("`understudy status` has the reason");
             crate::alerts::summary(cx, "down", id, &from, format!("{id} is down: {cause}"));
             DOWN.clone_into(&mut self.state);
@@ -171,11 +188,14 @@ fn is_watched(view: &View<'_>, resource: &Resource) -> bool {
         && !resource.instances().any(|part| part.maintenance && !part.is_running())
 }
 
-fn state(resource: &Resource) -> String {
+fn state(resource: &Resource, dead_links: &[(&str, Record)]) -> String {
     let serves = |part: &&Instance| {
         let is_replica =
             part.role == Role::Unpromoted && part.target_role != Some(Role::Unpromoted);
-        part.runs_as(part.role) && !is_replica
+        let is_cut_off = dead_links
+            .iter()
+            .any(|(address, link)| *address == part.primitive && part.nodes.contains(&link.node));
+        part.runs_as(part.role) && !is_replica && !is_cut_off
     };
     let serving = Vec::from_iter(
         resource.replicas().into_iter().filter(|parts| parts.iter().all(serves)).flatten(),

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cib_model::Document;
 use cib_model::self_healing::{Kind, Record, dead_links};
+use cluster_census::{failure_attributes, without_failures};
 
-use super::publish;
+use super::retries::{clear, is_clearable};
 use super::view::{Verb, View};
+use super::{STABLE, STEP, publish};
 use crate::context::Context;
 
 /// A shorter loss of the link moves nothing. Within it, the other nodes report a fault that they share.
@@ -16,9 +19,15 @@ const USABLE_AFTER: Duration = Duration::from_secs(5);
 /// Its ban ends after this long, so that a preference does not follow a link that flaps.
 const TRUSTED_AFTER: Duration = Duration::from_secs(20);
 
-/// The links that are down or have just returned, by their bans.
 #[derive(Default)]
-pub(super) struct Links(BTreeMap<Record, Link>);
+pub(super) struct Links {
+    /// The links that are down or have just returned, by their bans.
+    all: BTreeMap<Record, Link>,
+    /// The addresses that found no node to move to at the last review.
+    stranded: Vec<Record>,
+    /// When an address may next be tried on a node on which related resources have failed.
+    next_attempts: BTreeMap<(String, String), Duration>,
+}
 
 struct Link {
     /// `None` once it has returned.
@@ -39,7 +48,7 @@ impl Links {
     pub fn review(&mut self, cx: &mut Context, view: &View<'_>) -> bool {
         let present = BTreeSet::from_iter(Kind::LinkBan.read(view.cib));
         self.observe(view, &present);
-        let reasons = BTreeMap::from_iter(self.0.iter().filter_map(|(ban, link)| {
+        let reasons = BTreeMap::from_iter(self.all.iter().filter_map(|(ban, link)| {
             let holds =
                 view.instances(&ban.subject).any(|address| address.nodes.contains(&ban.node));
             let reason = match (&link.name, holds) {
@@ -57,11 +66,44 @@ impl Links {
         let bans = harmless(view, &reasons);
         for ban in bans.difference(&present).filter(|ban| reasons[ban] == Reason::MustLeave) {
             let (Record { subject, node, .. }, link) =
-                (ban, self.0[ban].name.as_deref().unwrap_or_default());
+                (ban, self.all[ban].name.as_deref().unwrap_or_default());
             log::warn!(resource = &**subject; "controller: link {link} of {node} is down; moving {subject}");
             crate::recorder::link_lost(cx, subject, node, link);
         }
+        let stranded = reasons
+            .iter()
+            .filter(|(ban, reason)| **reason == Reason::MustLeave && !bans.contains(*ban));
+        self.stranded = stranded.map(|(ban, _)| Record::clone(ban)).collect();
         publish(cx, view.cib, Kind::LinkBan, &bans)
+    }
+
+    /// Clears the failures that keep a stranded address off a node with a working link. Returns whether there were any.
+    pub fn make_room(&mut self, cx: &mut Context, view: &View<'_>) -> bool {
+        self.next_attempts.retain(|_, time| !view.is_past(*time));
+        let candidate = self.stranded.iter().find_map(|ban| {
+            let is_related = |id| view.set_of(id) == view.set_of(&ban.subject);
+            let counts = failure_attributes(view.cib).filter(|count| {
+                is_related(count.primitive)
+                    && !self.all.contains_key(&Record::new(&ban.subject, count.node, None, ""))
+                    && !self
+                        .next_attempts
+                        .contains_key(&(ban.subject.clone(), count.node.to_owned()))
+                    && is_clearable(view, count.primitive, count.node)
+            });
+            let mut places = BTreeSet::from_iter(counts.map(|count| (count.node, count.primitive)));
+            let (node, _) = *places.first()?;
+            places.retain(|(on, _)| *on == node);
+            Some((ban, node, places))
+        });
+        let Some((ban, node, places)) = candidate else { return false };
+        self.next_attempts.insert((ban.subject.clone(), node.to_owned()), view.now + STABLE);
+        view.review_in(STEP);
+        let cleared = without_failures(view.cib, |id, node| places.contains(&(node, id)));
+        let bans = Vec::from_iter(Kind::LinkBan.read(view.cib).chain([ban.clone()]));
+        let helps = !harmed(view, &balance(view, view.cib, []), &balance(view, &cleared, &bans))
+            .contains(&view.set_of(&ban.subject));
+        places.iter().filter(|_| helps).for_each(|(node, id)| clear(cx, view, id, node));
+        helps
     }
 
     fn observe(&mut self, view: &View<'_>, present: &BTreeSet<Record>) {
@@ -72,9 +114,9 @@ impl Links {
             dead.map(|(id, link)| (Record::new(id, &link.node, None, ""), link.subject)),
         );
         for ban in present.iter().chain(dead.keys()) {
-            self.0.entry(ban.clone()).or_insert(Link { name: None, since: view.now });
+            self.all.entry(ban.clone()).or_insert(Link { name: None, since: view.now });
         }
-        self.0.retain(|ban, link| {
+        self.all.retain(|ban, link| {
             if link.name.as_ref() != dead.get(ban) {
                 *link = Link { name: dead.get(ban).cloned(), since: view.now };
             }
@@ -89,16 +131,13 @@ fn harmless(view: &View<'_>, reasons: &BTreeMap<&Record, Reason>) -> BTreeSet<Re
     if open.is_empty() {
         return chosen;
     }
-    let unbanned = balance(view, []);
+    let unbanned = balance(view, view.cib, []);
     for weakest in [Reason::MayFlap, Reason::MustLeave, Reason::NoBetter] {
         if open.values().all(|reason| *reason != weakest) {
             continue;
         }
-        let banned = balance(view, chosen.iter().chain(open.keys().copied()));
-        let is_lower = |key: &&_| banned.get(*key).unwrap_or(&0) < unbanned.get(*key).unwrap_or(&0);
-        let harmed = BTreeSet::from_iter(
-            banned.keys().chain(unbanned.keys()).filter(is_lower).map(|(id, _)| view.set_of(id)),
-        );
+        let banned = balance(view, view.cib, chosen.iter().chain(open.keys().copied()));
+        let harmed = harmed(view, &unbanned, &banned);
         open.retain(|ban, reason| {
             let is_harmful = harmed.contains(&view.set_of(&ban.subject));
             chosen.extend((!is_harmful).then(|| Record::clone(ban)));
@@ -108,12 +147,21 @@ fn harmless(view: &View<'_>, reasons: &BTreeMap<&Record, Reason>) -> BTreeSet<Re
     chosen
 }
 
-/// How many more instances of each primitive would be started, and how many more promoted, with these bans.
+/// How many more instances of each primitive a transition starts than it stops, and promotes than it demotes.
+type Balance = BTreeMap<(String, Verb), i32>;
+
+/// The sets of related resources of which less would run.
+fn harmed(view: &View<'_>, unbanned: &Balance, banned: &Balance) -> BTreeSet<Option<usize>> {
+    let is_lower = |key: &&_| banned.get(*key).unwrap_or(&0) < unbanned.get(*key).unwrap_or(&0);
+    banned.keys().chain(unbanned.keys()).filter(is_lower).map(|(id, _)| view.set_of(id)).collect()
+}
+
 fn balance<'b>(
     view: &View<'_>,
+    cib: &Document,
     bans: impl IntoIterator<Item = &'b Record>,
-) -> BTreeMap<(String, Verb), i32> {
-    let (mut cib, mut balance) = (view.cib.clone(), BTreeMap::new());
+) -> Balance {
+    let (mut cib, mut balance) = (cib.clone(), Balance::new());
     Kind::LinkBan.write(&mut cib, bans);
     for change in view.changes(&cib) {
         let role = if matches!(change.verb, Verb::Promote | Verb::Demote) {

@@ -4,6 +4,7 @@
 //! Only the scheduler starts or moves a resource. A review changes its input, after trying that change on a copy.
 
 mod announcements;
+mod failback;
 mod links;
 mod retries;
 mod stops;
@@ -41,6 +42,7 @@ pub(super) fn backoff(attempts: u32) -> Duration {
 #[derive(Default)]
 pub(super) struct Healing {
     retries: retries::Retries,
+    holds: failback::Holds,
     stops: stops::Stops,
     links: links::Links,
     announcements: announcements::Announcements,
@@ -75,8 +77,9 @@ impl Leader {
         if cx.self_healing {
             stops::limit_fencing(cx, cib);
         }
-        let unused =
-            [Kind::Retry, Kind::FailedStop, Kind::LinkBan].into_iter().filter(|_| !cx.self_healing);
+        let unused = [Kind::Retry, Kind::FailedStop, Kind::NoFailback, Kind::LinkBan]
+            .into_iter()
+            .filter(|_| !cx.self_healing);
         for kind in Vec::from_iter(unused.chain((!cx.has_summaries()).then_some(Kind::Announced))) {
             publish(cx, cib, kind, &BTreeSet::new());
         }
@@ -107,7 +110,7 @@ impl Leader {
 
     /// Makes at most one change, because each was tried without the others.
     fn heal(&mut self, cx: &mut Context, view: &View<'_>) {
-        let Healing { retries, stops, links, .. } = &mut self.healing;
+        let Healing { retries, holds, stops, links, .. } = &mut self.healing;
         // The failures during a trial decide it.
         let is_on_trial = view
             .cib
@@ -116,10 +119,16 @@ impl Leader {
             .and_then(cib_model::configuration::trial::deadline)
             .is_some();
         if links.review(cx, view) {
+            view.review_in(STEP);
             self.failover.is_active = true;
             self.restart_transition(cx, "Network link change");
+        } else if stops.forget_recovered(cx, view) || holds.review(cx, view) {
+            view.review_in(STEP);
+            self.restart_transition(cx, "End of a recovery");
         } else if !is_on_trial
-            && (stops.review(cx, view, self.run.as_ref()) || retries.review(cx, view))
+            && (stops.review(cx, view, self.run.as_ref())
+                || links.make_room(cx, view)
+                || retries.review(cx, view))
         {
             // A slow attempt must not delay other resources.
             self.failover.is_active = true;

@@ -12,11 +12,13 @@ use cluster_census::{failure_attributes, without_failures};
 use policy_engine::status::{Instance, Role};
 
 use super::view::{Change, Verb, View};
-use super::{SOON, STABLE, STEP, backoff, history_action, invoke, publish};
+use super::{SOON, STABLE, STEP, backoff, failback, history_action, invoke, publish};
 use crate::context::Context;
 
 /// The failures of a running resource are forgotten after this long without another.
 const EXPIRY: Duration = Duration::from_secs(600);
+/// The same after it has failed everywhere, which shows no node to be worse than another. Each relapse quadruples it.
+const SHARED_EXPIRY: Duration = Duration::from_secs(10);
 
 /// Primitives with their nodes.
 type Places = BTreeSet<(String, String)>;
@@ -30,7 +32,13 @@ struct Failing {
     /// By node: the recorded failures and fail counts, and when the last of them appeared.
     nodes: BTreeMap<String, (BTreeSet<String>, Duration)>,
     last_failure: Duration,
+    up_since: Option<Duration>,
     attempts: u32,
+    /// Whether it was retried while it ran nowhere, and has not failed since.
+    was_down: bool,
+    /// How often it has failed again after its failures had expired.
+    relapses: u32,
+    has_recovered: bool,
     /// The next attempt, on the monotonic clock and in seconds since 1970.
     due: (Duration, i64),
     search: Search,
@@ -65,6 +73,7 @@ impl Retries {
             .collect();
         let (mut records, mut due) = (BTreeSet::new(), Vec::new());
         for (id, failing) in &mut self.0 {
+            failing.up_since = is_up(view, id).then(|| failing.up_since.unwrap_or(view.now));
             let is_wanted = clearable.iter().any(|(of, _)| of == id).then(|| needs_start(view, id));
             let Some(needs_start) = is_wanted else { continue };
             let is_due = match needs_start {
@@ -80,7 +89,7 @@ impl Retries {
             // Rules depend on the time. All other changes cause a transition.
             let is_open = || {
                 ended.is_none_or(|ended| {
-                    needs_start && transition != cx.last_transition || view.is_past(ended + STABLE)
+                    transition != cx.last_transition || view.is_past(ended + STABLE)
                 })
             };
             if is_due && is_open() && is_at_rest(view, id) {
@@ -115,16 +124,18 @@ impl Retries {
         }
         self.0.retain(|id, failing| {
             failing.nodes.retain(|node, _| recorded.contains_key(&(id, node)));
-            !failing.nodes.is_empty() || view.now < failing.last_failure + STABLE
+            !failing.nodes.is_empty() || view.now < failing.last_failure + EXPIRY
         });
         for ((id, node), marks) in recorded {
             let failing = self.0.entry(id.to_owned()).or_default();
             if failing.nodes.get(node).is_some_and(|(known, _)| marks.is_subset(known)) {
                 continue;
             }
-            if view.now >= failing.last_failure + STABLE {
+            if view.now >= failing.last_failure + STABLE || failing.has_recovered {
                 failing.attempts = 0;
             }
+            failing.relapses += u32::from(std::mem::take(&mut failing.has_recovered));
+            failing.was_down = false;
             // A fence device need not run in order to fence, and some lock an account after failed logins.
             let is_device = view.instances(id).any(Instance::is_fence_device);
             let pause = backoff(failing.attempts) * if is_device { 4 } else { 1 };
@@ -137,16 +148,27 @@ impl Retries {
 }
 
 impl Failing {
+    /// What an administrator has stopped starts with no failures.
     fn has_expired(&self, view: &View<'_>, id: &str) -> bool {
-        is_up(view, id)
-            && !has_failure_timeout(view, id)
-            && view.is_past(self.last_failure + EXPIRY)
+        let mut instances = view.instances(id).peekable();
+        if instances.peek().is_some()
+            && instances.all(|instance| instance.is_disabled() && !instance.may_be_active())
+        {
+            return true;
+        }
+        let quiet = if self.was_down {
+            EXPIRY.min(SHARED_EXPIRY * 4_u32.pow(self.relapses.min(3)))
+        } else {
+            EXPIRY
+        };
+        !has_failure_timeout(view, id)
+            && self.up_since.is_some_and(|since| view.is_past(since.max(self.last_failure) + quiet))
     }
 
     /// Tries the next choice, and returns it if its failures are to be cleared.
     fn search(
         &mut self,
-        cx: &Context,
+        cx: &mut Context,
         view: &View<'_>,
         id: &str,
         clearable: &Places,
@@ -164,8 +186,8 @@ impl Failing {
             .iter()
             .filter_map(|node| self.nodes.get(*node))
             .all(|(_, since)| view.now >= *since + STABLE);
-        let (nodes, changes) =
-            (Vec::from_iter(nodes).join(", "), view.changes(&cleared(view, &places)));
+        let (changes, holds) = try_clearing(view, id, &places, &nodes);
+        let nodes = Vec::from_iter(nodes).join(", ");
         let mut caused = changes.difference(view.scheduled());
         let is_harm = |change: &&Change| {
             change.verb.disturbs() && !(is_overdue && is_idle_address(view, change, id))
@@ -180,14 +202,18 @@ impl Failing {
                 .get_or_insert(format!("allowing it on {nodes} again would {verb} {subject}"));
         } else if !is_needed && caused.any(|change| view.set_of(&change.subject) == view.set_of(id))
         {
+            self.was_down |= !is_up(view, id);
             self.attempts = self.attempts.saturating_add(1);
             log::info!(resource = id; "controller: trying {id} on {nodes} again (attempt {})", self.attempts);
             (self.search, self.obstacle) = Default::default();
+            publish(cx, view.cib, Kind::NoFailback, &holds);
             return Some(places);
         } else if !is_needed && places.iter().all(|(of, _)| of == id) && self.has_expired(view, id)
         {
             log::info!(resource = id; "controller: the failures of {id} on {nodes} have expired");
+            self.has_recovered = true;
             (self.search, self.obstacle) = Default::default();
+            publish(cx, view.cib, Kind::NoFailback, &holds);
             return Some(places);
         }
         self.search.rejected.insert(places);
@@ -207,7 +233,12 @@ impl Failing {
         let single = own.iter().flat_map(|&place| [Places::from([place.clone()]), on(&place.1)]);
         let all =
             self.search.obstacle.is_none().then(|| related.iter().copied().cloned().collect());
-        single.chain(all).find(|choice| !self.search.rejected.contains(choice))
+        let expired = (!needs_start(view, id)).then(|| own.iter().copied().cloned().collect());
+        expired
+            .into_iter()
+            .chain(single)
+            .chain(all)
+            .find(|choice| !self.search.rejected.contains(choice))
     }
 }
 
@@ -240,21 +271,13 @@ fn is_at_rest(view: &View<'_>, id: &str) -> bool {
 }
 
 /// Failures stay until their recovery is complete, and where an administrator has chosen another reaction.
-fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
+pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
     let mut failures = view.failures.iter().filter(|failure| failure.primitive == id);
     let is_kept = failures.any(|failure| match &*view.on_fail(failure) {
         "stop" => true,
         _ if failure.node != node => false,
         "block" | "standby" | "ignore" => true,
-        _ => match view.attribute(failure, "operation") {
-            "stop" | "migrate_to" | "migrate_from" => true,
-            // An agent may be missing from some nodes on purpose.
-            _ => {
-                !failure.counts
-                    && is_up(view, id)
-                    && view.attribute(failure, "id").ends_with("_last_0")
-            }
-        },
+        _ => matches!(view.attribute(failure, "operation"), "stop" | "migrate_to" | "migrate_from"),
     });
     let is_held = view.instances(id).any(|instance| {
         let is_here = instance.nodes.iter().any(|on| on == node);
@@ -280,28 +303,51 @@ fn is_idle_address(view: &View<'_>, change: &Change, failed: &str) -> bool {
         && !is_up(view, failed)
 }
 
-/// The CIB without these failures. A replica that returns gets a promotion score, which may cause a failback.
+/// What the scheduler would do without these failures, and the holds that prevent a failback.
+fn try_clearing(
+    view: &View<'_>,
+    id: &str,
+    places: &Places,
+    nodes: &BTreeSet<&str>,
+) -> (BTreeSet<Change>, BTreeSet<Record>) {
+    let mut cib = cleared(view, places);
+    let changes = view.changes(&cib);
+    let may_fail_back = changes.difference(view.scheduled()).any(|change| change.verb.disturbs())
+        || view.instances(id).any(|instance| instance.role == Role::Promoted)
+        || nodes.iter().any(|node| view.is_frozen(id, node));
+    if !may_fail_back || needs_start(view, id) && !is_up(view, id) {
+        return (changes, Kind::NoFailback.read(view.cib).collect());
+    }
+    let holds = failback::holds(view, id, nodes);
+    Kind::NoFailback.write(&mut cib, &holds);
+    (view.changes(&cib), holds)
+}
+
+/// The CIB without these failures. A replica that returns is assumed to get the primary's promotion score.
 fn cleared(view: &View<'_>, places: &Places) -> Document {
     let is_selected = |id: &str, node: &str| places.contains(&(id.to_owned(), node.to_owned()));
     let mut cib = without_failures(view.cib, is_selected);
     for count in
         failure_attributes(view.cib).filter(|count| is_selected(count.primitive, count.node))
     {
-        let score = format!("master-{}", count.primitive);
-        if view.instances(count.primitive).any(|instance| instance.role == Role::Promoted)
-            && view.settings.node(count.node).get(&score).is_none()
+        let name = format!("master-{}", count.primitive);
+        let primary =
+            view.instances(count.primitive).find(|instance| instance.role == Role::Promoted);
+        if let Some(score) =
+            primary.and_then(|primary| view.settings.node(primary.nodes.first()?).get(&name))
+            && view.settings.node(count.node).get(&name).is_none()
             && let Some(set) = view.cib.element(count.element).parent().map(Element::id)
         {
             let pair = cib.append_element(set, "nvpair");
-            for (name, value) in [("id", &*score), ("name", &score), ("value", "1")] {
-                cib.set_attribute(pair, name, value);
+            for (key, value) in [("id", &*name), ("name", &name), ("value", score)] {
+                cib.set_attribute(pair, key, value);
             }
         }
     }
     cib
 }
 
-fn clear(cx: &mut Context, view: &View<'_>, id: &str, node: &str) {
+pub(super) fn clear(cx: &mut Context, view: &View<'_>, id: &str, node: &str) {
     let entries =
         view.failures.iter().filter(|failure| (failure.primitive, failure.node) == (id, node));
     // The instances of a globally unique clone have a history each.

@@ -1,13 +1,14 @@
-//! Failed stops. The first gets its node fenced. If the same resource then fails to stop again, the fault is probably
-//! one that all nodes share, such as unreachable storage. The resource then blocks, and its stop is repeated.
+//! Failed stops. The first gets its node fenced. If a stop then fails on another node, the fault is probably one that all
+//! nodes share, such as unreachable storage. That resource then blocks, and its stop is repeated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::self_healing::{Kind, Record};
-use cib_model::{Document, Element};
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document, Element};
 use cluster_census::{Failure, failures};
-use policy_engine::status::{Instance, without_number};
+use policy_engine::status::without_number;
 
 use super::view::View;
 use super::{LONGEST_PAUSE, STABLE, history_action, invoke, publish};
@@ -19,7 +20,7 @@ use crate::task::Task;
 pub(super) struct Stops {
     /// When each failed stop was first seen, or last repeated.
     attempts: BTreeMap<String, Duration>,
-    /// Since when the primitives that have cost a node have been running.
+    /// Since when each primitive has been neither failing nor changing its state.
     recovered: BTreeMap<String, Duration>,
 }
 
@@ -40,43 +41,70 @@ fn is_resolved(cib: &Document, failure: &Failure<'_>) -> bool {
     call(entry).is_some() && others.any(|other| is_clean_stop(&other) && call(other) > call(entry))
 }
 
-/// Whether a node has stopped the primitive cleanly since then, which shows that not all share the fault.
+/// Whether a node has stopped the primitive cleanly since then, which shows that not all share the fault. The stop
+/// after a failed start had nothing to do, so it shows nothing.
 fn has_stopped_since(cib: &Document, first: &Record) -> bool {
-    cib.elements().filter(is_clean_stop).any(|entry| {
-        entry.parent().and_then(Element::xml_id).map(without_number) == Some(&first.subject)
-            && entry.attribute("last-rc-change").and_then(|time| time.parse().ok()) > first.time
+    let is_later = |entry: &Element<'_>| {
+        entry.attribute("last-rc-change").and_then(|time| time.parse().ok()) >= first.time
+    };
+    let has_run = |entry: Element<'_>| {
+        entry.attribute("interval") != Some("0") && entry.attribute("rc-code") == Some("0")
+    };
+    let mut histories = cib.elements().filter(|element| {
+        element.name() == "lrm_resource"
+            && element.xml_id().map(without_number) == Some(&first.subject)
+    });
+    histories.any(|history| {
+        let later = || history.children().filter(is_later);
+        later().any(has_run) && later().any(|entry| is_clean_stop(&entry))
     })
 }
 
 /// Decides, before the scheduler runs, which failed stops lead to fencing.
 pub(super) fn limit_fencing(cx: &mut Context, cib: &mut Document) {
-    let mut keys = BTreeMap::<&str, BTreeSet<&str>>::new();
-    for failure in failures(cib).filter(|failure| is_stop(cib, failure)) {
-        keys.entry(failure.primitive)
-            .or_default()
-            .extend(cib.element(failure.element).attribute("transition-key"));
+    let settings = Settings::at(cib, DateTime::from_epoch(cx.now.epoch(), cx.utc_offset));
+    // After the loss of a ticket, another site starts the resource whether or not it has stopped here.
+    let constraints = cib.root().child("configuration").and_then(|all| all.child("constraints"));
+    let has_tickets = constraints.is_some_and(|all| all.child("rsc_ticket").is_some());
+    let is_limited = |id: &str| {
+        !has_tickets && settings.operation(id, "stop", Duration::ZERO).get("on-fail").is_none()
+    };
+
+    // By primitive and node: whether a later stop has succeeded.
+    let mut failed = BTreeMap::<&str, BTreeMap<&str, bool>>::new();
+    for failure in
+        failures(cib).filter(|failure| is_stop(cib, failure) && is_limited(failure.primitive))
+    {
+        *failed.entry(failure.primitive).or_default().entry(failure.node).or_insert(true) &=
+            is_resolved(cib, &failure);
     }
-    let mut records = BTreeSet::from_iter(Kind::FailedStop.read(cib));
-    records.retain(|first| keys.contains_key(&*first.subject) || !has_stopped_since(cib, first));
-    for (id, keys) in keys {
-        let only = keys.first().copied().filter(|_| keys.len() == 1);
-        let known = records.iter().find(|first| first.subject == id).cloned();
-        let is_local = |first: &Record| {
-            only.is_some_and(|key| key != first.text)
-                && has_stopped_since(cib, first)
-                && !failures(cib).any(|failure| {
-                    failure.primitive == id && is_stop(cib, &failure) && is_resolved(cib, &failure)
+    let is_current = |first: &Record| {
+        let is_shared = !first.text.is_empty() && failed.contains_key(&*first.subject);
+        is_limited(&first.subject) && (is_shared || !has_stopped_since(cib, first))
+    };
+    let known = Kind::FailedStop.read(cib).filter(is_current);
+    let mut records = BTreeMap::from_iter(known.map(|first| (first.subject.clone(), first)));
+    for (id, nodes) in failed {
+        let mut first =
+            records.remove(id).unwrap_or_else(|| Record::new(id, "", Some(cx.now.epoch()), ""));
+        if first.node.is_empty() && first.text.is_empty() {
+            let may_fence = |node: &str| {
+                records.values().all(|other| {
+                    other.node == node || other.node.is_empty() && other.text.is_empty()
                 })
-        };
-        // Once a stop has blocked, the slowest node to recover is not taken for the only faulty one.
-        if known.as_ref().is_none_or(|first| !first.text.is_empty() && is_local(first)) {
-            records.retain(|first| first.subject != id);
-            records.insert(Record::new(id, "", Some(cx.now.epoch()), only.unwrap_or_default()));
-        } else if let Some(first) = known.filter(|first| !keys.contains(&*first.text)) {
-            records.remove(&first);
-            records.insert(Record::new(id, "", first.time, ""));
+            };
+            let target = nodes.iter().find(|(node, is_resolved)| !**is_resolved && may_fence(node));
+            first.node.extend(target.map(|(node, _)| *node));
         }
+        if nodes.len() > 1 || !first.node.is_empty() && !nodes.contains_key(&*first.node) {
+            "shared".clone_into(&mut first.text);
+        }
+        if !nodes.contains_key(&*first.node) {
+            first.node.clear();
+        }
+        records.insert(id.to_owned(), first);
     }
+    let records = records.into_values().collect();
     if publish(cx, cib, Kind::FailedStop, &records) {
         Kind::FailedStop.write(cib, &records);
     }
@@ -87,7 +115,6 @@ impl Stops {
     pub fn review(&mut self, cx: &mut Context, view: &View<'_>, run: Option<&Run>) -> bool {
         let failed =
             Vec::from_iter(view.failures.iter().filter(|failure| is_stop(view.cib, failure)));
-        self.forget_recovered(cx, view, &failed);
         self.attempts.retain(|id, _| failed.iter().any(|failure| failure.id == *id));
         for failure in failed {
             if !view.is_online(failure.node) || !matches!(&*view.on_fail(failure), "" | "fence") {
@@ -118,12 +145,14 @@ impl Stops {
         false
     }
 
-    fn forget_recovered(&mut self, cx: &mut Context, view: &View<'_>, failed: &[&Failure<'_>]) {
+    /// Returns whether a record was removed, which may allow the fencing of another node.
+    pub fn forget_recovered(&mut self, cx: &mut Context, view: &View<'_>) -> bool {
         let earlier = std::mem::take(&mut self.recovered);
         let kept = Kind::FailedStop.read(view.cib).filter(|Record { subject: id, .. }| {
-            let is_well = view.instances(id).any(Instance::is_running)
-                || view.instances(id).all(Instance::is_disabled);
-            if !is_well || failed.iter().any(|failure| failure.primitive == id) {
+            let is_down = view.instances(id).all(|instance| !instance.is_running());
+            let mut own = view.failures.iter().filter(|failure| failure.primitive == id);
+            let has_failed = own.any(|failure| is_down || is_stop(view.cib, failure));
+            if has_failed || view.instances(id).any(|instance| instance.pending.is_some()) {
                 return true;
             }
             let since = earlier.get(id).copied().unwrap_or(view.now);
@@ -131,11 +160,11 @@ impl Stops {
             !view.is_past(since + STABLE)
         });
         let kept = kept.collect();
-        publish(cx, view.cib, Kind::FailedStop, &kept);
+        publish(cx, view.cib, Kind::FailedStop, &kept)
     }
 }
 
-/// Sends the stop that the scheduler would order after a failure that does not block. It orders none in maintenance.
+/// Sends the stop that the scheduler would schedule after a failure that does not block. There is none in maintenance.
 fn repeat(cx: &mut Context, view: &View<'_>, run: &Run, failure: &Failure<'_>) -> Option<()> {
     let mut cib = view.cib.clone();
     for entry in view.failures.iter().filter(|entry| is_stop(view.cib, entry)) {

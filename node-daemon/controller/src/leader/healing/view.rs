@@ -102,6 +102,13 @@ impl<'c> View<'c> {
         self.sets.get_or_init(|| related_resources(self.cib, self.date)).get(id).copied()
     }
 
+    /// Whether maintenance or standby hides a move of `id` to this node, which would happen when that ends.
+    pub fn is_frozen(&self, id: &str, node: &str) -> bool {
+        let mut unmanaged = self.status().instances().filter(|instance| !instance.managed);
+        self.status().node(node).is_some_and(|node| node.standby || node.maintenance)
+            || unmanaged.any(|instance| self.set_of(&instance.primitive) == self.set_of(id))
+    }
+
     pub fn attribute(&self, failure: &Failure<'_>, name: &str) -> &'c str {
         self.cib.element(failure.element).attribute(name).unwrap_or_default()
     }

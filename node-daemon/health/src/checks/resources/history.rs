@@ -22,6 +22,11 @@ pub(super) fn failures<'c>(
     cluster.status.details.failures.iter().filter(move |failure| resource_of(failure) == id)
 }
 
+pub(in crate::checks) fn last_failure(cluster: &Cluster<'_>, id: &str) -> Option<String> {
+    let last = failures(cluster, id).max_by_key(|failure| failure.last_rc_change)?;
+    Some(format!("The {} of {id} on {} failed: {}.", last.task, last.node, cause(last)))
+}
+
 pub(super) fn describe(failure: &Failure) -> String {
     format!("Its {} on {} failed: {}.", failure.task, failure.node, cause(failure))
 }

@@ -10,11 +10,13 @@ mod weakness;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
+use cib_model::settings::Settings;
 use cluster_incident::refusal::RefusedAction;
 use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
 use policy_engine::{Options, Plan, plan};
 
+pub(super) use self::history::last_failure;
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
 pub(super) use self::placement::placement;
 use self::state::{Shortfall, is_up, shortfall, wanted};
@@ -91,6 +93,7 @@ impl Checker<'_> {
                 (Code::ResourceFailed, None) => INDIRECT.to_owned(),
                 (_, None) => self.reason(&primitive.id).to_owned(),
             };
+            let reason = reason + self.awaited_check(primitive);
             let is_minor =
                 code == Code::ResourceFailed && (is_up(resource) || primitive.is_fence_device());
             let severity = if is_minor { Warning } else { Critical };
@@ -109,6 +112,13 @@ impl Checker<'_> {
             Some((finding.fix(advice, &cleanup(self.cluster, id)), primitive))
         });
         faults.collect()
+    }
+
+    fn awaited_check(&self, primitive: &Instance) -> &'static str {
+        let meta = || Settings::at(self.cluster.cib, self.cluster.facts.now).meta(&primitive.id);
+        let waits =
+            primitive.pending == Some(Action::Start) && meta().get("health-check").is_some();
+        if waits { " Its start waits for the health check to pass." } else { "" }
     }
 
     /// A live migration leaves a resource on both nodes, also if it fails. A fence device or connection has no data,
@@ -162,7 +172,9 @@ impl Checker<'_> {
                 (None, State::Unknown) => {
                     format!("It has not been probed on {} yet.", listed(&primitive.unprobed_on))
                 }
-                (None, _) => format!("Its start on {node} is pending."),
+                (None, _) => {
+                    format!("Its start on {node} is pending.{}", self.awaited_check(primitive))
+                }
             };
             return Some(self.with_wait(finding(&reason), "Wait for it"));
         }

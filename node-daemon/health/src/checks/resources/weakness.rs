@@ -86,7 +86,7 @@ pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
             .filter(|resource| !after.resource(&resource.id).is_some_and(Resource::has_primary))
         {
             let reason = format!(
-                "Without {node}, it would have no primary. {}",
+                "Without {node}, it would have no primary. The forecast for its standby: {}",
                 forecast.reason(id).unwrap_or_default()
             );
             let finding = Finding::new(
