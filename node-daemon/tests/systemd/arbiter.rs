@@ -63,6 +63,7 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
 
     let started = active.run(WEB_STARTED);
     n3.cut_power();
+    n1.until("understudy why --last 5 | grep 'Cause: the quorum device'");
     until_votes([n1, n2], 2);
     active.until("understudy status | grep -i 'quorum device'");
     other.run("systemctl stop understudy");

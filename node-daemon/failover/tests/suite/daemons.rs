@@ -514,3 +514,25 @@ fn a_hand_made_order_runs_a_resource() {
     }
     assert!(Order::new(OrderKind::Start, "r", "ocf", &[]).is_err());
 }
+
+#[test]
+fn a_resource_whose_port_closes_fails_its_health_check() {
+    let listener = std::net::TcpListener::bind((Hosts::new(0).address(0).ip(), 0)).unwrap();
+    let address = listener.local_addr().unwrap();
+    let check = format!(
+        "<meta_attributes id='m'><nvpair id='h' name='health-check' value='tcp://{address}'/></meta_attributes><operations>"
+    );
+    let mut hosts = Hosts::running(1, &PLAIN.replace("<operations>", &check));
+    listener.set_nonblocking(true).unwrap();
+    for _ in 0..5 {
+        hosts.until(|_| listener.accept().ok());
+    }
+    let quiet = hosts.log.len();
+    for _ in 0..5 {
+        hosts.until(|_| listener.accept().ok());
+    }
+    assert!(hosts.log[quiet..].iter().all(|line| !line.contains(" r ")), "{:#?}", hosts.log);
+    drop(listener);
+    hosts.until(|hosts| hosts.position(&format!("health check of {address}")));
+    hosts.until(|hosts| hosts.position("stop r"));
+}

@@ -216,6 +216,9 @@ pub(crate) fn swapped_scores(forecast: &Forecast) -> Vec<Event> {
         // The agent in a bundle may set the score on the host.
         let score = |node: &str| on(node).or_else(|| on(status.node(node)?.host.as_ref()?));
         let (old, new) = (score(old.from.as_ref()?)?, score(promotion.to.as_ref()?)?);
+        if cib_model::Score::parse(&new.1).ok() > cib_model::Score::parse(&old.1).ok() {
+            return None;
+        }
         Some([(old.0, new.1), (new.0, old.1)].map(|(node, value)| Event::Attribute {
             node,
             name: name.clone(),

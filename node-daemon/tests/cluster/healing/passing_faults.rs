@@ -14,6 +14,8 @@ use crate::world::{Fault, id};
 const RESOURCES: [&str; 7] = ["disk", "app", "ip", "d", "s", "client", "web"];
 /// Seconds from the end of the faults until everything runs.
 const LIMIT: u32 = 60;
+/// Seconds that a host takes to boot.
+const BOOT: u32 = 5;
 
 fn inject(scene: &mut Scene, random: &mut Rng) {
     let (resource, node) = (RESOURCES[random.usize(..RESOURCES.len())], random.u32(1..=3));
@@ -53,8 +55,17 @@ fn inject(scene: &mut Scene, random: &mut Rng) {
         9 => scene.world.fault(Fault::Cut(vec![id(node)])),
         10 => scene.unplug(nodes),
         11 => scene.world.fault(Fault::Crash(id(node), node_daemon::subsystem::Room::Controller)),
-        _ => scene.world.mend(),
+        _ => repair(scene),
     }
+}
+
+/// Ends all faults, but starts no host.
+fn repair(scene: &mut Scene) {
+    scene.reality().broken.clear();
+    scene.reality().endless.clear();
+    scene.reality().failing.clear();
+    scene.world.fault(Fault::Heal);
+    scene.world.fault(Fault::Fencing(true));
 }
 
 /// The resources that lack an instance or their primary.
@@ -88,14 +99,17 @@ fn play(seed: u64) -> Result<u32, &'static str> {
         let longest = if random.bool() { 3_000 } else { 70_000 };
         scene.world.run_for(Duration::from_millis(random.u64(..longest)));
     }
-    scene.world.mend();
+    repair(&mut scene);
     scene.unplug(&[]);
     crate::chronicle::note(scene.world.now, "the faults have ended");
-    let mut needed = 0;
+    let (mut needed, mut last_seen) = (0, [0; 3]);
     for second in 1..=LIMIT + 20 {
-        // A node that has left after its own fencing is restarted.
-        if second % 10 == 0 {
-            scene.world.mend();
+        for (node, seen) in ALL.iter().zip(&mut last_seen) {
+            if scene.world.nodes.contains_key(&id(*node)) {
+                *seen = second;
+            } else if second >= *seen + BOOT {
+                scene.world.start(id(*node));
+            }
         }
         needed = if incomplete(&scene).is_empty() { needed } else { second };
         scene.run(1.0);

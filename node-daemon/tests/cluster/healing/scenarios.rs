@@ -203,6 +203,23 @@ fn an_expiry_during_maintenance_causes_no_failback() {
 }
 
 #[test]
+fn a_probe_that_has_ruled_a_node_out_is_repeated() {
+    each_seed(|seed| {
+        for code in [2, 5] {
+            let mut scene = start(&bed(&["app"]), seed);
+            scene.breaks("late", &["monitor"], ALL, code);
+            let late = format!("<resources>{}</resources>", primitive("late", "Dummy", ""));
+            scene.world.modify(id(1), 0, "resources", &late);
+            scene.run(40.0);
+            assert_eq!(scene.places("late"), []);
+            scene.world.mend();
+            scene.run(20.0);
+            assert_eq!(scene.places("late").len(), 1);
+        }
+    });
+}
+
+#[test]
 fn an_attempt_that_hangs_delays_no_other_recovery() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);
@@ -312,29 +329,33 @@ fn the_loss_of_the_dc_gives_one_message_for_its_resource() {
     });
 }
 
-/// `app` cannot start, `d` crashes after each start, and a remote node can neither be reached nor fenced.
-fn fail_for(hours: u32) {
-    let mut bed = bed(&["app"]).remotes(1);
-    bed.constraints +=
-        "<rsc_location id='off' rsc-pattern='^(shop|d)$' node='node101' score='-INFINITY'/>";
-    let mut scene = start(&bed, 1);
+/// A service cannot start, one crashes after each start, or a node cannot be fenced. The last blocks all starts, so they
+/// are played separately.
+fn fail_for(minutes: u32) {
+    assert_bounded(minutes, |scene| scene.outage("app", ALL));
+    assert_bounded(minutes, |scene| scene.breaks("d", &["monitor"], ALL, 7));
+    assert_bounded(minutes, |scene| {
+        scene.world.fault(Fault::Fencing(false));
+        scene.world.kill(id(2));
+    });
+}
+
+fn assert_bounded(minutes: u32, fault: impl Fn(&mut Scene)) {
+    let mut scene = start(&bed(&["app"]), 1);
     scene.reality().recorder.is_on = false;
-    scene.outage("app", ALL);
-    scene.breaks("d", &["monitor"], ALL, 7);
-    scene.world.fault(Fault::Fencing(false));
-    scene.world.kill_remote(id(101));
+    fault(&mut scene);
     let sample = |scene: &mut Scene| {
         LINES.set(0);
-        scene.run(1800.0);
+        scene.run(300.0);
         let size = scene.world.nodes[&scene.dc()].cib.document().to_xml().len();
         (size, LINES.get(), scene.epoch(), scene.reality().alerts.len())
     };
     let (size, lines, epoch, alerts) = sample(&mut scene);
     println!(
-        "first half hour: CIB {size} bytes, {lines} log lines, {alerts} alerts, {:?}",
+        "first 5 minutes: CIB {size} bytes, {lines} log lines, {alerts} alerts, {:?}",
         scene.summaries()
     );
-    for _ in 1..2 * hours {
+    for _ in 1..minutes / 5 {
         let later = sample(&mut scene);
         assert!(
             later.0 < size * 5 / 4
@@ -343,16 +364,16 @@ fn fail_for(hours: u32) {
             "{later:?}"
         );
     }
-    println!("last half hour: {} log lines", LINES.get());
+    println!("last 5 minutes: {} log lines", LINES.get());
 }
 
 #[test]
 fn a_lasting_failure_grows_nothing() {
-    fail_for(1);
+    fail_for(15);
 }
 
 #[test]
 #[ignore = "simulates a day"]
 fn a_day_of_failure_grows_nothing() {
-    fail_for(24);
+    fail_for(24 * 60);
 }

@@ -63,3 +63,25 @@ fn a_rollback_clears_failures_and_ends_a_trial() {
     cluster.wait("the revert ends", || !cluster.configuration().contains("extra"));
     cluster.finish();
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_healed_resource_returns_to_its_preferred_node_only_by_a_move() {
+    let cluster = shop().settled();
+    let node = &cluster.nodes()[0];
+    node.run("node-daemon self-healing on");
+    cluster.agents().inject("app.start", Fault::Exit(1));
+    node.run("crm_resource -r app --fail -N node1");
+    node.until("(node-daemon status --json || true) | grep 'The next attempt'");
+    node.run("crm_standby -N node1 -v on");
+    cluster.settle();
+    cluster.agents().clear("app.start");
+    node.until("(node-daemon status --json || true) | grep 'Resource app stays on'");
+    node.run("node-daemon node online node1");
+    assert_ne!(cluster.agents().places("app"), ["node1"]);
+    node.run("node-daemon resource move app node1");
+    assert_eq!(cluster.agents().places("app"), ["node1"]);
+
+    node.run("crm_attribute -N node2 -l reboot -n terminate -v true");
+    node.until("node-daemon why node2 | grep 'Cause: fencing of node2 was requested'");
+}

@@ -64,9 +64,12 @@ fn no_failback(cluster: &Cluster<'_>, hold: &Record) -> Option<Location<'static>
     let (top, present) =
         (cluster.resource_named(&hold.subject)?, cluster.find_node(None, Some(&hold.text))?);
     let leaves = cluster.leaves(top).into_iter().map(|leaf| cluster.resource(leaf));
-    let mut active = leaves.filter(|leaf| leaf.active_on.contains(&present));
+    let mut active = leaves.clone().filter(|leaf| leaf.active_on.contains(&present));
     if !cluster.resource(top).flags.promotable {
-        return Some(location(NO_FAILBACK, top, Role::Unknown, (present, Score::from(HOLD_SCORE))));
+        let has_stayed = leaves.flat_map(|leaf| &leaf.active_on).all(|node| *node == present);
+        return has_stayed.then(|| {
+            location(NO_FAILBACK, top, Role::Unknown, (present, Score::from(HOLD_SCORE)))
+        });
     }
     let node = cluster.node(present);
     let is_available = node.online

@@ -9,6 +9,7 @@ use std::time::Duration;
 use cib_model::self_healing::{Kind, Record, address_parameter};
 use cib_model::{Document, Element};
 use cluster_census::{failure_attributes, without_failures};
+use cluster_mailbox::{ActionRequest, AgentName};
 use policy_engine::status::{Instance, Role};
 
 use super::view::{Change, Verb, View};
@@ -359,6 +360,13 @@ pub(super) fn clear(cx: &mut Context, view: &View<'_>, id: &str, node: &str) {
     }
     // No stop follows a probe that has not found the agent, so that result is still the latest.
     for failure in entries.filter(|failure| view.attribute(failure, "id").ends_with("_last_0")) {
-        invoke(cx, history_action("delete", failure.resource, node));
+        let get =
+            |name| Some(view.cib.element(failure.element).parent()?.attribute(name)?.to_owned());
+        let agent = get("class").zip(get("type")).map(|(class, kind)| AgentName {
+            class,
+            provider: get("provider"),
+            kind,
+        });
+        invoke(cx, ActionRequest { agent, ..history_action("delete", failure.resource, node) });
     }
 }
