@@ -220,6 +220,19 @@ fn a_probe_that_has_ruled_a_node_out_is_repeated() {
 }
 
 #[test]
+#[ignore = "many resources"]
+fn forty_services_return_from_one_outage() {
+    let names = Vec::from_iter((0..40).map(|number| format!("app{number}")));
+    let resources: String = names.iter().map(|name| primitive(name, "Dummy", "")).collect();
+    let mut scene = start(&bed(&["app"]).resource(&resources), 1);
+    names.iter().for_each(|name| scene.outage(name, ALL));
+    scene.run(20.0);
+    scene.world.mend();
+    scene.run(30.0);
+    assert!(names.iter().all(|name| scene.places(name).len() == 1));
+}
+
+#[test]
 fn an_attempt_that_hangs_delays_no_other_recovery() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);

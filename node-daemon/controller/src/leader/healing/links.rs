@@ -97,12 +97,12 @@ impl Links {
         });
         let Some((ban, node, places)) = candidate else { return false };
         self.next_attempts.insert((ban.subject.clone(), node.to_owned()), view.now + STABLE);
-        view.review_in(STEP);
         let cleared = without_failures(view.cib, |id, node| places.contains(&(node, id)));
         let bans = Vec::from_iter(Kind::LinkBan.read(view.cib).chain([ban.clone()]));
         let helps = !harmed(view, &balance(view, view.cib, []), &balance(view, &cleared, &bans))
             .contains(&view.set_of(&ban.subject));
         places.iter().filter(|_| helps).for_each(|(node, id)| clear(cx, view, id, node));
+        view.postpone(if helps { 3 * STEP } else { STEP });
         helps
     }
 

@@ -134,7 +134,7 @@ impl Leader {
             self.failover.is_active = true;
             // Fail counts and history reach the CIB separately.
             self.timers.arm(Timer::Pace, cx.now.elapsed + 2 * STEP);
-            view.postpone(SOON);
+            view.review_in(SOON);
         }
     }
 }

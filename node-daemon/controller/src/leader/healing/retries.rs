@@ -64,19 +64,13 @@ impl Retries {
     /// Returns whether failures are being cleared.
     pub fn review(&mut self, cx: &mut Context, view: &View<'_>) -> bool {
         self.observe(view);
-        let clearable: Places = self
-            .0
-            .iter()
-            .flat_map(|(id, failing)| {
-                let nodes = failing.nodes.keys().filter(|node| is_clearable(view, id, node));
-                nodes.map(|node| (id.clone(), node.clone()))
-            })
-            .collect();
         let (mut records, mut due) = (BTreeSet::new(), Vec::new());
         for (id, failing) in &mut self.0 {
             failing.up_since = is_up(view, id).then(|| failing.up_since.unwrap_or(view.now));
-            let is_wanted = clearable.iter().any(|(of, _)| of == id).then(|| needs_start(view, id));
-            let Some(needs_start) = is_wanted else { continue };
+            if failing.nodes.is_empty() {
+                continue;
+            }
+            let needs_start = needs_start(view, id);
             let is_due = match needs_start {
                 true => view.is_past(failing.due.0),
                 false => failing.has_expired(view, id),
@@ -94,16 +88,22 @@ impl Retries {
                 })
             };
             if is_due && is_open() && is_at_rest(view, id) {
-                due.push((id, failing));
+                due.push((failing.last_step, id.clone()));
             }
         }
         publish(cx, view.cib, Kind::Retry, &records);
-        let Some((id, failing)) = due.into_iter().min_by_key(|(_, failing)| failing.last_step)
-        else {
-            return false;
-        };
+        let Some((_, id)) = due.iter().min() else { return false };
         view.review_in(STEP);
-        let Some(places) = failing.search(cx, view, id, &clearable) else { return false };
+        let is_related =
+            |other: &str| view.set_of(other) == view.set_of(id) && needs_start(view, other);
+        let related = self.0.iter().filter(|(other, _)| *other == id || is_related(other));
+        let clearable = Places::from_iter(related.flat_map(|(id, failing)| {
+            let nodes = failing.nodes.keys().filter(|node| is_clearable(view, id, node));
+            nodes.map(|node| (id.clone(), node.clone()))
+        }));
+        let found = self.0.get_mut(id).and_then(|failing| failing.search(cx, view, id, &clearable));
+        let Some(places) = found else { return false };
+        view.postpone(if due.len() > 1 { 3 * STEP } else { SOON });
         for (id, node) in &places {
             clear(cx, view, id, node);
             // If they are still there at the next review, they count as new, and the backoff applies.
@@ -224,16 +224,12 @@ impl Failing {
     /// The node with the oldest failure comes first: for this primitive alone, and then with the related ones that are
     /// down too. All nodes together are the last resort, because a fatal error on one bans a resource from all.
     fn next_choice(&self, view: &View<'_>, id: &str, clearable: &Places) -> Option<Places> {
-        let is_related =
-            |other: &str| view.set_of(other) == view.set_of(id) && needs_start(view, other);
-        let related = Vec::from_iter(clearable.iter().filter(|(of, _)| of == id || is_related(of)));
-        let mut own = Vec::from_iter(related.iter().copied().filter(|(of, _)| of == id));
+        let mut own = Vec::from_iter(clearable.iter().filter(|(of, _)| of == id));
+        own.first()?;
         own.sort_by_key(|(_, node)| self.nodes.get(node).map(|(_, since)| *since));
-        let on =
-            |node: &str| related.iter().copied().filter(|(_, on)| on == node).cloned().collect();
+        let on = |node: &str| clearable.iter().filter(|(_, on)| on == node).cloned().collect();
         let single = own.iter().flat_map(|&place| [Places::from([place.clone()]), on(&place.1)]);
-        let all =
-            self.search.obstacle.is_none().then(|| related.iter().copied().cloned().collect());
+        let all = self.search.obstacle.is_none().then(|| clearable.clone());
         let expired = (!needs_start(view, id)).then(|| own.iter().copied().cloned().collect());
         expired
             .into_iter()
@@ -273,7 +269,7 @@ fn is_at_rest(view: &View<'_>, id: &str) -> bool {
 
 /// Failures stay until their recovery is complete, and where an administrator has chosen another reaction.
 pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
-    let mut failures = view.failures.iter().filter(|failure| failure.primitive == id);
+    let mut failures = view.failures_of(id).iter();
     let is_kept = failures.any(|failure| match &*view.on_fail(failure) {
         "stop" => true,
         _ if failure.node != node => false,
@@ -286,10 +282,12 @@ pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
             || !instance.may_be_active() && !instance.managed
     });
     let reconnects = || {
-        view.settings
-            .parameters(id, None)
-            .duration("reconnect_interval")
-            .is_some_and(|time| !time.is_zero())
+        view.status().node(id).is_some()
+            && view
+                .settings
+                .parameters(id, None)
+                .duration("reconnect_interval")
+                .is_some_and(|time| !time.is_zero())
     };
     view.is_online(node) && view.set_of(id).is_some() && !is_kept && !is_held && !reconnects()
 }

@@ -150,7 +150,7 @@ impl Stops {
         let earlier = std::mem::take(&mut self.recovered);
         let kept = Kind::FailedStop.read(view.cib).filter(|Record { subject: id, .. }| {
             let is_down = view.instances(id).all(|instance| !instance.is_running());
-            let mut own = view.failures.iter().filter(|failure| failure.primitive == id);
+            let mut own = view.failures_of(id).iter();
             let has_failed = own.any(|failure| is_down || is_stop(view.cib, failure));
             if has_failed || view.instances(id).any(|instance| instance.pending.is_some()) {
                 return true;

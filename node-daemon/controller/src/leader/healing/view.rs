@@ -1,6 +1,6 @@
 //! The CIB of one review, and what the scheduler would do with it. Costly parts are computed on first use.
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -45,6 +45,9 @@ pub(super) struct View<'c> {
     /// On the monotonic clock.
     pub now: Duration,
     pub settings: Settings<'c>,
+    /// By primitive, operation and interval. A resource that fails on every node has many equal failures.
+    on_fail: RefCell<BTreeMap<[&'c str; 3], String>>,
+    /// In the order of their primitives.
     pub failures: Vec<Failure<'c>>,
     status: OnceCell<Status>,
     scheduled: OnceCell<BTreeSet<Change>>,
@@ -54,9 +57,10 @@ pub(super) struct View<'c> {
 
 impl<'c> View<'c> {
     pub fn new(cib: &'c Document, date: DateTime, now: Duration) -> View<'c> {
-        let (status, scheduled, sets, next_review) = Default::default();
-        let (settings, failures) = (Settings::at(cib, date), failures(cib).collect());
-        View { cib, date, now, settings, failures, status, scheduled, sets, next_review }
+        let (status, scheduled, sets, next_review, on_fail) = Default::default();
+        let (settings, mut failures) = (Settings::at(cib, date), Vec::from_iter(failures(cib)));
+        failures.sort_by_key(|failure| failure.primitive);
+        View { cib, date, now, settings, failures, status, scheduled, sets, next_review, on_fail }
     }
 
     /// Whether this time has come. If not, there will be a review then.
@@ -114,15 +118,27 @@ impl<'c> View<'c> {
     }
 
     /// The configured `on-fail` of the operation that has failed.
-    pub fn on_fail(&self, failure: &Failure<'_>) -> String {
-        let interval =
-            Duration::from_millis(self.attribute(failure, "interval").parse().unwrap_or(0));
-        let values = self.settings.operation(
+    pub fn on_fail(&self, failure: &Failure<'c>) -> String {
+        let key @ [id, operation, interval] = [
             failure.primitive,
             self.attribute(failure, "operation"),
-            interval,
-        );
-        values.get("on-fail").unwrap_or_default().to_ascii_lowercase()
+            self.attribute(failure, "interval"),
+        ];
+        let read = || {
+            let values = self.settings.operation(
+                id,
+                operation,
+                Duration::from_millis(interval.parse().unwrap_or(0)),
+            );
+            values.get("on-fail").unwrap_or_default().to_ascii_lowercase()
+        };
+        self.on_fail.borrow_mut().entry(key).or_insert_with(read).clone()
+    }
+
+    pub fn failures_of(&self, id: &str) -> &[Failure<'c>] {
+        let rest =
+            &self.failures[self.failures.partition_point(|failure| failure.primitive < id)..];
+        &rest[..rest.partition_point(|failure| failure.primitive == id)]
     }
 
     pub fn scheduled(&self) -> &BTreeSet<Change> {
