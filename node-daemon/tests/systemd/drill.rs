@@ -23,7 +23,7 @@ const RESOURCES: &str = r#"op_defaults timeout=60s
     primitive files Filesystem params device=/share/san/data directory=/srv/data fstype=none options=bind
     primitive db pgsql params pgctl=PG_CTL pgdata=/srv/data/db monitor_user=postgres monitor_password="lrm://"
     group data files db
-    primitive job systemd:job
+    primitive job systemd:job op stop timeout=100s interval=0
     primitive tick lsb:tick
     group jobs job tick
     primitive cache ocf:heartbeat:Stateful op monitor interval=60s role=Promoted op monitor interval=61s role=Unpromoted

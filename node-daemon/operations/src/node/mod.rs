@@ -42,7 +42,9 @@ pub fn drain(
         let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);
         let change = Change::of_node(status.cib(), name, STANDBY, true)?;
         let after = final_status(&pipeline.settle(change.applied_to(status.cib())?)?);
-        let primaries = status.typed().resources().filter(|resource| resource.has_primary());
+        // A primary that is going down anyway is no reason to refuse.
+        let unchanged = final_status(&pipeline.forecast(&[])?);
+        let primaries = unchanged.resources().filter(|resource| resource.has_primary());
         for Resource { id, .. } in primaries
             .filter(|resource| !after.resource(&resource.id).is_some_and(Resource::has_primary))
         {
