@@ -82,6 +82,9 @@ fn a_healed_resource_returns_to_its_preferred_node_only_by_a_move() {
     node.run("node-daemon resource move app node1");
     assert_eq!(cluster.agents().places("app"), ["node1"]);
 
-    node.run("crm_attribute -N node2 -l reboot -n terminate -v true");
-    node.until("node-daemon why node2 | grep 'Cause: fencing of node2 was requested'");
+    // Only the DC records the reason, so its record must stay reachable.
+    let is_dc = node.run("crmadmin -D").contains("node1");
+    let (dc, other) = if is_dc { (node, "node2") } else { (&cluster.nodes()[1], "node1") };
+    dc.run(&format!("crm_attribute -N {other} -l reboot -n terminate -v true"));
+    dc.until(&format!("node-daemon why {other} | grep 'Cause: fencing of {other} was requested'"));
 }
