@@ -142,6 +142,10 @@ pub enum Event {
         resources: BTreeSet<String>,
         action: String,
     },
+    /// The DC is about to be fenced because of its node attribute `terminate`.
+    TerminateRequested {
+        node: String,
+    },
     /// An event of a later release.
     #[serde(other)]
     Unknown,

@@ -278,6 +278,9 @@ impl Display for Entry {
                 let state = if *up { "is up" } else { "went down" };
                 write!(f, "link {link} from {me} to {peer} {state} (working links: {working})")
             }
+            Event::TerminateRequested { node } => {
+                write!(f, "{node} (DC) notified {me} that its attribute terminate is set")
+            }
             Event::ShutdownRequested { node } => write!(f, "{node} requested its shutdown"),
             Event::Decision(decision) => write!(f, "{me} (DC) {decision}"),
             Event::Operation(operation) => operation.fmt(f),

@@ -113,6 +113,7 @@ impl Controller {
             ToController::DeadLinks(links) => reports::links_changed(&mut self.cx, links),
             ToController::Alerted(delivery) => reports::delivered(&mut self.cx, delivery),
             ToController::TestAlerts(id) => reports::test_alerts(&mut self.cx, id),
+            ToController::DcTerminates => crate::recorder::dc_terminates(&mut self.cx, from.node),
             ToController::Tolerance(time) => self.cx.tolerance = time,
             ToController::SchedulerStarted => {
                 self.as_leader(|leader, cx| leader.scheduler_started(cx))

@@ -11,6 +11,7 @@ use cluster_incident::event::{
     Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
     agent_text,
 };
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
     RemoteNews,
@@ -239,6 +240,10 @@ pub(crate) fn link_lost(cx: &mut Context, resource: &str, node: &str, link: &str
     result(cx, operation, true, failure, Some(&format!("{link} is down")));
 }
 
+pub(crate) fn dc_terminates(cx: &mut Context, dc: NodeId) {
+    cx.out.record(Event::TerminateRequested { node: cx.peers.name(dc).to_owned() });
+}
+
 fn cib_changed(cx: &mut Context, CibChanged { origin, patch }: &CibChanged) {
     if origin.client == "controller" {
         return;
@@ -359,6 +364,13 @@ pub(crate) fn decided(
     fencing.retain(|planned| actions().any(|action| fence_target(action) == Some(&planned.node)));
     if fencing.is_empty() && !actions().any(|action| CHANGES.contains(&&*action.head.operation)) {
         return;
+    }
+    // This node's record cannot be read once it is fenced.
+    let request = Trigger::Attribute { node: cx.name.clone(), name: "terminate".to_owned() };
+    if fencing.iter().any(|planned| planned.node == cx.name)
+        && cx.recorder.triggers.contains(&request)
+    {
+        cx.out.broadcast(ToController::DcTerminates);
     }
     let decision = Decision {
         transition: format!("{}:{}", transition.attribute("transition_id").unwrap_or("0"), cx.uuid),

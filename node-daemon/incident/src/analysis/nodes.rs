@@ -244,6 +244,13 @@ impl Cases {
             {
                 self.node_step(node, index, Cause::Shutdown { node: node.clone() });
             }
+            Event::TerminateRequested { node } => {
+                let case = self.node_step(node, index, unknown()).case;
+                if !self.all[case].cause.is_known() {
+                    self.all[case].cause =
+                        Cause::Attribute { node: node.clone(), name: "terminate".to_owned() };
+                }
+            }
             Event::FenceRequested { target, client } => {
                 let cause = client.clone().map_or_else(unknown, |client| Cause::FenceRequest {
                     node: target.clone(),

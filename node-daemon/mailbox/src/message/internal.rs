@@ -113,6 +113,8 @@ pub enum ToController {
     Alerted(Delivery),
     /// To all controllers: send a test, which has this id, to each alert.
     TestAlerts(String),
+    /// From the DC to all, for their records: it is about to be fenced because of its node attribute `terminate`.
+    DcTerminates,
 }
 
 /// The result of an alert agent.
@@ -266,6 +268,7 @@ impl ToController {
             | Self::RemoteDefinition { .. }
             | Self::DcState(_)
             | Self::TestAlerts(_)
+            | Self::DcTerminates
             | Self::ProbeDeleted(_) => sender == Room::Controller,
             Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
         }

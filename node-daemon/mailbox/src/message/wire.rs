@@ -59,6 +59,7 @@ enum Wire {
     DeadLinks(BTreeMap<String, String>),
     Alerted(Delivery),
     TestAlerts(String),
+    DcTerminates,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -124,6 +125,7 @@ impl Message {
             Message::Controller(ToController::DeadLinks(links)) => Wire::DeadLinks(links),
             Message::Controller(ToController::Alerted(delivery)) => Wire::Alerted(delivery),
             Message::Controller(ToController::TestAlerts(id)) => Wire::TestAlerts(id),
+            Message::Controller(ToController::DcTerminates) => Wire::DcTerminates,
             Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
             Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
             Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
@@ -226,6 +228,7 @@ impl Wire {
             Wire::DeadLinks(links) => ToController::DeadLinks(links).into(),
             Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
             Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
+            Wire::DcTerminates => ToController::DcTerminates.into(),
             Wire::Lease(state) => ToFencer::Lease(state).into(),
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),

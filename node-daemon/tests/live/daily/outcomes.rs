@@ -82,9 +82,10 @@ fn a_healed_resource_returns_to_its_preferred_node_only_by_a_move() {
     node.run("node-daemon resource move app node1");
     assert_eq!(cluster.agents().places("app"), ["node1"]);
 
-    // Only the DC records the reason, so its record must stay reachable.
+    // The DC's own record is lost with it.
     let is_dc = node.run("crmadmin -D").contains("node1");
-    let (dc, other) = if is_dc { (node, "node2") } else { (&cluster.nodes()[1], "node1") };
-    dc.run(&format!("crm_attribute -N {other} -l reboot -n terminate -v true"));
-    dc.until(&format!("node-daemon why {other} | grep 'Cause: fencing of {other} was requested'"));
+    let (dc, other) = if is_dc { ("node1", &cluster.nodes()[1]) } else { ("node2", node) };
+    other.run(&format!("crm_attribute -N {dc} -l reboot -n terminate -v true"));
+    cluster.wait("the DC is fenced", || cluster.fenced() == [dc]);
+    other.until(&format!("node-daemon why {dc} | grep 'Cause: fencing of {dc} was requested'"));
 }
