@@ -92,8 +92,21 @@ impl Unit {
         let bytes = self.list("InvocationID")?.iter().filter_map(|byte| u8::try_from(byte).ok());
         let id = bytes.fold(0, |id, byte| id << 8 | u128::from(byte));
         let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", "1", "journalctl", "--quiet", "--lines=1", "--output=cat"]);
+        command.args(["--signal=KILL", "3", "journalctl", "--quiet", "--lines=1", "--output=cat"]);
         command.arg(format!("_SYSTEMD_INVOCATION_ID={id:032x}")).stdin(Stdio::null());
+        // The journal cannot assign a line to the run if its process has exited before the line is read.
+        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
+        let started = self
+            .properties
+            .get("InactiveExitTimestamp")
+            .and_then(|micros| u64::try_from(micros).ok());
+        if let (Some(pid @ 1..), Some(micros @ 1..)) = (main, started) {
+            command.args([
+                "+".to_owned(),
+                format!("_PID={pid}"),
+                format!("--since=@{}", (micros / 1_000_000).saturating_sub(1)),
+            ]);
+        }
         let output = command.output().ok()?.stdout;
         let line = cib_text::secret::mask(String::from_utf8_lossy(&output).trim())
             .replace(char::is_control, " ");
