@@ -9,7 +9,7 @@ flock 9
 cd "$cache"
 
 packages=systemd-sysv,udev,dbus,kmod,iproute2,procps,psmisc,adduser,busybox-static,e2fsprogs,dropbear-bin,openssl,nftables
-packages+=,resource-agents,nginx,curl,drbd-utils,nfs-kernel-server,gfs2-utils,lvm2-lockd,libstonithd26,sbd
+packages+=,resource-agents,nginx,curl,drbd-utils,nfs-kernel-server,gfs2-utils,lvm2-lockd,libstonithd26,sbd,postgresql
 # The libraries of dlm-controld, which can be installed only after a package that provides corosync.
 packages+=,libcfg7,libcmap4,libcpg4,libquorum5,libdlm3,libdlmcontrol3
 
@@ -61,7 +61,7 @@ build_disk() {
     rm -r root
 }
 
-[ -e initrd ] || build_base
+[ -e initrd ] && [ -d base/usr/lib/postgresql ] || build_base
 [ -n "$package" ] || exit 0
 disk=$cache/$({ declare -f build_disk; dpkg --fsys-tarfile "$package" | tar -xO --exclude=doc; } | sha256sum | cut -c -16).raw
 [ -e "$disk" ] || build_disk "$disk"

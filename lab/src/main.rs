@@ -57,7 +57,7 @@ enum Command {
     },
     /// Play faults in mid-operation on both stacks, and check the order of the agents' calls
     Sweep(sweep_command::Sweep),
-    /// Inject random faults into the PostgreSQL recipe while a client writes
+    /// Inject random faults and administration into the PostgreSQL recipe while a client writes
     Soak {
         seed: u32,
         #[arg(default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
@@ -65,6 +65,9 @@ enum Command {
         /// The kinds of fault [default: all]
         #[arg(long, value_delimiter = ',')]
         only: Option<Vec<Fault>>,
+        /// Use five nodes instead of three
+        #[arg(long)]
+        five: bool,
     },
     /// Print the history of a seed as a scenario
     Show {
@@ -131,8 +134,9 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
             search.seeds(first, count, &length, &binary?)
         }
         Command::Sweep(sweep) => sweep.run(binary)?,
-        Command::Soak { seed, count, only } => {
-            soak::run(&binary?, seed, count, only.as_deref().unwrap_or(Fault::value_variants()))
+        Command::Soak { seed, count, only, five } => {
+            let run = if five { soak::run::<5> } else { soak::run::<3> };
+            run(&binary?, seed, count, only.as_deref().unwrap_or(Fault::value_variants()))
         }
         Command::Show { seed, length } => {
             write!(std::io::stdout(), "{}", generate(seed.into(), length.steps.into())).is_ok()

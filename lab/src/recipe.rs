@@ -15,11 +15,11 @@ pub const NODES: [&str; 3] = ["anna", "bert", "cleo"];
 /// The guides' 192.0.2.10.
 pub const FLOATING_ADDRESS: &str = "10.78.0.10";
 
-/// Three nodes with systemd, which boot again after fencing, and a client.
+/// Nodes with systemd, which boot again after fencing, and a client.
 #[derive(Debug)]
-pub struct Site {
+pub struct Site<const N: usize = 3> {
     pub lab: Lab,
-    pub nodes: [Machine; 3],
+    pub nodes: [Machine; N],
     pub client: Machine,
 }
 
@@ -30,7 +30,27 @@ impl Site {
         Site::prepare(lab, nodes)
     }
 
-    fn prepare(lab: Lab, nodes: [Machine; 3]) -> Site {
+    /// The cluster after step 3 of the tutorial: it has no resources, and starts at every boot. These hosts have no
+    /// watchdogs, so they lack that part.
+    pub fn formed(binary: impl AsRef<Path>) -> Site {
+        Site::formed_of(NODES, binary)
+    }
+
+    /// The same in VMs, with watchdog fencing. A node that is fenced or reset stays off.
+    pub fn formed_in_vms(image: &Image) -> Site {
+        let lab = Lab::with_image(image);
+        let nodes = NODES.map(|name| lab.add(name, Kind::Vm));
+        nodes.iter().for_each(Machine::wait_for_boot);
+        let site = Site::prepare(lab, nodes).form();
+        site.any_node().run(
+            &tutorial_listing("understudy watchdog on").replace("watchdog on", "watchdog on --yes"),
+        );
+        site
+    }
+}
+
+impl<const N: usize> Site<N> {
+    fn prepare(lab: Lab, nodes: [Machine; N]) -> Self {
         let client = lab.add("client", Kind::Light);
         client.run("fence_ipmilan -o metadata >/share/ipmilan.xml");
         let apt = include_str!("../files/apt.sh").replace("@UNPACKED@", UNPACKED);
@@ -45,11 +65,11 @@ impl Site {
         Site { lab, nodes, client }
     }
 
-    /// The cluster after step 3 of the tutorial: it has no resources, and starts at every boot. These hosts have no
-    /// watchdogs, so they lack that part.
-    pub fn formed(binary: impl AsRef<Path>) -> Site {
+    /// [`Site::formed`] with other nodes.
+    pub fn formed_of(names: [&str; N], binary: impl AsRef<Path>) -> Self {
         let binary = binary.as_ref().canonicalize().expect("the binary does not exist");
-        let site = Site::boot();
+        let (lab, nodes) = boot(names);
+        let site = Site::prepare(lab, nodes);
         // `install` would leave Debian's tools in place. Purging their packages takes much longer.
         let install = format!(
             "dpkg -L corosync pacemaker pacemaker-cli-utils | grep -E 'bin/|/init.d/|[.]service$' | xargs rm -f
@@ -65,21 +85,10 @@ impl Site {
         site.form()
     }
 
-    /// The same in VMs, with watchdog fencing. A node that is fenced or reset stays off.
-    pub fn formed_in_vms(image: &Image) -> Site {
-        let lab = Lab::with_image(image);
-        let nodes = NODES.map(|name| lab.add(name, Kind::Vm));
-        nodes.iter().for_each(Machine::wait_for_boot);
-        let site = Site::prepare(lab, nodes).form();
-        site.any_node().run(
-            &tutorial_listing("understudy watchdog on").replace("watchdog on", "watchdog on --yes"),
-        );
-        site
-    }
-
-    fn form(self) -> Site {
-        let [anna, others @ ..] = &self.nodes;
-        let printed = anna.run("understudy init --name shop");
+    fn form(self) -> Self {
+        let (anna, others) = self.nodes.split_first().unwrap();
+        let mut printed = anna.run("understudy init --name shop");
+        printed.extend((NODES.len()..N).map(|_| anna.run("understudy token")));
         let joins = printed.lines().filter(|line| line.trim().starts_with("understudy join"));
         for (node, join) in others.iter().zip(joins) {
             node.run(join);
@@ -141,7 +150,7 @@ impl Site {
     #[track_caller]
     pub fn until_all_online(&self) {
         for node in &self.nodes {
-            node.until_online(&NODES.join(" "));
+            node.until_online(&self.nodes.each_ref().map(Machine::name).join(" "));
         }
     }
 }

@@ -173,6 +173,9 @@ fn main() -> ExitCode {
         _ if args.get(1).is_some_and(|word| word == cluster_ipc::check::SUBCOMMAND) => {
             drill::check()
         }
+        _ if args.get(1).is_some_and(|word| word == cluster_postgresql::SUBCOMMAND) => {
+            cluster_postgresql::main(&args[2..])
+        }
         _ if args.get(1).is_some_and(|word| word == completion::SUBCOMMAND) => {
             completion::run(Cli::command(), &args[1..])
         }

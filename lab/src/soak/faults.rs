@@ -12,7 +12,7 @@ use super::{Soak, note, sql};
 use crate::{FenceMode, Machine, Signal, in_parallel, wait_for};
 
 /// Stalls a replica's stream, but not the cluster's messages.
-const DROP_WAL: &str = "tcp sport 5432 drop";
+pub(super) const DROP_WAL: &str = "tcp sport 5432 drop";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Fault {
@@ -21,15 +21,27 @@ pub enum Fault {
     KilledServer,
     AllOff,
     InterruptedRewind,
+    Standby,
+    Maintenance,
+    Pin,
+    Restore,
+    ManualPromotion,
+    AlterSystem,
+    Archive,
+    BulkLoad,
+    FullDisk,
 }
 
-impl Soak<'_> {
+impl<const N: usize> Soak<'_, N> {
     /// Returns a node's name for each time that it may be fenced. Nodes may be left off.
     pub(super) fn inject(&self, fault: Fault, number: u32, random: &mut Rng) -> Vec<&str> {
         let primary = wait_for("a primary", || self.primary());
         let mut replicas = Vec::from_iter(&self.site.nodes);
         replicas.retain(|node| node.name() != primary.name());
         random.shuffle(&mut replicas);
+        if let Some(lost) = self.administer(fault, primary, &replicas, random) {
+            return lost.into_iter().map(Machine::name).collect();
+        }
         let rewinds = fault == Fault::InterruptedRewind;
         let hits_primary = rewinds || fault == Fault::AllOff || random.u8(..3) > 0;
         let (role, victim) =
@@ -53,7 +65,7 @@ impl Soak<'_> {
                 victim.cut_power();
                 resume_wal();
                 if random.bool() {
-                    self.wait_for_two_nodes();
+                    self.wait_for_the_others();
                 }
                 pause("on", 6, random);
                 vec![victim.name()]
@@ -87,14 +99,18 @@ impl Soak<'_> {
                 Vec::new()
             }
             Fault::AllOff => {
-                let mut nodes = [primary, replicas[0], replicas[1]];
+                let mut nodes = self.site.nodes.each_ref();
                 in_parallel(nodes, Machine::cut_power);
                 random.shuffle(&mut nodes);
                 for (running, node) in nodes.iter().enumerate() {
-                    if running == 2 && random.bool() {
-                        self.wait_for_two_nodes();
+                    if running == N - 1 && random.bool() {
+                        self.wait_for_the_others();
                     }
-                    pause(&format!("{} on", node.name()), [1, 8, 20][running], random);
+                    pause(
+                        &format!("{} on", node.name()),
+                        [1, 8, 20][running.saturating_sub(N - 3)],
+                        random,
+                    );
                     node.power_on();
                 }
                 nodes.map(Machine::name).to_vec()
@@ -104,12 +120,13 @@ impl Soak<'_> {
                 resume_wal();
                 vec![victim.name(), self.interrupt_rewind(victim, random).name()]
             }
+            _ => unreachable!("{fault:?} is administration"),
         }
     }
 
-    fn wait_for_two_nodes(&self) {
-        self.client.wait_for_writes("two nodes accept writes");
-        note("writes on two nodes");
+    pub(super) fn wait_for_the_others(&self) {
+        self.client.wait_for_writes("the other nodes accept writes");
+        note("the others write");
     }
 
     fn lag(&self, replica: &Machine) {
@@ -124,7 +141,7 @@ impl Soak<'_> {
 
     /// Boots the former primary, and cuts the power of the rewind's target or source. Returns that node.
     fn interrupt_rewind<'a>(&'a self, target: &'a Machine, random: &mut Rng) -> &'a Machine {
-        self.wait_for_two_nodes();
+        self.wait_for_the_others();
         let source = wait_for("a new primary", || self.primary());
         target.power_on();
         // A rewind copies at least one WAL segment of 16 MB, so it cannot finish.
@@ -146,7 +163,7 @@ impl Soak<'_> {
     }
 }
 
-fn pause(event: &str, max_seconds: u64, random: &mut Rng) {
+pub(super) fn pause(event: &str, max_seconds: u64, random: &mut Rng) {
     let time = Duration::from_millis(random.u64(..max_seconds * 1000));
     note(format!("{event} after {:.1} s", time.as_secs_f64()));
     sleep(time);

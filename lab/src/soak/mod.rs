@@ -1,5 +1,6 @@
-//! Random faults on the `postgresql` recipe under writes. See `docs/design/testing.md`.
+//! Random faults and administration on the `postgresql` recipe under writes. See `docs/design/testing.md`.
 
+mod administration;
 mod faults;
 mod witness;
 
@@ -13,23 +14,26 @@ use std::time::{Duration, Instant};
 pub use faults::Fault;
 
 use crate::postgresql::{CREATE_TABLE, Client, Database, local_query};
-use crate::recipe::{FLOATING_ADDRESS, Site};
+use crate::recipe::{FLOATING_ADDRESS, Site, listings};
 use crate::{Machine, Outcome, Status};
 
+const NAMES: [&str; 5] = ["anna", "bert", "cleo", "dora", "emil"];
+/// After this long without a commit, `status` must not be OK.
+const LASTING: Duration = Duration::from_secs(15);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Only unreplicated commits change this table, so no later write repairs a page that a rewind has missed.
 const CREATE_PAGES: &str = "create table pages as select generate_series(1, 5000) id, 0 fault";
 
-struct Soak<'a> {
-    site: &'a Site,
+struct Soak<'a, const N: usize> {
+    site: &'a Site<N>,
     database: Database,
     client: Client,
 }
 
 /// Injects `count` faults of these kinds, and returns whether all checks passed. Stops at the first failure.
-pub fn run(binary: &Path, seed: u32, count: u32, kinds: &[Fault]) -> bool {
-    let mut site = Site::formed(binary);
+pub fn run<const N: usize>(binary: &Path, seed: u32, count: u32, kinds: &[Fault]) -> bool {
+    let mut site = Site::<N>::formed_of(std::array::from_fn(|index| NAMES[index]), binary);
     let passed =
         catch_unwind(AssertUnwindSafe(|| Soak::set_up(&site).run(seed, count, kinds))).is_ok();
     if !passed {
@@ -42,8 +46,8 @@ pub fn run(binary: &Path, seed: u32, count: u32, kinds: &[Fault]) -> bool {
     passed
 }
 
-impl<'a> Soak<'a> {
-    fn set_up(site: &'a Site) -> Soak<'a> {
+impl<'a, const N: usize> Soak<'a, N> {
+    fn set_up(site: &'a Site<N>) -> Self {
         for node in &site.nodes {
             record(
                 node,
@@ -52,7 +56,12 @@ impl<'a> Soak<'a> {
                 "journalctl --boot --follow --no-tail -o short-precise",
             );
         }
-        site.follow("postgresql", "Set up");
+        for listing in listings("postgresql", "Set up") {
+            site.run_listing(&if N == 5 { for_five(&listing) } else { listing });
+            if !site.lab.folder().join("archive").exists() {
+                administration::prepare(site);
+            }
+        }
         site.nodes.iter().for_each(witness::install);
         let role = "create role soak login password 'soak'; create schema authorization soak";
         sql(site.address_holder(), role).unwrap();
@@ -67,7 +76,7 @@ impl<'a> Soak<'a> {
     fn run(&self, seed: u32, count: u32, kinds: &[Fault]) {
         let mut random = fastrand::Rng::with_seed(seed.into());
         let (mut round, mut counts) = (Vec::new(), BTreeMap::<_, u32>::new());
-        let (device, mut fencings) = (self.site.lab.fence_device(), 0);
+        let (device, mut fencings, mut samples) = (self.site.lab.fence_device(), 0, 0);
         for number in 1..=count {
             if round.is_empty() {
                 round = kinds.to_vec();
@@ -79,11 +88,12 @@ impl<'a> Soak<'a> {
             let start = Instant::now();
             note(format!("{number} {} {fault:?}", self.site.client.run("date +%T").trim()));
             device.set_boot_delay(None);
-            let mut faulted = self.inject(fault, number, &mut random);
-            device.set_boot_delay(Some(Duration::from_secs(5)));
-            self.site.nodes.iter().for_each(Machine::power_on);
-            let repaired = Instant::now();
-            let primary = self.wait_for_recovery();
+            let (mut faulted, repaired, primary) = self.watching_status(&mut samples, || {
+                let faulted = self.inject(fault, number, &mut random);
+                device.set_boot_delay(Some(Duration::from_secs(5)));
+                self.site.nodes.iter().for_each(Machine::power_on);
+                (faulted, Instant::now(), self.wait_for_recovery())
+            });
 
             let written = self.client.written();
             let lost = written.lost(&self.database.rows());
@@ -96,7 +106,7 @@ impl<'a> Soak<'a> {
                     .remove(cause.unwrap_or_else(|| panic!("fenced without a fault: {fenced:?}")));
             }
             println!(
-                "ok: primary {}, fenced [{}], longest gap {:.1} s, three instances after {:.0} s",
+                "ok: primary {}, fenced [{}], longest gap {:.1} s, all instances after {:.0} s",
                 primary.name(),
                 fenced.join(" "),
                 written.longest_gap(start).as_secs_f64(),
@@ -105,15 +115,44 @@ impl<'a> Soak<'a> {
             // The machines' disks are in memory.
             crate::run_on_all(
                 &self.site.nodes,
-                "rm -rf /var/lib/postgresql/*/main.rejoin/previous*",
+                "rm -rf /var/lib/postgresql/*/main.rejoin/{previous,wal-}*",
             );
         }
         println!(
             "seed {seed}: {count} faults passed {counts:?}; {} rows acknowledged, none lost; \
-             {} primaries in turn; {fencings} fencings",
+             {} primaries in turn; {fencings} fencings; {samples} checks of the status in outages",
             self.client.acknowledged(),
             witness::check(&self.site.nodes)
         );
+    }
+
+    /// Runs a step, and checks `status` whenever an outage lasts.
+    fn watching_status<T: Send>(&self, samples: &mut u32, step: impl FnOnce() -> T + Send) -> T {
+        std::thread::scope(|scope| {
+            let step = scope.spawn(step);
+            let (mut rows, mut since) = (0, Instant::now());
+            while !step.is_finished() {
+                sleep(Duration::from_millis(500));
+                if rows != self.client.acknowledged() {
+                    (rows, since) = (self.client.acknowledged(), Instant::now());
+                } else if let Some(node) =
+                    self.site.nodes.iter().find(|node| node.is_on() && since.elapsed() >= LASTING)
+                {
+                    let status = node.sh("timeout 20 understudy status");
+                    // The client needs some time to reconnect after an outage.
+                    let has_ended = crate::poll(LASTING / 3, || {
+                        (rows != self.client.acknowledged()).then_some(())
+                    });
+                    assert!(
+                        !status.succeeded() || has_ended.is_some(),
+                        "no commits, but {}",
+                        status.text()
+                    );
+                    *samples += 1;
+                }
+            }
+            step.join().unwrap()
+        })
     }
 
     fn primary(&self) -> Option<&Machine> {
@@ -139,8 +178,8 @@ impl<'a> Soak<'a> {
     fn health(&self, before: usize) -> Result<&Machine, String> {
         let primary = self.primary().ok_or("no primary")?;
         let (last, _) = *self.client.written().acknowledged.get(before).ok_or("no writes")?;
-        let states = sql(primary, "select state from pg_stat_replication").text();
-        if states != "streaming\nstreaming\n" {
+        let states = sql(primary, "select state, sync_state from pg_stat_replication").text();
+        if states != "streaming|quorum\n".repeat(N - 1) {
             return Err(format!("the replicas' states are {states:?}"));
         }
         let digest = format!(
@@ -152,12 +191,23 @@ impl<'a> Soak<'a> {
             return Err(format!("the data differs: {data:?}"));
         }
         let status = Status::of(primary).unwrap_or_default();
-        let agrees = status.places("db").len() == 3 && status.promoted("db") == [primary.name()];
-        if !agrees || status.online.len() < 3 || !status.unclean.is_empty() {
+        let agrees = status.places("db").len() == N && status.promoted("db") == [primary.name()];
+        if !agrees || status.online.len() < N || !status.unclean.is_empty() {
             return Err(format!("the cluster reports {status:?}"));
         }
         Ok(primary)
     }
+}
+
+/// Adapts a listing of the guide as its section on five nodes says.
+fn for_five(listing: &str) -> String {
+    let policy = r#"| sed -e '/^nodes/s/]/, "dora", "emil"]/; s/clone-max = 3/clone-max = 5/' \
+        -e '/^hosts/s/"$/ dora=10.78.0.4 emil=10.78.0.5"/' \
+        -e '/^power-cleo/{p; s/cleo/dora/g; s/103/104/p; s/dora/emil/g; s/104/105/}' >postgresql.toml"#;
+    listing
+        .replace("ANY 1 (", r#"ANY 2 ("dora", "emil", "#)
+        .replace("# on bert and cleo", "# on bert and cleo and dora and emil")
+        .replace(">postgresql.toml", policy)
 }
 
 /// Runs a query on the node's own server.

@@ -1,6 +1,6 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -84,6 +84,9 @@ pub struct Placement {
     pub nodes: BTreeSet<String>,
     /// Those on which it is promoted.
     pub promoted: BTreeSet<String>,
+    /// By node, how its agent describes the instance there.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub summaries: BTreeMap<String, String>,
 }
 
 /// Something that needs attention.

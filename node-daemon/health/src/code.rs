@@ -45,7 +45,7 @@ codes! {
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
     ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence AddressLinkDown
-    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing
+    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing AgentOutage AgentWaiting
 }
 
 #[cfg(test)]

@@ -25,11 +25,12 @@ const ALLOWED: &str = "
     mailbox: cib-model incident tenure lrm policy-engine quorum
     member: files cpg quorum
     messaging: agent-process configuration control files incident ipc mailbox services transport cpg quorum
-    node-daemon: cib-model client configuration controller files ipc mailbox messaging operations subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
+    node-daemon: cib-model client configuration controller files ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model
     policy: cib-model census client incident infrastructure policy-engine
+    postgresql: files
     services: ipc cpg quorum
     subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
     tools: agent-process cib-model client configuration drill health incident infrastructure input ipc operations page policy understudy-policy cpg fencing lrm policy-engine quorum

@@ -66,9 +66,22 @@ pub(super) fn apply(
     }
     assumed.sort_by_key(|assumed| assumed.node.is_some());
     for node in cluster.nodes.iter().filter(|node| node.online || node.is_pacemaker_remote()) {
+        // An agent's permanent score of -INFINITY holds only until it sets a transient one.
+        let is_default = |name: &str| {
+            let states =
+                cib.root().child("status").into_iter().flat_map(|status| status.children());
+            let mut transient = states
+                .filter(|state| state.xml_id() == Some(&node.id))
+                .flat_map(|state| state.children_named("transient_attributes"))
+                .flat_map(|attributes| attributes.descendants());
+            name.starts_with("master-")
+                && node.attributes.get(name).is_some_and(|score| &score[..] == "-INFINITY")
+                && !transient.any(|pair| pair.attribute("name") == Some(name))
+        };
         let applies = |assumed: &&Assumed| {
             assumed.node.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&node.name))
-                && !node.attributes.contains_key(assumed.name.as_str())
+                && (!node.attributes.contains_key(assumed.name.as_str())
+                    || is_default(&assumed.name))
         };
         let values: BTreeMap<&str, &str> =
             assumed.iter().filter(applies).map(|a| (a.name.as_str(), a.value.as_str())).collect();

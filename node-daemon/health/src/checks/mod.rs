@@ -76,7 +76,7 @@ pub fn assess(facts: &Facts) -> Assessment {
     Assessment {
         health: findings.first().map_or(Health::Ok, |worst| worst.severity.health()),
         summary: summary(facts, current),
-        resources: current.map(|it| resources::placement(&it.typed)).unwrap_or_default(),
+        resources: current.map(|it| resources::placement(it.cib, &it.typed)).unwrap_or_default(),
         findings,
         not_checked: not_checked(facts, current.is_some()),
     }

@@ -47,8 +47,11 @@ const OTHERS: [(&str, Option<&str>, &[u8]); 4] = [
     ),
 ];
 /// The tools that the agents run. They find these while dpkg removes Pacemaker's, before our links replace those.
-const TOOLS: [&str; 2] =
-    ["/usr/libexec/understudy/bin/attrd_updater", "/usr/libexec/understudy/bin/crm_attribute"];
+const TOOLS: [&str; 3] = [
+    "/usr/libexec/understudy/bin/attrd_updater",
+    "/usr/libexec/understudy/bin/crm_attribute",
+    "/usr/libexec/understudy/bin/crm_node",
+];
 const SCHEMA: &str = "/usr/share/understudy/crmsh.rng";
 
 /// A link that is installed independently of all others.

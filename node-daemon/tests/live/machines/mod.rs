@@ -3,6 +3,7 @@
 mod bundle;
 mod guest;
 mod image;
+mod postgresql;
 mod storage;
 mod vms;
 mod watchdog;

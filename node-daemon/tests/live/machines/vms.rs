@@ -10,7 +10,7 @@ use cluster_lab::recipe::Site;
 use cluster_lab::{Image, Machine, Outcome, poll};
 
 /// Includes the grace period of an NFS server.
-const RECOVERY: Duration = Duration::from_secs(300);
+pub const RECOVERY: Duration = Duration::from_secs(300);
 
 /// Under emulation, only a release build is fast enough.
 static IMAGE: LazyLock<Image> = LazyLock::new(|| {

@@ -1,11 +1,11 @@
 //! The agent's guards, on real servers. The tests call its actions in place of a cluster, to fix the order of faults.
 
 use cluster_lab::recipe::{Site, listings, with_lab_addresses};
-use cluster_lab::{Machine, run_on_all};
+use cluster_lab::{Machine, Release, run_on_all, wait_until};
 
 use super::{DATA, psql, until_replicas, write_locally};
+use crate::setup::BINARY;
 
-const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/agents/postgresql");
 const PARAMETERS: [&str; 12] = [
     "bindir=/usr/lib/postgresql/15/bin",
     "pgdata=/var/lib/postgresql/15/main",
@@ -23,16 +23,24 @@ const PARAMETERS: [&str; 12] = [
 
 /// The guide's servers, with `anna` as the primary. `db ACTION [PARAMETER=VALUE]` runs the agent.
 fn site() -> Site {
+    site_with(&current_agent())
+}
+
+fn current_agent() -> String {
+    format!("exec '{BINARY}' postgresql-agent $1")
+}
+
+fn site_with(agent: &str) -> Site {
     let site = Site::boot();
     let parameters = with_lab_addresses(&PARAMETERS.map(|it| format!("OCF_RESKEY_{it}")).join(" "));
     let db = format!(
         "#!/bin/sh\nexec env OCF_RESOURCE_INSTANCE=db {parameters} ${{2:+OCF_RESKEY_$2}} bash /root/agent $1"
     );
     for node in &site.nodes {
-        node.write("/root/agent", std::fs::read(AGENT).unwrap());
+        node.write("/root/agent", agent);
         node.write("/usr/sbin/db", &db);
         node.write("/usr/sbin/attrd_updater", include_str!("attributes.sh"));
-        node.run("cd /usr/sbin; chmod +x db attrd_updater; ln -sf attrd_updater crm_attribute");
+        node.run("cd /usr/sbin; chmod +x db attrd_updater; ln -sf attrd_updater crm_attribute; ln -sf attrd_updater crm_node");
     }
     for listing in listings("postgresql", "Set up") {
         site.run_listing(listing.split("understudy example").next().unwrap());
@@ -42,21 +50,28 @@ fn site() -> Site {
     run_on_all(&site.nodes, "db start");
     bert.exits(1, "db promote", "this copy is incomplete");
     anna.run("db promote");
-    until_streaming(&[bert, cleo]);
+    until_streaming(anna, &[bert, cleo]);
     until_replicas(anna, 2);
     site
 }
 
-fn until_streaming(replicas: &[&Machine]) {
-    for replica in replicas {
-        replica.until("db monitor; test -e /share/db-lag@$(hostname)");
-    }
+/// Runs the monitors of the primary and of these replicas.
+fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
+    let lag = "/share/db-lag@$(hostname)";
+    wait_until("the replicas stream", || {
+        let streaming = replicas
+            .iter()
+            .filter(|node| node.sh(&format!("db monitor || true; test -e {lag}")).succeeded());
+        let count = streaming.count();
+        primary.sh("db monitor");
+        count == replicas.len()
+    });
 }
 
 fn elect(candidate: &Machine, voter: &Machine) {
     candidate.run("db start");
     voter.run("db start");
-    voter.until("db monitor; test -e /share/db-vote@$(hostname)");
+    voter.until("db notify CRM_meta_notify_operation=promote; test -e /share/db-vote@$(hostname)");
     candidate.run("db promote");
 }
 
@@ -83,8 +98,8 @@ fn a_promotion_keeps_every_acknowledged_commit() {
     anna.run(&psql("create table first as select generate_series(1, 999)"));
     crash(anna);
     crash(bert);
-    cleo.exits(1, "db start; db promote", "must compare 2 copies, and has 1");
-    cleo.run("db monitor; test ! -e /share/master-db@cleo");
+    cleo.exits(1, "db start; db promote", "may be only on anna, bert");
+    cleo.run("db monitor || true; test ! -e /share/master-db@cleo");
     elect(cleo, bert);
     cleo.run(&psql("table first"));
 
@@ -97,12 +112,12 @@ fn a_promotion_keeps_every_acknowledged_commit() {
     write_locally(cleo);
     crash(cleo);
     elect(anna, bert);
-    until_streaming(&[bert]);
+    until_streaming(anna, &[bert]);
     anna.run(&psql("create table second ()"));
     crash(anna);
     crash(bert);
     elect(bert, cleo);
-    until_streaming(&[cleo]);
+    until_streaming(bert, &[cleo]);
     cleo.until(&psql("table second"));
     cleo.exits(1, &psql("table diverged"), "does not exist");
 
@@ -110,8 +125,9 @@ fn a_promotion_keeps_every_acknowledged_commit() {
     anna.run("db stop");
 
     crash(bert);
-    cleo.exits(1, "db promote", "must compare 2 copies");
-    site.follow("postgresql", "If only one copy is left");
+    cleo.run("rm /var/lib/understudy-postgresql/db.json");
+    cleo.exits(1, "db promote", "was restored or replaced");
+    site.follow("postgresql", "If nothing is promoted");
     cleo.exits(8, "db promote; test ! -e /share/db-force@cleo; db monitor", "");
 }
 
@@ -138,9 +154,9 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
 
     anna.run("sed -i.good s/CHANGE-ME/wrong/ ~postgres/.pgpass");
     anna.until("(db monitor || true) 2>&1 | grep 'cannot query the primary on bert'");
-    anna.exits(1, "db stop; db start", "password authentication failed");
+    anna.run("grep 'password authentication failed' /share/db-waiting@anna");
     anna.run("mv ~postgres/.pgpass.good ~postgres/.pgpass; db stop; db start");
-    until_streaming(&[anna]);
+    until_streaming(bert, &[anna]);
     anna.run(&format!("test -e {DATA}.rejoin/previous/PG_VERSION"));
 
     cleo.run("db stop");
@@ -157,7 +173,7 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
         assert_refuses(cleo, "config=/etc/other.conf", reason);
     }
 
-    // A complete copy that cannot connect starts, and then fails its monitor.
+    // A complete copy that cannot connect starts, and is then degraded.
     cleo.run("db start conninfo=user=nobody");
     cleo.until(
         "(db monitor conninfo=user=nobody || true) 2>&1 | grep 'reason:cannot query the primary'",
@@ -167,11 +183,14 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     // The primary removes WAL that cleo needs.
     bert.run(&psql("alter system set wal_keep_size = 0"));
     bert.run(&psql("select pg_reload_conf()"));
+    bert.until(&psql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name ~ 'cleo'"));
     let segments = psql("checkpoint; select min(name) from pg_ls_waldir() where size > 9999");
     bert.until(&format!("{segments} | grep ^00000004"));
-    bert.run(&psql("select pg_switch_wal(); checkpoint"));
+    for table in ["one", "two"] {
+        bert.run(&psql(&format!("select pg_switch_wal(); checkpoint; create table {table} ()")));
+    }
     cleo.run(&format!("mkdir -p {DATA}.rejoin/previous/earlier; db start"));
-    until_streaming(&[cleo]);
+    until_streaming(bert, &[cleo]);
     cleo.run("grep 'needs WAL that the primary has removed' /var/log/postgresql/db.log");
     cleo.run(&format!("cd {DATA}.rejoin; ls previous/PG_VERSION previous.~1~/earlier"));
 }
@@ -184,9 +203,10 @@ fn a_limit_can_be_raised_and_lowered() {
     let has_limit = |value| format!("{} | grep -x {value}", psql("show max_connections"));
     anna.run(&psql("alter system set max_connections = 150"));
     anna.run("db demote");
-    bert.until("db notify CRM_meta_notify_operation=promote; test -e /share/db-vote@bert");
+    run_on_all(&site.nodes[1..], "db notify CRM_meta_notify_operation=promote");
     anna.run("db promote");
-    bert.until(&format!("db monitor; {}", has_limit(150)));
+    cleo.run("db monitor");
+    bert.until(&format!("db monitor || true; {}", has_limit(150)));
 
     // No monitor has restarted cleo before the primary is lost.
     cleo.until(&format!("{} | grep t", psql("select pg_is_wal_replay_paused()")));
@@ -195,5 +215,83 @@ fn a_limit_can_be_raised_and_lowered() {
     elect(cleo, bert);
     cleo.run(&psql("table later"));
     cleo.run(&has_limit(100));
-    until_streaming(&[bert]);
+    until_streaming(cleo, &[bert]);
+}
+
+#[test]
+#[ignore = "needs root, systemd and the previous release"]
+fn it_works_beside_the_agent_of_0_3() {
+    let old = Release::previous().source().join("node-daemon/agents/postgresql");
+    let site = site_with(&std::fs::read_to_string(old).unwrap());
+    let [anna, bert, cleo] = &site.nodes;
+    // Each upgrade is in place. The candidate is behind the voter in each failover.
+    for (round, (upgraded, primary, candidate, voter)) in
+        [(bert, anna, bert, cleo), (cleo, bert, anna, cleo), (anna, anna, cleo, bert)]
+            .into_iter()
+            .enumerate()
+    {
+        upgraded.write("/root/agent", current_agent());
+        until_streaming(primary, &[candidate, voter]);
+        crash(candidate);
+        primary.run(&psql(&format!("create table t{round} ()")));
+        crash(primary);
+        elect(candidate, voter);
+        candidate.run(&psql(&format!("table t0; table t{round}")));
+        primary.run("db start");
+        until_streaming(candidate, &[primary, voter]);
+    }
+    wait_until("all replicas use slots", || {
+        until_streaming(cleo, &[anna, bert]);
+        cleo.sh(r#"grep '"mixed":false' /share/db-record"#).succeeded()
+    });
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_restored_or_manually_promoted_copy_does_not_count() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+    bert.run(&format!("db stop; cp -a {DATA} /snapshot; db start"));
+    until_streaming(anna, &[bert, cleo]);
+    cleo.run("db stop");
+    anna.run(&psql("create table kept ()"));
+    crash(anna);
+    bert.run(&format!("db stop; cp -aT /snapshot {DATA}; db start"));
+    cleo.exits(1, "db start; db promote", "may be only on anna, bert");
+    elect(cleo, anna);
+    until_streaming(cleo, &[anna, bert]);
+
+    // Its clone keeps a separate WAL directory and a tablespace apart from the old ones.
+    run_on_all(&site.nodes, "install -d -o postgres /space /wal");
+    cleo.run(&psql("create tablespace space location '/space'"));
+    cleo.run(&psql("alter table kept set tablespace space"));
+    bert.until("ls /space/*/*/*");
+    bert.run(&format!("db stop; mv -T {DATA}/pg_wal /wal; ln -s /wal {DATA}/pg_wal; systemctl start postgresql@15-main"));
+    bert.run("pg_ctlcluster 15 main promote; systemctl stop postgresql@15-main");
+    crash(cleo);
+    anna.run("db notify CRM_meta_notify_operation=promote");
+    bert.exits(
+        1,
+        &format!("touch {DATA}/standby.signal; db start; db promote"),
+        "writable outside the cluster",
+    );
+    elect(anna, cleo);
+    until_streaming(anna, &[bert, cleo]);
+    bert.run(&psql("table kept"));
+    bert.exits(
+        0,
+        &format!("readlink {DATA}/pg_wal {DATA}/pg_tblspc/*"),
+        "/wal/clone-.*\n/space/clone-",
+    );
+
+    // A replica that has left is not waited for.
+    bert.run("db stop");
+    anna.until(r#"db monitor || true; grep '"quorum":.*"of":."cleo".}' /share/db-record"#);
+    anna.run(&psql("create table last ()"));
+    crash(anna);
+    cleo.run(&format!("db promote; {}", psql("table last")));
+    cleo.until("db monitor || true; grep 'commits hang' /share/db-outage@cleo");
+    // Nor does it wait for ever for a primary whose monitor is suspended.
+    bert.run("db start");
+    bert.until("db monitor || true; test -e /share/db-open -a -e /share/db-lag@bert");
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Replaces attrd_updater and crm_attribute, with a file in /share for each value.
+# Replaces attrd_updater, crm_attribute and crm_node, with a file in /share for each value.
 shopt -s nullglob
 case "${0##*/} $*" in
 attrd_updater*" -U "*) echo "name=\"$2\" host=\"$HOSTNAME\" value=\"$4\"" >"/share/$2@$HOSTNAME" ;;
@@ -7,5 +7,6 @@ attrd_updater*" -D"*) rm -f "/share/$2@$HOSTNAME" ;;
 attrd_updater*" -Q -A") cat /dev/null "/share/$2"@* ;;
 crm_attribute*" -v "*) echo "$6" >"/share/$4" ;;
 crm_attribute*" -G -q -d "*) cat "/share/$4" 2>/dev/null || echo "$8" ;;
+"crm_node -q") echo 1 ;;
 *) exit 64 ;;
 esac

@@ -35,6 +35,7 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     site.follow("postgresql", "Set up");
     until_replicas(site.address_holder(), 2);
     bert.until("attrd_updater -n db-lag -QA | grep -c 'value=\"[0-9]' | grep -x 2");
+    anna.until("(understudy status --all || true) | grep 'bert: replica, lag 0 MiB'");
     anna.until(&format!("journalctl -u understudy | grep 'db: watching.*{DATA}/postmaster.pid'"));
     anna.run(&psql("create user app password 'sesame'; grant all on schema public to app"));
     let login = |password| {
@@ -85,11 +86,14 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     let primary = site.address_holder();
     primary.run(&psql("alter role replicator password 'other'"));
     primary.run(&psql("select pg_terminate_backend(pid) from pg_stat_replication"));
-    anna.until("(understudy status || true) | grep 'cannot query the primary'");
-    anna.until("(understudy roll --dry-run -- true || true) 2>&1 | grep 'db.* failed'");
+    anna.until("(understudy status --json || true) | grep 'cannot query the primary'");
+    anna.until("(understudy status || true) | grep 'CRITICAL: Resource db .* does not serve'");
+    anna.until(
+        "(understudy roll --dry-run -- true || true) 2>&1 | grep -E 'agent-(outage|waiting)'",
+    );
     configure("synchronous_standby_names = n1");
-    anna.until("(understudy status || true) | grep synchronous_standby_names");
-    // Until it is stopped, a former primary whose start has failed is listed with its old role, as by Pacemaker.
+    cluster_lab::run_on_all(&site.nodes, "pg_ctlcluster 15 main reload");
+    anna.until("(understudy status --json || true) | grep synchronous_standby_names");
     anna.settle();
     assert_eq!(Status::of(anna).unwrap().promoted("db"), [primary.name()]);
     anna.exits(0, "crm_attribute -n db-promotion -Gq", ":5:");

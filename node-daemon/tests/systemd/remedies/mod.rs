@@ -42,6 +42,8 @@ fn of_resources() -> Vec<Case> {
             | understudy apply - --yes --force >/dev/null 2>&1 & echo $! >/run/apply.pid; \
             until test -e /share/delayed/web.stop; kill -KILL $(</run/apply.pid); repair web.stop; settle").then("settle; healthy"),
         case("agent-degraded db", "crm_resource", "fail db.monitor 190").shows("rc=190").then("repair db.monitor; healthy"),
+        case("agent-outage db", "crm_mon", "attrd_updater -n db-outage -U stuck").shows("stuck").then("attrd_updater -n db-outage -D; healthy"),
+        case("agent-waiting db", "crm_mon", "attrd_updater -n db-waiting -U copying").shows("copying").then("attrd_updater -n db-waiting -D; healthy"),
         case("alert-failed chat", "alert test", r#"cibadmin -C -o configuration -X '<alerts><alert id="chat" path="/share/chat"/></alerts>'; ! understudy alert test"#)
             .first("ln -s /bin/true /share/chat").then("delete chat"),
         case("address-link-down ip", "ip link", "ip link add svc up type veth peer cable; ip address add 198.51.100.1/24 dev svc; \

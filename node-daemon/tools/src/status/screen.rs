@@ -167,7 +167,8 @@ fn placement(resources: &[Placement], columns: usize, mut rows: usize) -> String
     let names = resources.iter().take(rows).map(|it| it.resource.chars().count());
     let width = names.max().unwrap_or(0).min(MAX_NAME);
     let mut text = String::new();
-    for (index, Placement { resource, state, nodes, promoted, .. }) in resources.iter().enumerate()
+    for (index, Placement { resource, state, nodes, promoted, summaries, .. }) in
+        resources.iter().enumerate()
     {
         let primaries = promoted.iter().map(|node| format!("{node} (promoted)"));
         let nodes = Vec::from_iter(primaries.chain(nodes.difference(promoted).cloned())).join(", ");
@@ -179,6 +180,15 @@ fn placement(resources: &[Placement], columns: usize, mut rows: usize) -> String
             Style::new(),
         );
         let left = resources.len() - index;
+        let mut details = Lines::new(columns);
+        for (node, summary) in summaries {
+            details.paragraph(("", Style::new()), &format!("- {node}: {summary}"), Style::new());
+        }
+        // The other resources come first.
+        if lines.rows + details.rows + left - 1 <= rows {
+            lines.rows += details.rows;
+            lines.text += &details.text;
+        }
         if lines.rows + usize::from(left > 1) > rows {
             if index > 0 {
                 text += &format!("{:MARGIN$}and {left} more; use --all\n", "");

@@ -345,6 +345,12 @@ codes! {
     /// Self-healing has been turned neither on nor off, so failed resources wait for a cleanup.
     NoSelfHealing = "no-self-healing", Note, Note,
         "Turn self-healing on or off.";
+    /// A resource runs, but its agent reports that it does not serve its clients.
+    AgentOutage = "agent-outage", Error, Critical,
+        "Remove the cause that the finding names.";
+    /// An instance has started, but its agent reports that it is not ready.
+    AgentWaiting = "agent-waiting", Note, Note,
+        "Wait, or remove the cause that the finding names.";
 }
 
 impl Code {

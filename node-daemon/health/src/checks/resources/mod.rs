@@ -4,6 +4,7 @@ mod devices;
 mod history;
 mod placement;
 mod refusals;
+mod reports;
 mod state;
 mod weakness;
 
@@ -44,6 +45,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         out.extend(disabled(cluster, resource));
         out.extend(unmanaged(cluster, resource));
     }
+    out.extend(reports::findings(cluster));
     out.extend(weakness::degraded(cluster));
     out.extend(weakness::without_replica(cluster));
     out.extend(devices::unfenceable(cluster));
@@ -153,7 +155,16 @@ impl Checker<'_> {
         let asked = stopped
             .filter(|_| code == Code::ResourceDegraded || resource.replicas().len() == 1)
             .map_or(id, |one| &one.id);
-        Some(self.with_fix(finding(self.reason(asked)), resource))
+        let mut finding = self.with_fix(finding(self.reason(asked)), resource);
+        if code == Code::ResourceNotPromoted {
+            // The scheduler knows only that the scores are low.
+            let mut reports = reports::Reports::read(self.cluster.cib).of(resource, "waiting");
+            reports.dedup_by(|one, other| one.2 == other.2);
+            for (_, node, text) in reports.iter().take(3) {
+                finding.reason += &format!(" Its agent on {node} reports: {text}.");
+            }
+        }
+        Some(finding)
     }
 
     /// For a primitive that has a node, the deciding reason explains the choice of that node, not the delay.

@@ -1,0 +1,270 @@
+//! The primary's work: it keeps the record and its slots in step with the standbys, and watches the commits.
+
+use std::time::Duration;
+
+use super::{Agent, GRACE, attempt};
+use crate::error::{Context, Exit, Result, failed};
+use crate::host::cluster::{Attribute, PRIMARY_SCORE};
+use crate::rules::election::Votes;
+use crate::rules::facts::Facts;
+use crate::rules::history::is_end_of_record;
+use crate::rules::integrity::Integrity;
+use crate::rules::record::{Past, Promotion, Quorum, Record, Standbys};
+use crate::rules::slots::{self, Slot};
+use crate::rules::{MIB, Nodes, listed};
+
+/// The start time of the server that is known to be the cluster's primary.
+const CONFIRMED: &str = "primary";
+/// How long a standby keeps its slot without a connection or a heartbeat.
+const SILENCE: Duration = Duration::from_secs(15);
+/// For our slots, unless `max_slot_wal_keep_size` is set. A default for that would also affect other slots.
+const SLOT_LIMIT: u64 = 10 * 1024 * MIB;
+
+pub(super) fn intact_voters(votes: &Votes) -> impl Iterator<Item = String> {
+    let intact = votes
+        .iter()
+        .filter(|(_, vote)| vote.as_ref().is_some_and(|vote| vote.integrity == Integrity::Intact));
+    intact.map(|(node, _)| node.clone())
+}
+
+impl Agent<'_> {
+    pub(super) fn is_known_primary(&self) -> bool {
+        self.server
+            .postmaster()
+            .is_some_and(|postmaster| Some(postmaster.started) == self.runtime.get(CONFIRMED))
+    }
+
+    pub(super) fn note_primary(&self) -> Result {
+        self.runtime.set(
+            CONFIRMED,
+            &self.server.postmaster().map(|postmaster| postmaster.started).unwrap_or_default(),
+        )
+    }
+
+    /// Accepts a writable server that this agent has not promoted only if it is the last primary, restarted by hand or
+    /// promoted by 0.3.0.
+    pub(super) fn confirm_primary(&self) -> Result {
+        if !self.is_known_primary() {
+            let past = self.cluster.past()?;
+            let is_last = past.has_primary(&self.parameters.node)
+                || past == Past::Nothing
+                    && self.cluster.own(Attribute::Score).as_deref() == Some(PRIMARY_SCORE);
+            let is_intact = matches!(self.state.inspect(&past)?, Some((_, Integrity::Intact)));
+            if !(is_last && is_intact) {
+                self.cluster.retract(&[Attribute::Score]);
+                return Err(Exit::FailedPromoted
+                    .because("PostgreSQL is writable, but the cluster has not promoted it"));
+            }
+            self.cluster.retract_vote()?;
+            attempt(self.cluster.forbid_promotion_by_default());
+            attempt(self.note_primary());
+        }
+        self.cluster.report(Attribute::Score, Some(PRIMARY_SCORE));
+        Ok(())
+    }
+
+    /// Returns warnings. Nothing here fails a primary that serves.
+    pub(super) fn monitor_primary(&self, facts: &Facts) -> Vec<String> {
+        let mut warnings =
+            Vec::from_iter(self.state.advance(facts.flushed).err().map(|error| error.reason));
+        let mut summary = "primary".to_owned();
+        let record = self.manage_standbys(facts);
+        let is_lasting = self.runtime.lasting("unrecorded", record.is_err()) >= GRACE / 2;
+        match record {
+            Ok(record) => {
+                summary += &format!(", timeline {}", record.history.timeline());
+                if record.quorum.standbys == Standbys::None {
+                    warnings.push("no replica would take over after a crash".to_owned());
+                }
+                if !record.unmanaged.is_empty() {
+                    let names = listed(&record.unmanaged);
+                    warnings.push(format!("a failover would wait for {names}, a synchronous standby outside the agent's control"));
+                }
+            }
+            Err(error) => warnings
+                .extend(is_lasting.then(|| format!("failed to update the standbys: {error}"))),
+        }
+        let present = facts
+            .senders
+            .iter()
+            .filter(|sender| sender.acknowledges)
+            .map(|sender| sender.name.clone());
+        let (present, needed) = (Nodes::from_iter(present), facts.acknowledgements());
+        if needed == 0 {
+            summary += ", asynchronous";
+        } else if !present.is_empty() {
+            summary += &format!(", commits need {needed} of {}", listed(&present));
+        }
+        let is_short = self.runtime.lasting("short", present.len() < needed) >= GRACE / 2;
+        let is_stuck =
+            self.runtime.unchanged("commit", facts.waiting_commit.as_deref()) >= GRACE / 2;
+        let outage = if is_short {
+            Some(format!(
+                "commits hang: {} of {needed} synchronous standbys are streaming",
+                present.len()
+            ))
+        } else {
+            is_stuck.then(|| {
+                "commits hang: the synchronous standbys are behind or do not answer".to_owned()
+            })
+        };
+        self.cluster.report(Attribute::Summary, Some(&summary));
+        self.cluster.report(Attribute::Outage, outage.as_deref());
+        warnings
+    }
+
+    /// Who acknowledges commits under the settings in force. `admitted` is `None` if replicas may stream without slots.
+    pub(super) fn quorum(&self, facts: &Facts, past: &Past, admitted: Option<&Nodes>) -> Quorum {
+        let (names, others) = (&facts.standby_names, self.parameters.copies.saturating_sub(1));
+        // A database that has never been synchronous is meant to be so.
+        let accepts_loss = self.parameters.asynchronous
+            || past.record().is_none_or(|record| {
+                matches!(record.quorum.standbys, Standbys::Asynchronous { .. })
+            });
+        let standbys = match (facts.acknowledgements(), admitted) {
+            (0, _) if accepts_loss => Standbys::Asynchronous { of: others },
+            (0, _) => Standbys::None,
+            (count, Some(admitted)) if !names.has_wildcard() => Standbys::Named {
+                count,
+                of: admitted.iter().filter(|node| names.lists(node)).cloned().collect(),
+            },
+            (count, _) => Standbys::Any { count, of: others },
+        };
+        Quorum { primary: self.parameters.node.clone(), standbys }
+    }
+
+    /// A standby loses its slot before it leaves the record, and enters the record before it gets a slot.
+    pub(super) fn manage_standbys(&self, facts: &Facts) -> Result<Record> {
+        let (past, is_open) = self.cluster.past_in_force()?;
+        let mut record = self.own_record(facts, &past)?;
+        let connected = facts.senders.iter().filter(|sender| sender.uses_its_slot());
+        let mut admitted = Nodes::from_iter(connected.map(|sender| sender.name.clone()));
+        let is_complete = admitted.len() + 1 >= self.parameters.copies;
+        record.mixed &= !is_complete;
+        if !(record.mixed || is_open || facts.standby_names.has_wildcard()) {
+            record.unmanaged.extend(facts.senders.iter().map(|sender| sender.name.clone()));
+        }
+        record.unmanaged.retain(|name| facts.standby_names.lists(name) && !admitted.contains(name));
+
+        for sender in &facts.senders {
+            self.runtime.unchanged(&slots::name(&sender.name), None);
+        }
+        let mut rejoining = Nodes::new();
+        if !is_complete {
+            // A replica sends its first heartbeat before it retracts its vote.
+            let members = record.quorum.members();
+            admitted.extend(
+                intact_voters(&self.cluster.ballots()).filter(|node| members.contains(node)),
+            );
+            for (node, heartbeat) in self.cluster.heartbeats() {
+                let is_fresh =
+                    self.runtime.unchanged(&slots::name(&node), Some(&heartbeat.stamp)) < SILENCE;
+                admitted.extend(
+                    (is_fresh && heartbeat.timeline == record.history.timeline()).then_some(node),
+                );
+            }
+            admitted.remove(&self.parameters.node);
+            rejoining.extend(self.cluster.values(Attribute::Waiting).into_keys());
+        }
+        let facts = &self.drop_slots(facts, &admitted)?;
+        let standbys = (!record.mixed && !is_open).then(|| &admitted | &record.unmanaged);
+        let quorum = self.quorum(facts, &past, standbys.as_ref());
+        if quorum != record.quorum {
+            record.change(quorum, facts.flushed);
+            let senders = facts.senders.iter().filter(|sender| sender.uses_its_slot());
+            let positions =
+                senders.filter_map(|sender| Some((sender.name.clone(), sender.flushed?)));
+            let positions = positions.chain([(self.parameters.node.clone(), facts.flushed)]);
+            record.reached.extend(positions.filter(|(_, position)| is_end_of_record(*position)));
+        }
+        if past.record() != Some(&record) {
+            self.cluster.require_quorum()?;
+            self.cluster.store(&record, &past)?;
+        }
+        self.create_slots(facts, &admitted, &rejoining)?;
+        Ok(record)
+    }
+
+    /// The stored record, or a new one if 0.3.0 has promoted this server, or someone has restored an old CIB.
+    fn own_record(&self, facts: &Facts, past: &Past) -> Result<Record> {
+        let timeline = self.state.load().map(|state| state.history.timeline());
+        let own = past.record().filter(|record| record.quorum.primary == self.parameters.node);
+        if let Some(record) = own.filter(|record| Some(record.history.timeline()) >= timeline) {
+            return Ok(record.clone());
+        }
+        let found = self.data.find()?.ok_or_else(|| failed("the WAL is unreadable"))?;
+        let is_later =
+            |last: Promotion| last.system == found.system && last.timeline > found.wal.timeline();
+        Exit::Failed.unless(
+            !past.promotion().is_some_and(is_later),
+            "the cluster has recorded a later promotion",
+        )?;
+        let record =
+            Record::first(found.system, found.wal.history.recent(), self.quorum(facts, past, None));
+        Ok(Record { mixed: true, ..record })
+    }
+
+    /// Locks out all but the `admitted`, and enforces the size limit. Returns the facts after that.
+    pub(super) fn drop_slots(&self, facts: &Facts, admitted: &Nodes) -> Result<Facts> {
+        let limit = facts.number("max_slot_wal_keep_size").map_or(SLOT_LIMIT, |_| u64::MAX);
+        let kept_anyway = facts.number("wal_keep_size").unwrap_or(0).max(64) * MIB;
+        let limit = limit.min(self.data.free_space("pg_wal")).max(kept_anyway);
+        let wanted = Vec::from_iter(admitted.iter().map(|node| slots::name(node)));
+        let mut has_changed = false;
+        for slot in facts.slots.iter().filter(|slot| slot.is_ours()) {
+            let is_replaced =
+                |name: &String| slots::reserve(name) == slot.name && facts.slot(name).is_some();
+            if slot.retained.is_none_or(|bytes| bytes > limit) {
+                self.parameters.log(&format!(
+                    "dropping the slot {}, which has exceeded its size limit",
+                    slot.name
+                ));
+            } else if !slot.is_reserve() && !wanted.contains(&slot.name) {
+                attempt(self.create_slot(&slots::reserve(&slot.name), Some(slot)));
+            } else if !wanted.iter().any(is_replaced) {
+                continue;
+            }
+            self.drop_slot(slot)?;
+            has_changed = true;
+        }
+        if has_changed { self.server.facts() } else { Ok(facts.clone()) }
+    }
+
+    pub(super) fn drop_slot(&self, slot: &Slot) -> Result {
+        let name = &slot.name;
+        let query = format!(
+            "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = '{name}';
+             SELECT pg_drop_replication_slot('{name}')"
+        );
+        self.server
+            .sql_within(self.parameters.timeout / 6, &query)
+            .map(drop)
+            .context(format!("cannot drop the slot {name}"))
+    }
+
+    /// The nodes that are only `expected` get a reserve slot.
+    pub(super) fn create_slots(&self, facts: &Facts, admitted: &Nodes, expected: &Nodes) -> Result {
+        for name in
+            admitted.iter().map(|node| slots::name(node)).filter(|name| facts.slot(name).is_none())
+        {
+            self.create_slot(&name, facts.slot(&slots::reserve(&name)))?;
+        }
+        let away = expected.difference(admitted).filter(|node| **node != self.parameters.node);
+        away.map(|node| slots::reserve(&slots::name(node)))
+            .filter(|name| facts.slot(name).is_none())
+            .try_for_each(|name| self.create_slot(&name, None))
+    }
+
+    fn create_slot(&self, name: &str, like: Option<&Slot>) -> Result {
+        let query = match like {
+            Some(slot) => {
+                format!("SELECT pg_copy_physical_replication_slot('{}', '{name}')", slot.name)
+            }
+            None => format!("SELECT pg_create_physical_replication_slot('{name}', true)"),
+        };
+        self.server
+            .sql_within(self.parameters.timeout / 6, &query)
+            .map(drop)
+            .context(format!("cannot create the slot {name}"))
+    }
+}

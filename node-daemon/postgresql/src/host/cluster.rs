@@ -1,0 +1,262 @@
+//! Node attributes and cluster properties, through the CLI tools.
+
+use std::collections::BTreeMap;
+use std::process::{Command, Stdio};
+
+use super::command::{Run, SECOND, time_limit};
+use super::runtime::uptime;
+use crate::error::{Context, Exit, Result, failed};
+use crate::parameters::Parameters;
+use crate::rules::Node;
+use crate::rules::election::{Vote, Votes};
+use crate::rules::history::{History, Timeline, Wal};
+use crate::rules::integrity::Integrity;
+use crate::rules::record::{FORMAT, Past, Promotion, Record, Standbys};
+
+pub const PRIMARY_SCORE: &str = "1000";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Attribute {
+    Score,
+    Lag,
+    Waiting,
+    Summary,
+    Outage,
+    Force,
+    /// A [`Vote`] in JSON.
+    Ballot,
+    /// The same for 0.3.0: `TIMELINE RECEIVED SYSTEM REPLAYED`, or `empty`.
+    Vote,
+    /// A [`Heartbeat`].
+    Standby,
+}
+
+/// An intact replica follows the primary of this timeline, and asks for a slot.
+pub struct Heartbeat {
+    pub timeline: Timeline,
+    /// Its server's start time.
+    pub started: String,
+    /// Changes every few seconds, except while it streams: each change is logged.
+    pub stamp: String,
+}
+
+#[derive(Clone, Copy)]
+pub struct Cluster<'p> {
+    parameters: &'p Parameters,
+    /// A monitor must finish in time, also if the tools hang.
+    deadline: Option<std::time::Instant>,
+}
+
+impl<'p> Cluster<'p> {
+    pub fn new(parameters: &'p Parameters, deadline: Option<std::time::Instant>) -> Self {
+        Cluster { parameters, deadline }
+    }
+
+    fn tool(self, name: &str) -> Command {
+        let left = self
+            .deadline
+            .map_or(30 * SECOND, |end| end.saturating_duration_since(std::time::Instant::now()));
+        let path = std::env::var("PATH").unwrap_or("/usr/sbin:/usr/bin:/sbin:/bin".into());
+        let mut command = Command::new("timeout");
+        command.env("PATH", format!("/usr/libexec/understudy/bin:{path}"));
+        command.args(time_limit(left)).arg(name).stdin(Stdio::null());
+        command
+    }
+
+    fn name(self, attribute: Attribute) -> String {
+        match attribute {
+            Attribute::Score => format!("master-{}", self.parameters.name),
+            _ => format!("{}-{}", self.parameters.name, format!("{attribute:?}").to_lowercase()),
+        }
+    }
+
+    /// `None` deletes it.
+    pub fn set(self, attribute: Attribute, value: Option<&str>) -> Result {
+        let (name, mut command) = (self.name(attribute), self.tool("attrd_updater"));
+        command.args(["-n", &name, if value.is_some() { "-U" } else { "-D" }]).args(value);
+        if matches!(attribute, Attribute::Ballot | Attribute::Vote | Attribute::Standby) {
+            command.arg("-p");
+        }
+        command.run().context(format!("cannot update node attribute {name}"))
+    }
+
+    /// For a value that the next monitor sets again.
+    pub fn report(self, attribute: Attribute, value: Option<&str>) {
+        if let Err(error) = self.set(attribute, value) {
+            eprintln!("{error}");
+        }
+    }
+
+    pub fn retract(self, attributes: &[Attribute]) {
+        attributes.iter().for_each(|attribute| self.report(*attribute, None));
+    }
+
+    pub fn values(self, attribute: Attribute) -> BTreeMap<Node, String> {
+        let text =
+            self.tool("attrd_updater").args(["-n", &self.name(attribute), "-Q", "-A"]).text();
+        let pair = |line: &str| {
+            let (node, value) =
+                line.split_once(" host=\"")?.1.strip_suffix('"')?.split_once("\" value=\"")?;
+            (!value.is_empty()).then(|| (node.to_owned(), value.to_owned()))
+        };
+        text.unwrap_or_default().lines().filter_map(pair).collect()
+    }
+
+    pub fn own(self, attribute: Attribute) -> Option<String> {
+        self.values(attribute).remove(&self.parameters.node)
+    }
+
+    /// A constraint outweighs a missing score, also before the instance has started. Nothing outweighs this permanent
+    /// one, which applies whenever the transient score is absent.
+    pub fn forbid_promotion_by_default(self) -> Result {
+        let name = self.name(Attribute::Score);
+        let attribute = ["-t", "nodes", "-n", &name];
+        let run = |action: &[&str]| {
+            self.tool("crm_attribute")
+                .args(attribute)
+                .args(action)
+                .args(["-N", &self.parameters.node])
+                .text()
+        };
+        if run(&["-G", "-q", "-d", "0"]).is_ok_and(|score| score == "-INFINITY") {
+            return Ok(());
+        }
+        run(&["-v", "-INFINITY"]).map(drop).context(format!("cannot set node attribute {name}"))
+    }
+
+    pub fn other_primary(self) -> Option<Node> {
+        let mut scores = self.values(Attribute::Score).into_iter();
+        scores
+            .find(|(node, score)| score == PRIMARY_SCORE && *node != self.parameters.node)
+            .map(|(node, _)| node)
+    }
+
+    pub fn send_heartbeat(self, timeline: Timeline, started: &str, streams: bool) {
+        let tick = if streams { 0 } else { uptime().as_secs() / 4 };
+        self.report(Attribute::Standby, Some(&format!("{timeline} {started} {tick}")));
+    }
+
+    pub fn heartbeats(self) -> BTreeMap<Node, Heartbeat> {
+        let parse = |(node, stamp): (Node, String)| {
+            let mut words = stamp.split(' ');
+            let (timeline, started) = (words.next()?.parse().ok()?, words.next()?.to_owned());
+            Some((node, Heartbeat { timeline, started, stamp }))
+        };
+        self.values(Attribute::Standby).into_iter().filter_map(parse).collect()
+    }
+
+    pub fn cast(self, vote: Option<&Vote>) -> Result {
+        let legacy = match vote {
+            Some(Vote { system, wal, integrity: Integrity::Intact, .. }) => {
+                format!("{} {end} {system} {end}", wal.timeline(), end = wal.end)
+            }
+            _ => "empty".to_owned(),
+        };
+        self.set(Attribute::Ballot, Some(&serde_json::to_string(&vote).context("invalid vote")?))?;
+        self.set(Attribute::Vote, Some(&legacy))
+    }
+
+    pub fn retract_vote(self) -> Result {
+        self.set(Attribute::Vote, None)?;
+        self.set(Attribute::Ballot, None)
+    }
+
+    /// The votes of this agent.
+    pub fn ballots(self) -> Votes {
+        let all = self.values(Attribute::Ballot).into_iter();
+        all.filter_map(|(node, text)| Some((node, serde_json::from_str(&text).ok()?))).collect()
+    }
+
+    /// The votes as 0.3.0 casts them.
+    pub fn legacy_votes(self, past: &Past) -> Votes {
+        let parse = |text: &str| {
+            let [timeline, _, system, end] = Vec::from_iter(text.split(' '))[..] else {
+                return None;
+            };
+            let timeline = timeline.parse().ok()?;
+            let history = past.record().and_then(|record| record.history.up_to(timeline));
+            let is_foreign = past.promotion().is_some_and(|last| timeline > last.timeline);
+            Some(Vote {
+                system: system.parse().ok()?,
+                wal: Wal {
+                    history: history.unwrap_or(History::parse(timeline, "")),
+                    end: end.parse().ok()?,
+                },
+                integrity: if is_foreign { Integrity::Foreign } else { Integrity::Intact },
+                serves: true,
+            })
+        };
+        self.values(Attribute::Vote).into_iter().map(|(node, text)| (node, parse(&text))).collect()
+    }
+
+    fn property(self, suffix: &str) -> Result<Option<String>> {
+        let name = format!("{}-{suffix}", self.parameters.name);
+        let arguments = ["-t", "crm_config", "-n", &name, "-G", "-q", "-d", "::"];
+        let value = self
+            .tool("crm_attribute")
+            .args(arguments)
+            .text()
+            .context(format!("cannot read {name}"))?;
+        Ok((value != "::").then_some(value))
+    }
+
+    fn set_property(self, suffix: &str, value: &str) -> Result {
+        let [name, set] =
+            [suffix, "state"].map(|suffix| format!("{}-{suffix}", self.parameters.name));
+        let arguments = ["-t", "crm_config", "-n", &name, "-v", value, "-s", &set];
+        self.tool("crm_attribute").args(arguments).run().context(format!("cannot set {name}"))
+    }
+
+    /// A change without quorum is discarded when the partitions merge.
+    pub fn require_quorum(self) -> Result {
+        let has_quorum =
+            self.tool("crm_node").arg("-q").text().context("cannot read the quorum state")? == "1";
+        Exit::Failed.unless(has_quorum, "the partition has no quorum")
+    }
+
+    /// Also one that no longer applies.
+    pub fn stored_record(self) -> Result<Option<Record>> {
+        let Some(text) = self.property("record")? else { return Ok(None) };
+        let invalid = format!("{}-record is not a record of format {FORMAT}", self.parameters.name);
+        let record: Record = serde_json::from_str(&text).context(&invalid)?;
+        Exit::Failed.unless(record.format == FORMAT, invalid).map(|()| Some(record))
+    }
+
+    pub fn past(self) -> Result<Past> {
+        let Some(text) = self.property("promotion")? else { return Ok(Past::Nothing) };
+        let promotion = Promotion::parse(&text).ok_or_else(|| {
+            failed(format!("{}-promotion is not SYSTEM:TIMELINE:NODE", self.parameters.name))
+        })?;
+        Ok(Past::new(promotion, self.stored_record()?))
+    }
+
+    /// [`past`](Self::past), with the quorum widened if the timeline [is open](Self::open), and whether it is.
+    pub fn past_in_force(self) -> Result<(Past, bool)> {
+        let mut past = self.past()?;
+        let Past::Recorded(record) = &mut past else { return Ok((past, false)) };
+        let is_open = self.is_open(&Promotion::of(record))?;
+        if let (true, Standbys::Named { count, of }) = (is_open, &record.quorum.standbys) {
+            let of = of.len().max(self.parameters.copies.saturating_sub(1));
+            record.quorum.standbys = Standbys::Any { count: *count, of };
+        }
+        Ok((past, is_open))
+    }
+
+    pub fn store(self, record: &Record, past: &Past) -> Result {
+        self.set_property("record", &serde_json::to_string(record).context("invalid record")?)?;
+        match Promotion::of(record) {
+            promotion if past.promotion().as_ref() == Some(&promotion) => Ok(()),
+            promotion => self.set_property("promotion", &promotion.to_string()),
+        }
+    }
+
+    /// Lets any copy acknowledge commits until the next promotion. It is a property of its own, because only the
+    /// primary may write the record.
+    pub fn open(self, promotion: &Promotion) -> Result {
+        self.set_property("open", &promotion.to_string())
+    }
+
+    pub fn is_open(self, promotion: &Promotion) -> Result<bool> {
+        Ok(self.property("open")? == Some(promotion.to_string()))
+    }
+}

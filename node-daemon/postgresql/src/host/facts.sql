@@ -1,0 +1,41 @@
+WITH wal AS (
+    SELECT CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+        ELSE pg_current_wal_flush_lsn() END AS flushed
+), files AS (
+    SELECT DISTINCT ON (name) * FROM pg_file_settings ORDER BY name, seqno DESC
+), settings AS (
+    SELECT name, setting, context FROM pg_settings
+)
+SELECT jsonb_build_object(
+    'is_replica', pg_is_in_recovery(),
+    'flushed', flushed - '0/0',
+    'replayed', coalesce(pg_last_wal_replay_lsn() - '0/0', 0),
+    'lag', (SELECT greatest(latest_end_lsn - pg_last_wal_replay_lsn(), 0) FROM pg_stat_wal_receiver
+        WHERE status = 'streaming' AND latest_end_lsn IS NOT NULL AND sender_host IS NOT NULL),
+    'is_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
+    'has_conflict', EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+        AND (wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))),
+    'standby_names', current_setting('synchronous_standby_names'),
+    'settings', (SELECT jsonb_object_agg(name, setting) FROM settings WHERE name LIKE 'max%' OR name IN (
+        'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',
+        'recovery_min_apply_delay', 'server_version_num', 'synchronous_commit', 'wal_keep_size', 'wal_log_hints',
+        'wal_segment_size')),
+    'senders', ARRAY(SELECT jsonb_build_object('name', application_name, 'slot', slot_name, 'flushed', flush_lsn - '0/0',
+            'acknowledges', state = 'streaming' AND sync_priority > 0)
+        FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
+        WHERE state IN ('catchup', 'streaming')),
+    'slots', ARRAY(SELECT jsonb_build_object('name', slot_name, 'is_logical', slot_type = 'logical', 'is_active', active,
+            'retained', CASE WHEN wal_status <> 'lost' THEN greatest(flushed - restart_lsn, 0) END)
+        FROM pg_replication_slots WHERE NOT temporary),
+    'waiting_commit', (SELECT min(query_start)::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'),
+    'asynchronous', ARRAY(SELECT coalesce(datname, nullif(setrole, 0)::regrole::name, 'all roles')
+        FROM pg_db_role_setting LEFT JOIN pg_database ON oid = setdatabase, unnest(setconfig) entry
+        WHERE entry ~* '^synchronous_commit=(?!on|true|yes|1|remote_apply)'),
+    'overridden', ARRAY(SELECT name FROM files
+        WHERE name ~ '^recovery_target(_(lsn|name|time|timeline|xid))?$' AND setting NOT IN ('', 'latest')
+            OR name = 'hot_standby' AND setting ~* '^(of|f|n|0)'
+            OR name IN ('primary_conninfo', 'primary_slot_name') AND sourcefile LIKE '%/postgresql.auto.conf'),
+    -- A change that waits for a restart is also listed as an error.
+    'errors', ARRAY(SELECT concat(sourcefile, ':', sourceline) FROM files LEFT JOIN settings USING (name)
+        WHERE error IS NOT NULL AND context IS DISTINCT FROM 'postmaster')
+) FROM wal

@@ -1,0 +1,10 @@
+//! The agent's I/O.
+
+pub mod cluster;
+pub mod command;
+pub mod data;
+pub mod queries;
+pub mod runtime;
+pub mod server;
+pub mod state;
+pub mod wal;

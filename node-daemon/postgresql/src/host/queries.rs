@@ -1,0 +1,150 @@
+//! Queries through `psql`, so that authentication and `conninfo` work as they do for replication.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::command::{Run, SECOND, time_limit};
+use super::server::Server;
+use crate::error::{Context, Result, failed};
+use crate::rules::facts::Facts;
+use crate::rules::history::{History, Lsn, Timeline, Wal, parse_lsn};
+use crate::rules::{Node, System};
+
+/// The search path keeps the objects of other users out of a superuser's queries.
+const OPTIONS: &str = "PGOPTIONS=--statement_timeout=0 --search_path=pg_catalog --jit=off";
+
+/// Another node's server.
+pub struct Peer {
+    pub node: Node,
+    pub system: System,
+    /// What it can send.
+    pub wal: Wal,
+    pub facts: PeerFacts,
+}
+
+/// The result of `peer.sql`.
+#[derive(Deserialize)]
+pub struct PeerFacts {
+    pub is_replica: bool,
+    latest_timeline: Timeline,
+    history: String,
+    pub checkpoint_timeline: Timeline,
+    pub oldest_segment: String,
+    /// `None` until a replica has replayed the WAL that it had at its start, and has asked for more.
+    pub received: Option<Lsn>,
+    pub started: String,
+    pub slots: Vec<String>,
+    pub tablespaces: Vec<PathBuf>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ping {
+    /// It accepts connections, although it may refuse ours.
+    Alive,
+    /// It starts, stops or recovers from a crash.
+    Busy,
+    Silent,
+}
+
+impl Server<'_> {
+    fn psql(self, timeout: Duration) -> Command {
+        let mut command = self.0.as_user("env");
+        command
+            .args([OPTIONS, "timeout"])
+            .args(time_limit(timeout))
+            .arg(self.0.bindir.join("psql"));
+        command.args(["-XAtqw", "-v", "ON_ERROR_STOP=1"]);
+        command
+    }
+
+    fn socket(self) -> Result<[String; 4]> {
+        let postmaster = self.postmaster().ok_or_else(|| failed("PostgreSQL is not running"))?;
+        Ok(["-h".into(), postmaster.socket, "-p".into(), postmaster.port])
+    }
+
+    pub fn sql(self, query: &str) -> Result<String> {
+        self.sql_within(self.0.timeout, query)
+    }
+
+    /// Falls back to a replication connection, which does not count towards `max_connections`.
+    pub fn sql_within(self, timeout: Duration, query: &str) -> Result<String> {
+        let run = |database| {
+            self.psql(timeout).args(self.socket()?).args(["-d", database, "-c", query]).text()
+        };
+        run("postgres").or_else(|error| match error.reason.starts_with("connection to server") {
+            true => run("dbname=postgres replication=database").map_err(|_| error),
+            false => Err(error),
+        })
+    }
+
+    pub fn facts(self) -> Result<Facts> {
+        serde_json::from_str(&self.sql(include_str!("facts.sql"))?)
+            .context("unexpected answer from PostgreSQL")
+    }
+
+    pub fn ping(self) -> Ping {
+        let Ok(socket) = self.socket() else { return Ping::Silent };
+        let timeout = format!("--timeout={}", self.0.timeout.as_secs());
+        let status = self
+            .0
+            .tool("pg_isready")
+            .args(socket)
+            .args(["-q", "-d", "postgres", &timeout])
+            .status();
+        match status.ok().and_then(|status| status.code()) {
+            Some(0) => Ping::Alive,
+            Some(1) => Ping::Busy,
+            _ => Ping::Silent,
+        }
+    }
+
+    fn remote(self, node: &str, replication: &str) -> Command {
+        let mut command = self.psql((self.0.timeout / 4).max(3 * SECOND));
+        command.args(["-d", &format!("{} replication={replication}", self.0.conninfo(node))]);
+        command.args(["-c", "IDENTIFY_SYSTEM"]);
+        command
+    }
+
+    /// Uses a replication connection, because commits that wait for a replica can occupy all others.
+    pub fn peer(self, node: &str) -> Result<Peer> {
+        let text = self
+            .remote(node, "database")
+            .args(["-c", include_str!("peer.sql")])
+            .text()
+            .map_err(brief)?;
+        let parse = || {
+            let (identity, facts) = text.split_once('\n')?;
+            let facts: PeerFacts = serde_json::from_str(facts).ok()?;
+            let [system, timeline, end, _] = Vec::from_iter(identity.split('|'))[..] else {
+                return None;
+            };
+            let history = History::parse(facts.latest_timeline, &facts.history)
+                .up_to(timeline.parse().ok()?)?;
+            let wal = Wal { history, end: parse_lsn(end)? };
+            Some(Peer { node: node.to_owned(), system: system.parse().ok()?, wal, facts })
+        };
+        parse().ok_or_else(|| failed("unexpected answer"))
+    }
+
+    pub fn primary(self, node: &str) -> Result<Peer> {
+        self.peer(node)
+            .and_then(|peer| {
+                if peer.facts.is_replica { Err(failed("it is in recovery")) } else { Ok(peer) }
+            })
+            .context(format!("cannot query the primary on {node}"))
+    }
+
+    /// Tries both kinds of connection, because `pg_hba.conf` has separate rules for them.
+    pub fn check_access(self, node: &str) -> Result {
+        self.peer(node)?;
+        self.remote(node, "true").run().map_err(brief)
+    }
+}
+
+/// Drops libpq's description of the address, because `status` shows only the start of a long reason.
+pub fn brief(error: crate::error::Error) -> crate::error::Error {
+    failed(error.reason.split_once(" failed: ").map_or(&*error.reason, |(_, cause)| cause))
+}

@@ -1,0 +1,287 @@
+//! Starts, stops and configures the local server.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Instant;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde::{Deserialize, Serialize};
+
+use super::command::{Run, SECOND, within};
+use super::data::Data;
+use super::runtime::{Runtime, parse_pid};
+use crate::error::{Context, Exit, Result};
+use crate::parameters::Parameters;
+use crate::rules::facts::Facts;
+use crate::rules::history::{History, Timeline};
+use crate::rules::{Node, slots};
+
+const CONFIGURATION: &str = "postgresql.conf";
+/// Reaching any of them would make a replica writable.
+pub const RECOVERY_TARGETS: [&str; 5] = [
+    "recovery_target",
+    "recovery_target_lsn",
+    "recovery_target_name",
+    "recovery_target_time",
+    "recovery_target_xid",
+];
+/// An archive can be slow, and can hold timelines that are not the cluster's.
+const NO_ARCHIVE: &str = "--restore_command=";
+
+/// The contents of `postmaster.pid`.
+pub struct Postmaster {
+    pid: Pid,
+    pub started: String,
+    pub port: String,
+    pub socket: String,
+    pub is_starting: bool,
+}
+
+/// The server from which a replica streams.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Upstream {
+    pub node: Node,
+    pub timeline: Timeline,
+    pub mode: Mode,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mode {
+    /// Not under its node's name, so it acknowledges no commit.
+    Unverified,
+    Slot,
+    NoSlot,
+}
+
+#[derive(Clone, Copy)]
+pub struct Server<'p>(pub &'p Parameters);
+
+impl<'p> Server<'p> {
+    fn runtime(self) -> Runtime<'p> {
+        Runtime(&self.0.run)
+    }
+
+    /// After a boot, the number in a pid file may belong to any process.
+    fn owns(self, pid: Pid) -> bool {
+        let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+        fs::read(proc_file(pid, "comm")).is_ok_and(|name| name == b"postgres\n")
+            && identity(&proc_file(pid, "cwd"))
+                .is_some_and(|cwd| Some(cwd) == identity(&self.0.pgdata))
+    }
+
+    pub fn postmaster(self) -> Option<Postmaster> {
+        let text = fs::read_to_string(self.0.pgdata.join("postmaster.pid")).ok()?;
+        let line = |index| text.lines().nth(index).unwrap_or_default().trim().to_owned();
+        Some(Postmaster {
+            pid: parse_pid(&line(0)).filter(|pid| self.owns(*pid))?,
+            started: line(2),
+            port: line(3),
+            socket: line(4),
+            is_starting: matches!(line(7).as_str(), "" | "starting"),
+        })
+    }
+
+    pub fn runs(self) -> bool {
+        self.postmaster().is_some()
+    }
+
+    pub fn is_starting(self) -> bool {
+        self.postmaster().is_some_and(|postmaster| postmaster.is_starting)
+    }
+
+    /// Backends can outlive a killed postmaster.
+    pub fn processes(self) -> Vec<Pid> {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        entries
+            .filter_map(|entry| parse_pid(entry.file_name().to_str()?))
+            .filter(|pid| self.owns(*pid))
+            .collect()
+    }
+
+    /// Signals the processes whose title has this text. Returns true if there is none.
+    fn is_rid_of(self, title: &str, signal: Signal) -> bool {
+        let mut processes = self.processes();
+        processes.retain(|pid| title_of(*pid).contains(title));
+        processes.iter().for_each(|pid| _ = kill_process(*pid, signal));
+        processes.is_empty()
+    }
+
+    /// Whether the server runs with this agent's overrides.
+    pub fn is_guarded(self) -> bool {
+        self.has_option(NO_ARCHIVE)
+    }
+
+    pub fn has_option(self, option: &str) -> bool {
+        self.postmaster().is_some_and(|postmaster| title_of(postmaster.pid).contains(option))
+    }
+
+    pub fn uses_our_configuration(self, facts: &Facts) -> bool {
+        Path::new(facts.setting("config_file")) == self.0.run.join(CONFIGURATION)
+    }
+
+    fn configuration(self, upstream: Option<&Upstream>) -> String {
+        let quoted = |text: &str| text.replace('\\', "\\\\").replace('\'', "''").replace('\n', " ");
+        let conninfo = upstream.map(|upstream| {
+            let name = if upstream.mode == Mode::Unverified { "unverified" } else { &self.0.node };
+            format!("{} application_name={name}", self.0.conninfo(&upstream.node))
+        });
+        let slot = upstream
+            .filter(|upstream| upstream.mode == Mode::Slot)
+            .map(|_| slots::name(&self.0.node));
+        format!(
+            "#{}\ninclude '{}'\nprimary_slot_name = '{}'\nprimary_conninfo = '{}'\n",
+            serde_json::json!(upstream),
+            quoted(&self.0.config.to_string_lossy()),
+            slot.unwrap_or_default(),
+            quoted(&conninfo.unwrap_or_default())
+        )
+    }
+
+    /// `None` also if the parameters have changed since.
+    pub fn upstream(self) -> Option<Upstream> {
+        let text = self.runtime().get(CONFIGURATION)?;
+        let upstream = serde_json::from_str(text.lines().next()?.strip_prefix('#')?).ok()?;
+        (text == self.configuration(Some(&upstream))).then_some(upstream)
+    }
+
+    pub fn follow(self, upstream: Option<&Upstream>) -> Result {
+        Data(self.0)
+            .reset_overrides(|name, _| matches!(name, "primary_conninfo" | "primary_slot_name"))?;
+        self.runtime().set(CONFIGURATION, &self.configuration(upstream))?;
+        if let Some(postmaster) = self.postmaster() {
+            let _ = kill_process(postmaster.pid, Signal::HUP);
+        }
+        Ok(())
+    }
+
+    /// Stops streaming. A reload alone waits for the replay.
+    pub fn disconnect(self) -> Result {
+        self.follow(None)?;
+        match within(2 * SECOND, || self.is_rid_of(": walreceiver", Signal::TERM)) {
+            true => Ok(()),
+            false => self.halt(),
+        }
+    }
+
+    /// Starts a replica, and does not wait for its recovery. With `archive`, it restores the WAL of that history.
+    pub fn launch(self, upstream: Option<&Upstream>, archive: Option<&History>) -> Result {
+        self.halt()?;
+        let data = Data(self.0);
+        if !data.is_standby() {
+            self.0.write_as_user(&data.path("standby.signal"), b"")?;
+        }
+        self.follow(upstream)?;
+        let control = data.control()?;
+        self.0
+            .as_user("rm")
+            .arg("-f")
+            .arg(data.path("postmaster.pid"))
+            .args(control.unused_timelines()?)
+            .run()?;
+        let mut options = Vec::from(RECOVERY_TARGETS.map(|name| format!("--{name}=")));
+        options.push("--hot_standby=on".to_owned());
+        if let Some(history) = archive {
+            data.write_histories(control.timeline.max(2)..history.timeline() + 1, history)?;
+            options.push(format!("--recovery_target_timeline={}", history.timeline()));
+        } else {
+            options.extend([NO_ARCHIVE, "--recovery_target_timeline=latest"].map(String::from));
+        }
+        for (name, needed) in &control.limits {
+            if data.configured(name)?.parse().is_ok_and(|value: u64| value < *needed) {
+                options.push(format!("--{name}={needed}"));
+            }
+        }
+        self.spawn(&options)
+    }
+
+    pub fn spawn(self, options: &[String]) -> Result {
+        let mut command = self.0.logged("setsid", "postgres");
+        command
+            .arg("-D")
+            .arg(&self.0.pgdata)
+            .arg(format!("--data_directory={}", self.0.pgdata.display()));
+        command.arg(format!("--config_file={}", self.0.run.join(CONFIGURATION).display()));
+        command.args(options).stdout(Stdio::null()).stderr(Stdio::null());
+        let mut child = command.spawn().context("cannot run setpriv")?;
+        // Until it has a socket, it may have no handler for SIGHUP.
+        let listens = || self.postmaster().is_some_and(|postmaster| !postmaster.socket.is_empty());
+        within(self.0.timeout / 2, || listens() || !matches!(child.try_wait(), Ok(None)));
+        self.require_running()
+    }
+
+    pub fn require_running(self) -> Result {
+        Exit::Failed.unless(self.runs(), self.0.see_log("PostgreSQL does not start"))
+    }
+
+    /// After the shutdown checkpoint, only the archiver and slow replicas are left. They get 2 s: the election and the
+    /// job `archive` finish their work.
+    pub fn halt(self) -> Result {
+        if let Some(postmaster) = self.postmaster() {
+            let _ = kill_process(postmaster.pid, Signal::INT);
+            let started = Instant::now();
+            let is_clean = || {
+                started.elapsed() > SECOND
+                    && Data(self.0).control().is_ok_and(|control| control.is_shut_down)
+            };
+            within(self.0.timeout / 2, || !self.owns(postmaster.pid) || is_clean());
+            if !within(2 * SECOND, || !self.owns(postmaster.pid)) {
+                // The postmaster also signals the commands that its children run.
+                let _ = kill_process(postmaster.pid, Signal::QUIT);
+                within(SECOND, || !self.owns(postmaster.pid));
+            }
+        }
+        let is_gone = within(SECOND, || self.is_rid_of("", Signal::QUIT))
+            || within(self.0.timeout / 2, || self.is_rid_of("", Signal::KILL));
+        Exit::Failed.unless(is_gone, "PostgreSQL survives SIGKILL")
+    }
+
+    /// A number that changes while the recovery advances, also before the server accepts queries. The title of the
+    /// startup process names its segment. If it has none yet, it is syncing the data directory, which can take long.
+    pub fn recovery_progress(self) -> u64 {
+        let title =
+            self.processes().into_iter().map(title_of).find(|title| title.contains(": startup"));
+        let Some(title) = title else { return 0 };
+        let segment = title.split([' ', '\0']).find(|word| word.len() == 24);
+        match (self.facts(), segment) {
+            (Ok(facts), _) => facts.replayed,
+            (_, Some(name)) => {
+                name.get(8..).and_then(|number| u64::from_str_radix(number, 16).ok()).unwrap_or(0)
+            }
+            (_, None) => super::runtime::uptime().as_secs(),
+        }
+    }
+
+    /// Whether the replay has paused because the primary has raised a limit.
+    pub fn needs_higher_limits(self, facts: &Facts) -> bool {
+        let is_low = |(name, needed): &(String, u64)| facts.number(name) < Some(*needed);
+        facts.is_paused
+            && Data(self.0).control().is_ok_and(|control| control.limits.iter().any(is_low))
+    }
+
+    /// Removes what holds up the replay. A replica neither connects nor is promoted before it has replayed its WAL.
+    pub fn unblock_replay(self, facts: &Facts) -> Result {
+        if self.needs_higher_limits(facts) || facts.is_paused && !self.is_guarded() {
+            self.launch(self.upstream().as_ref(), None)?;
+        } else if facts.is_paused {
+            self.0.log("resuming the paused replay");
+            self.sql("SELECT pg_wal_replay_resume()")?;
+        } else if facts.has_conflict {
+            self.0.log("terminating open transactions, because they hold up the replay");
+            self.sql(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+                 WHERE backend_type = 'client backend' AND state <> 'idle' AND pid <> pg_backend_pid()",
+            )?;
+        }
+        Ok(())
+    }
+}
+
+fn proc_file(pid: Pid, name: &str) -> PathBuf {
+    format!("/proc/{}/{name}", pid.as_raw_nonzero()).into()
+}
+
+fn title_of(pid: Pid) -> String {
+    String::from_utf8_lossy(&fs::read(proc_file(pid, "cmdline")).unwrap_or_default()).into_owned()
+}

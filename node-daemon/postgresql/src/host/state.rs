@@ -1,0 +1,140 @@
+//! Stores the [`CopyState`], and the position that the copy has reached.
+
+use std::fs;
+use std::path::PathBuf;
+
+use cluster_files::{AtomicFile, sync_parent};
+
+use super::data::Data;
+use crate::error::{Context, Result};
+use crate::parameters::Parameters;
+use crate::rules::history::{History, Lsn, is_end_of_record};
+use crate::rules::integrity::{CopyState, Found, Integrity, assess};
+use crate::rules::record::Past;
+
+/// Not the node's directory, which is reset when a node leaves or joins a cluster.
+const DIRECTORY: &str = "/var/lib/understudy-postgresql";
+const FORMAT: u32 = 1;
+
+#[derive(Clone, Copy)]
+pub struct State<'p>(pub &'p Parameters);
+
+impl State<'_> {
+    pub fn path(self, extension: &str) -> PathBuf {
+        format!("{DIRECTORY}/{}.{extension}", self.0.name).into()
+    }
+
+    pub fn load(self) -> Option<CopyState> {
+        let state: CopyState = serde_json::from_slice(&fs::read(self.path("json")).ok()?).ok()?;
+        (state.format == FORMAT).then_some(state)
+    }
+
+    fn write(self, extension: &str, content: &[u8]) -> Result {
+        let path = self.path(extension);
+        if fs::read(&path).is_ok_and(|stored| stored == content) {
+            return Ok(());
+        }
+        if fs::create_dir(DIRECTORY).is_ok() {
+            sync_parent(DIRECTORY.as_ref()).context(format!("cannot create {DIRECTORY}"))?;
+        }
+        AtomicFile::new(&path).write(content).context(format!("cannot write {}", path.display()))
+    }
+
+    /// An intact copy stays usable if the system disk is full: its old state can only make it count for less, or be
+    /// judged by an older position.
+    fn save(self, state: &CopyState) -> Result {
+        let result = self.write("json", &serde_json::to_vec(state).context("invalid state")?);
+        match result {
+            Err(error) if state.integrity == Integrity::Intact => eprintln!("{error}"),
+            other => other?,
+        }
+        Ok(())
+    }
+
+    pub fn update(self, change: impl FnOnce(&mut CopyState)) -> Result {
+        let Some(mut state) = self.load() else { return Ok(()) };
+        change(&mut state);
+        self.save(&state)
+    }
+
+    fn reached(self) -> Lsn {
+        fs::read_to_string(self.path("position"))
+            .ok()
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(0)
+    }
+
+    /// Not synced, so that a slow disk cannot fail a monitor.
+    pub fn advance(self, flushed: Lsn) -> Result {
+        if !is_end_of_record(flushed) || flushed <= self.reached() {
+            return Ok(());
+        }
+        let path = self.path("position");
+        let written = AtomicFile::new(&path).no_sync().write(flushed.to_string().as_bytes());
+        written.context(format!("cannot write {}", path.display()))
+    }
+
+    fn describe(self, found: &Found, integrity: Integrity, history: History) -> CopyState {
+        CopyState {
+            format: FORMAT,
+            integrity,
+            history,
+            created: found.created,
+            is_promoted: !found.has_standby_signal,
+            is_stopped: false,
+            mount_point: Data(self.0).mount_point(),
+            wal_directory: fs::read_link(Data(self.0).path("pg_wal")).ok(),
+        }
+    }
+
+    /// Assesses the copy, and stores the result, because a start removes the evidence.
+    pub fn inspect(self, past: &Past) -> Result<Option<(Found, Integrity)>> {
+        let (old, reached) = (self.load(), self.reached());
+        let Some(found) = Data(self.0).find()? else {
+            return self.update(|state| state.integrity = Integrity::Restored).map(|()| None);
+        };
+        if past.promotion().is_some_and(|last| last.system != found.system) {
+            // The right disk may yet be mounted, so its state stays.
+            return Ok(Some((found, Integrity::Foreign)));
+        }
+        let integrity = assess(&self.0.node, &found, old.as_ref(), reached, past);
+        if integrity != old.as_ref().map_or(Integrity::Intact, |old| old.integrity) {
+            self.0.log(&format!("this copy {integrity}"));
+        }
+        let mut history = old.map(|old| old.history).unwrap_or_default();
+        if integrity != Integrity::Foreign && !history.includes(&found.wal.history) {
+            history = found.wal.history.recent();
+        }
+        if *past == Past::Nothing {
+            self.forget_position();
+        }
+        self.save(&self.describe(&found, integrity, history))?;
+        Ok(Some((found, integrity)))
+    }
+
+    fn forget_position(self) {
+        let _ = fs::remove_file(self.path("position"));
+    }
+
+    /// For a copy that has all acknowledged commits, and continues on `history`.
+    pub fn trust(self, found: &Found, history: &History, is_promoted: bool) -> Result {
+        if self.reached() > found.wal.end {
+            self.forget_position();
+        }
+        self.save(&CopyState {
+            is_promoted,
+            ..self.describe(found, Integrity::Intact, history.recent())
+        })
+    }
+
+    /// After a clean shutdown, all WAL is on disk.
+    pub fn note_stop(self, past: &Past) -> Result {
+        if let Some((found, Integrity::Intact)) = self.inspect(past)?
+            && Data(self.0).control()?.is_shut_down
+        {
+            self.write("position", found.wal.end.to_string().as_bytes())?;
+            self.update(|state| state.is_stopped = true)?;
+        }
+        Ok(())
+    }
+}

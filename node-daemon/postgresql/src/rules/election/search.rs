@@ -1,0 +1,287 @@
+//! Explores every history of a small cluster up to a budget of faults, with the real record and election.
+//!
+//! The oracle compares rows, and knows nothing of positions or quorums.
+
+use std::collections::{HashSet, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+use super::*;
+use crate::rules::history::{History, Timeline};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mutation {
+    UnnoticedRestore,
+    UnnoticedPromotion,
+    UnrecordedStandby,
+    ForgottenQuorums,
+}
+
+/// A row is identified by its index and the timeline that wrote it, or 0 if that was not the cluster's.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Disk {
+    rows: Vec<Timeline>,
+    history: History,
+    integrity: Integrity,
+}
+
+impl Disk {
+    fn wal(&self) -> Wal {
+        Wal { history: self.history.clone(), end: self.rows.len() as Lsn }
+    }
+
+    fn prefix(&self, length: usize, integrity: Integrity) -> Disk {
+        let history = self.history.up_to(self.rows[length - 1]).unwrap_or(self.history.clone());
+        Disk { rows: self.rows[..length].to_vec(), history, integrity }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct World {
+    disks: Vec<Disk>,
+    record: Record,
+    primary: Option<usize>,
+    /// The nodes with a slot, and how many must acknowledge.
+    admitted: Vec<bool>,
+    count: usize,
+    acknowledged: Vec<Timeline>,
+    /// Each write, promotion, restore and change of the quorum takes one.
+    budget: u8,
+}
+
+fn name(node: usize) -> Node {
+    node.to_string()
+}
+
+fn quorum(primary: usize, admitted: &[bool], count: usize) -> Quorum {
+    let of = (0..admitted.len()).filter(|node| admitted[*node]).map(name).collect();
+    Quorum {
+        primary: name(primary),
+        standbys: if count == 0 { Standbys::None } else { Standbys::Named { count, of } },
+    }
+}
+
+impl World {
+    fn new(nodes: usize, count: usize, budget: u8) -> World {
+        let (history, admitted) =
+            (History::parse(1, ""), Vec::from_iter((0..nodes).map(|node| node > 0)));
+        let mut disks =
+            vec![
+                Disk { rows: vec![1], history: history.clone(), integrity: Integrity::Intact };
+                nodes
+            ];
+        disks[0].rows.push(1);
+        let record = Record::first(1, history, quorum(0, &admitted, count));
+        World { disks, record, primary: Some(0), admitted, count, acknowledged: vec![1], budget }
+    }
+
+    /// Commits are acknowledged as early as possible.
+    fn then(&self, cost: u8, step: impl FnOnce(&mut World)) -> Option<World> {
+        let mut next = World { budget: self.budget.checked_sub(cost)?, ..self.clone() };
+        step(&mut next);
+        let Some(primary) = next.primary else { return Some(next) };
+        let rows = &next.disks[primary].rows;
+        let streams = |(disk, is_admitted): &(&Disk, &bool)| {
+            **is_admitted && disk.integrity == Integrity::Intact && rows.starts_with(&disk.rows)
+        };
+        let standbys = next.disks.iter().zip(&next.admitted).filter(streams);
+        for length in next.acknowledged.len() + 1..=rows.len() {
+            if standbys.clone().filter(|(disk, _)| disk.rows.len() >= length).count() >= next.count
+            {
+                next.acknowledged = rows[..length].to_vec();
+            }
+        }
+        Some(next)
+    }
+
+    fn while_serving(&self, primary: usize, mutation: Option<Mutation>) -> Vec<Option<World>> {
+        let source = &self.disks[primary];
+        let record = |world: &mut World| {
+            world.record.change(quorum(primary, &world.admitted, world.count), source.wal().end);
+            world.record.reached.insert(name(primary), source.wal().end);
+            if mutation == Some(Mutation::ForgottenQuorums) {
+                world.record.earlier.clear();
+            }
+        };
+        let mut next = vec![
+            self.then(0, |world| world.primary = None),
+            self.then(1, |world| world.disks[primary].rows.push(source.history.timeline())),
+        ];
+        for count in (0..3).filter(|count| *count != self.count) {
+            next.push(self.then(1, |world| {
+                world.count = count;
+                record(world);
+            }));
+        }
+        for (node, disk) in self.disks.iter().enumerate().filter(|(node, _)| *node != primary) {
+            next.push(self.then(1, |world| {
+                world.admitted[node] ^= true;
+                if mutation != Some(Mutation::UnrecordedStandby) {
+                    record(world);
+                }
+            }));
+            let streams =
+                disk.integrity != Integrity::Foreign && disk.wal().is_prefix_of(&source.wal());
+            let stepped = match streams {
+                false => source.prefix(source.rows.len(), Integrity::Restored),
+                true if disk.rows.len() == source.rows.len() => {
+                    Disk { integrity: Integrity::Intact, ..disk.clone() }
+                }
+                true => source.prefix(disk.rows.len() + 1, disk.integrity),
+            };
+            next.push(self.then(0, |world| world.disks[node] = stepped));
+        }
+        next
+    }
+
+    fn by_hand(&self, node: usize, mutation: Option<Mutation>) -> Vec<Option<World>> {
+        let disk = &self.disks[node];
+        let noticed =
+            |integrity, unless| if mutation == Some(unless) { disk.integrity } else { integrity };
+        let promoted = Disk {
+            rows: [&disk.rows[..], &[0]].concat(),
+            history: disk.wal().fork(disk.history.timeline() + 1),
+            integrity: noticed(Integrity::Foreign, Mutation::UnnoticedPromotion),
+        };
+        let restored = (1..disk.rows.len()).map(|length| {
+            disk.prefix(length, noticed(Integrity::Restored, Mutation::UnnoticedRestore))
+        });
+        restored
+            .chain([promoted])
+            .map(|disk| self.then(1, |world| world.disks[node] = disk))
+            .collect()
+    }
+
+    /// Every set of voters, and every candidate among them.
+    fn elections(&self) -> Result<Vec<Option<World>>, &'static str> {
+        let (copies, past, mut next) =
+            (self.disks.len(), Past::Recorded(self.record.clone()), Vec::new());
+        for set in 1..1 << copies {
+            let voters = Vec::from_iter((0..copies).filter(|node| set & 1 << node != 0));
+            let vote = |disk: &Disk| Vote {
+                system: 1,
+                wal: disk.wal(),
+                integrity: disk.integrity,
+                serves: true,
+            };
+            let votes = Votes::from_iter(
+                voters.iter().map(|node| (name(*node), Some(vote(&self.disks[*node])))),
+            );
+            let is_witness = |node: usize| {
+                voters.contains(&node) && self.disks[node].integrity == Integrity::Intact
+            };
+            let mut is_decided = false;
+            for &candidate in &voters {
+                let disk = &self.disks[candidate];
+                let source = match (Election { past: &past, votes: &votes, copies })
+                    .decide(&name(candidate), false)
+                {
+                    Decision::Wait(obstacle) => {
+                        is_decided |= matches!(obstacle, Obstacle::ManualFailover(_));
+                        None
+                    }
+                    Decision::Fetch(source) => Some(source),
+                    Decision::Promote { .. } if !disk.rows.starts_with(&self.acknowledged) => {
+                        return Err("lost row");
+                    }
+                    Decision::Promote { acknowledged, ahead } => {
+                        is_decided = true;
+                        let admitted = Vec::from_iter(
+                            (0..copies).map(|node| node != candidate && is_witness(node)),
+                        );
+                        next.extend(self.promotions(candidate, acknowledged, &admitted));
+                        ahead
+                    }
+                };
+                let source = source.map(|source| &self.disks[source.parse::<usize>().unwrap()]);
+                if let Some(source) = source.filter(|source| source.rows.len() > disk.rows.len()) {
+                    let fetched = source.prefix(disk.rows.len() + 1, disk.integrity);
+                    next.push(self.then(0, |world| world.disks[candidate] = fetched));
+                }
+            }
+            if !is_decided && self.must_elect(is_witness) {
+                return Err("needless wait");
+            }
+        }
+        Ok(next)
+    }
+
+    /// The promotion, and a crash between its record and its first row.
+    fn promotions(
+        &self,
+        node: usize,
+        acknowledged: Option<Lsn>,
+        admitted: &[bool],
+    ) -> [Option<World>; 2] {
+        let (wal, quorum) = (self.disks[node].wal(), quorum(node, admitted, self.count));
+        let timeline = self.record.history.timeline().max(wal.timeline()) + 1;
+        let record = match acknowledged {
+            Some(acknowledged) => self.record.promoted(&wal, timeline, acknowledged, quorum),
+            None => Record::first(1, wal.fork(timeline), quorum),
+        };
+        [false, true].map(|succeeds| {
+            self.then(1, |world| {
+                (world.record, world.admitted) = (record.clone(), admitted.to_vec());
+                if succeeds {
+                    world.disks[node].history = record.history.clone();
+                    world.disks[node].rows.push(timeline);
+                    world.primary = Some(node);
+                }
+            })
+        })
+    }
+
+    /// Progress: the last primary and another copy suffice. So do standbys that overlap every set which could have
+    /// acknowledged a commit, if one of them has all WAL from before the current quorum.
+    fn must_elect(&self, is_witness: impl Fn(usize) -> bool) -> bool {
+        let nodes = || 0..self.disks.len();
+        let witnesses = || nodes().filter(|node| is_witness(*node));
+        let has_primary = witnesses().any(|node| name(node) == self.record.quorum.primary);
+        let absent = nodes().filter(|node| self.admitted[*node] && !is_witness(*node)).count();
+        let began = self.record.reached.values().copied().max();
+        let is_current = witnesses()
+            .any(|node| self.disks[node].wal().shared_with(&self.record.history) >= began);
+        has_primary && witnesses().count() > 1 || absent < self.count && is_current
+    }
+}
+
+/// Returns the number of states, or the first violation.
+fn search(start: World, mutation: Option<Mutation>) -> Result<usize, (&'static str, Box<World>)> {
+    let (mut seen, mut queue) = (HashSet::new(), VecDeque::from([start]));
+    while let Some(world) = queue.pop_front() {
+        let mut next = match world
+            .primary
+            .map_or_else(|| world.elections(), |primary| Ok(world.while_serving(primary, mutation)))
+        {
+            Err("needless wait") if mutation.is_some() => continue,
+            result => result.map_err(|violation| (violation, Box::new(world.clone())))?,
+        };
+        for (node, disk) in world.disks.iter().enumerate() {
+            if Some(node) != world.primary && !disk.rows.contains(&0) {
+                next.extend(world.by_hand(node, mutation));
+            }
+        }
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        queue
+            .extend(next.into_iter().flatten().filter(|world| seen.insert(hasher.hash_one(world))));
+    }
+    Ok(seen.len())
+}
+
+/// `ELECTION_DEPTH` adds to the budgets.
+#[test]
+fn no_history_loses_a_row_or_waits_needlessly() {
+    let more: u8 = std::env::var("ELECTION_DEPTH").map_or(0, |depth| depth.parse().unwrap());
+    for (nodes, count, budget) in [(2, 1, 2), (3, 1, 2), (5, 2, 0)] {
+        let states = search(World::new(nodes, count, budget + more), None).unwrap();
+        println!("{nodes} nodes, budget {}: {states} states", budget + more);
+    }
+}
+
+#[test]
+fn the_search_finds_the_loss_after_each_mutation() {
+    use Mutation::*;
+    for mutation in [UnnoticedRestore, UnnoticedPromotion, UnrecordedStandby, ForgottenQuorums] {
+        let found = search(World::new(3, 1, 2), Some(mutation)).map_err(|(violation, _)| violation);
+        assert_eq!(found, Err("lost row"), "{mutation:?}");
+    }
+}

@@ -1,0 +1,151 @@
+//! What a running server reports, and which of it is outside the supported range.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+use super::history::Lsn;
+use super::slots::{self, Slot};
+use super::standby_names::StandbyNames;
+use super::{MIB, listed};
+
+/// The result of `host/facts.sql`.
+#[derive(Debug, Clone, Deserialize)]
+pub struct Facts {
+    pub is_replica: bool,
+    /// The end of the WAL that it has written or received.
+    pub flushed: Lsn,
+    pub replayed: Lsn,
+    /// The bytes that a streaming replica has yet to replay.
+    pub lag: Option<u64>,
+    pub is_paused: bool,
+    /// A query holds up the replay.
+    pub has_conflict: bool,
+    pub standby_names: StandbyNames,
+    pub settings: BTreeMap<String, String>,
+    pub senders: Vec<Sender>,
+    pub slots: Vec<Slot>,
+    /// Identifies the oldest commit that waits for a standby.
+    pub waiting_commit: Option<String>,
+    /// Roles and databases with a weaker `synchronous_commit`.
+    pub asynchronous: Vec<String>,
+    /// Settings in the files that the agent overrides.
+    pub overridden: Vec<String>,
+    /// Places in the files that would fail a start.
+    pub errors: Vec<String>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub struct Sender {
+    pub name: String,
+    pub slot: Option<String>,
+    pub flushed: Option<Lsn>,
+    pub acknowledges: bool,
+}
+
+impl Sender {
+    pub fn uses_its_slot(&self) -> bool {
+        self.slot == Some(slots::name(&self.name))
+    }
+}
+
+impl Facts {
+    /// Empty if this version lacks it.
+    pub fn setting(&self, name: &str) -> &str {
+        self.settings.get(name).map_or("", String::as_str)
+    }
+
+    /// `None` if it is negative, which means unlimited.
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.setting(name).parse().ok()
+    }
+
+    pub fn slot(&self, name: &str) -> Option<&Slot> {
+        self.slots.iter().find(|slot| slot.name == name)
+    }
+
+    /// For how many standbys a commit waits by default.
+    pub fn acknowledgements(&self) -> usize {
+        if matches!(self.setting("synchronous_commit"), "off" | "local") {
+            0
+        } else {
+            self.standby_names.count
+        }
+    }
+
+    /// The bytes of WAL that the server may keep without any slot.
+    pub fn usual_wal(&self) -> u64 {
+        self.number("max_wal_size").max(self.number("wal_keep_size")).unwrap_or(0) * MIB
+    }
+
+    pub fn is_delayed(&self) -> bool {
+        self.number("recovery_min_apply_delay") > Some(0)
+    }
+
+    /// Why a failover from this server could lose acknowledged commits.
+    pub fn asynchrony(&self) -> Option<String> {
+        let commit = self.setting("synchronous_commit");
+        let cause = if self.standby_names.count == 0 {
+            "synchronous_standby_names is empty".to_owned()
+        } else if !matches!(commit, "on" | "remote_apply") {
+            format!("synchronous_commit is {commit}")
+        } else if self.standby_names.has_wildcard() {
+            "synchronous_standby_names has *, which any client matches".to_owned()
+        } else if !self.asynchronous.is_empty() && !self.is_replica {
+            format!("synchronous_commit is lowered for {}", listed(&self.asynchronous))
+        } else {
+            return None;
+        };
+        let verb = if self.is_replica { "would not be" } else { "are not" };
+        Some(format!("commits here {verb} synchronous: {cause}"))
+    }
+
+    /// Everything else that is outside the supported range, the most harmful first.
+    pub fn unsupported(&self, copies: usize) -> Vec<String> {
+        let is_off = |name| self.setting(name) == "off";
+        let count = self.acknowledgements();
+        let checks = [
+            (is_off("fsync"), "fsync is off, so a power loss loses commits"),
+            (
+                is_off("full_page_writes"),
+                "full_page_writes is off, so a power loss can corrupt this copy",
+            ),
+            (
+                count > 0 && count + 2 > copies,
+                "after a failover, too few copies would be left for synchronous commits",
+            ),
+            (self.is_delayed(), "recovery_min_apply_delay is set, which can hold up a failover"),
+            (
+                !self.setting("promote_trigger_file").is_empty(),
+                "promote_trigger_file bypasses the election",
+            ),
+            (self.is_paused, "the replay is paused"),
+            (
+                is_off("wal_log_hints") && is_off("data_checksums"),
+                "wal_log_hints is off, so this copy cannot be rewound",
+            ),
+            (
+                self.number("server_version_num") < Some(150_000),
+                "versions before 15 are not supported",
+            ),
+        ];
+        let plain = checks.into_iter().filter(|check| check.0).map(|check| check.1.to_owned());
+        let errors =
+            self.errors.iter().map(|place| format!("the next start would fail at {place}"));
+        let overridden =
+            self.overridden.iter().map(|name| format!("{name} is set, but the agent overrides it"));
+        let slots = self.slots.iter().filter(|slot| !slot.is_ours()).filter_map(|slot| {
+            let (name, retained) = (&slot.name, slot.retained.unwrap_or(0));
+            if !slot.is_active && retained > self.usual_wal() {
+                Some(format!(
+                    "the unused slot {name} retains more than {} MiB of WAL",
+                    self.usual_wal() / MIB
+                ))
+            } else {
+                slot.is_logical
+                    .then(|| format!("the logical slot {name} does not move with the primary"))
+            }
+        });
+        plain.chain(errors).chain(overridden).chain(slots).collect()
+    }
+}

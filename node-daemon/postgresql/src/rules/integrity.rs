@@ -1,0 +1,132 @@
+//! Detects that a data directory was restored, or written to outside the cluster.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::System;
+use super::history::{History, Lsn, Wal};
+use super::record::Past;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "kebab-case")]
+pub enum Integrity {
+    /// It has every commit that its node has acknowledged.
+    #[error("is intact")]
+    Intact,
+    #[error("was restored or replaced, and has not caught up with a primary since")]
+    Restored,
+    #[error("was made writable outside the cluster")]
+    Foreign,
+}
+
+/// A data directory as it is found.
+#[derive(Debug, Clone)]
+pub struct Found {
+    pub system: System,
+    pub wal: Wal,
+    /// When `pg_control` was created, in microseconds; 0 if the file system does not record that. Inode numbers
+    /// would not do: they are reused, and some change with each mount.
+    pub created: u64,
+    pub has_backup_label: bool,
+    pub has_standby_signal: bool,
+}
+
+/// What the node remembers about its copy. It is stored outside the data directory, so a restore leaves it alone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyState {
+    pub format: u32,
+    pub integrity: Integrity,
+    /// The timelines to which the agent has led the copy.
+    pub history: History,
+    pub created: u64,
+    pub is_promoted: bool,
+    /// The agent has stopped the server, so the remembered position is exact.
+    pub is_stopped: bool,
+    pub mount_point: Option<PathBuf>,
+    /// The target of `pg_wal`, if that is a link.
+    pub wal_directory: Option<PathBuf>,
+}
+
+/// `reached` is a position that the copy is known to have had.
+pub fn assess(
+    node: &str,
+    found: &Found,
+    state: Option<&CopyState>,
+    reached: Lsn,
+    past: &Past,
+) -> Integrity {
+    let is_recorded = match past {
+        Past::Nothing => return Integrity::Intact,
+        Past::Legacy(last) => found.wal.timeline() <= last.timeline,
+        Past::Recorded(record) => record.history.includes(&found.wal.history),
+    };
+    if !is_recorded && !state.is_some_and(|state| state.history.includes(&found.wal.history)) {
+        return Integrity::Foreign;
+    }
+    if found.has_backup_label {
+        return Integrity::Restored;
+    }
+    let Some(state) = state else {
+        return if past.may_be_mixed() { Integrity::Intact } else { Integrity::Restored };
+    };
+    let is_replaced = state.created != found.created;
+    let may_be_writable = state.is_promoted || past.has_primary(node);
+    match state.integrity {
+        _ if !found.has_standby_signal && !may_be_writable => Integrity::Foreign,
+        Integrity::Foreign if !is_replaced => Integrity::Foreign,
+        Integrity::Intact if found.wal.end >= reached && (state.is_stopped || !is_replaced) => {
+            Integrity::Intact
+        }
+        _ => Integrity::Restored,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Integrity::{Foreign, Intact, Restored};
+    use super::*;
+    use crate::rules::record::{Quorum, Record, Standbys};
+
+    #[test]
+    fn each_way_of_going_back_or_astray_is_noticed() {
+        type Change = fn(&mut Found, &mut CopyState);
+        let cases: [(&str, Change, Integrity); 9] = [
+            ("a crash", |_, _| {}, Intact),
+            ("a snapshot", |found, _| found.wal.end = 49, Restored),
+            ("a base backup", |found, _| found.has_backup_label = true, Restored),
+            ("copied files", |found, _| found.created = 9, Restored),
+            (
+                "a move while stopped",
+                |found, state| (found.created, state.is_stopped) = (9, true),
+                Intact,
+            ),
+            ("a second start", |_, state| state.integrity = Restored, Restored),
+            ("a removed signal", |found, _| found.has_standby_signal = false, Foreign),
+            ("a signal put back", |_, state| state.integrity = Foreign, Foreign),
+            (
+                "a manual promotion",
+                |found, _| found.wal.history = History::parse(2, "1 0/7"),
+                Foreign,
+            ),
+        ];
+        let history = History::parse(2, "1 0/8");
+        let quorum = Quorum { primary: "a".into(), standbys: Standbys::None };
+        let past = Past::Recorded(Record::first(1, history.clone(), quorum));
+        for (name, change, expected) in cases {
+            let mut found = Found {
+                system: 1,
+                wal: Wal { history: history.clone(), end: 50 },
+                created: 2,
+                has_backup_label: false,
+                has_standby_signal: true,
+            };
+            let stored = r#"{"format":1,"integrity":"intact","history":[[1,0]],"created":2,
+                "is_promoted":false,"is_stopped":false,"mount_point":"/","wal_directory":null}"#;
+            let mut state = serde_json::from_str(stored).unwrap();
+            assert_eq!(assess("b", &found, None, 0, &past), Restored);
+            change(&mut found, &mut state);
+            assert_eq!(assess("b", &found, Some(&state), 50, &past), expected, "{name}");
+        }
+    }
+}

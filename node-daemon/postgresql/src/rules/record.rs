@@ -1,0 +1,192 @@
+//! The promotion record: the cluster's WAL history, and which copies may hold its acknowledged commits.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::history::{History, Lsn, Timeline, Wal};
+use super::{Node, Nodes, System};
+
+pub const FORMAT: u32 = 1;
+/// Older quorums are folded into the floor, which can only make an election wait for more.
+const EARLIER_QUORUMS: usize = if cfg!(test) { 2 } else { 6 };
+
+/// Who has a commit, apart from the primary, when it is acknowledged.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Standbys {
+    /// `count` of these nodes.
+    Named { count: usize, of: Nodes },
+    /// `count` of the other copies, which are `of` in number.
+    Any { count: usize, of: usize },
+    /// Nobody.
+    None,
+    /// Nobody, and the administrator accepts the loss. The best of the other copies is promoted.
+    Asynchronous { of: usize },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Quorum {
+    pub primary: Node,
+    pub standbys: Standbys,
+}
+
+impl Quorum {
+    /// The nodes that it names.
+    pub fn members(&self) -> Nodes {
+        let mut members = match &self.standbys {
+            Standbys::Named { of, .. } => of.clone(),
+            _ => Nodes::new(),
+        };
+        members.insert(self.primary.clone());
+        members
+    }
+}
+
+/// Each acknowledged commit lies in `history`. It is below `floor`, or one of the quorums has acknowledged it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Record {
+    pub format: u32,
+    pub system: System,
+    pub history: History,
+    pub floor: Lsn,
+    /// Each with the position beyond which it has acknowledged nothing.
+    pub earlier: Vec<(Quorum, Lsn)>,
+    pub quorum: Quorum,
+    /// Positions that copies are known to have had.
+    pub reached: BTreeMap<Node, Lsn>,
+    /// Synchronous standbys that have connected without a slot of ours, so the primary cannot lock them out.
+    pub unmanaged: Nodes,
+    /// A node may still run the agent of 0.3.0, which uses no slot.
+    pub mixed: bool,
+}
+
+impl Record {
+    /// A record that knows no earlier quorum.
+    pub fn first(system: System, history: History, quorum: Quorum) -> Record {
+        Record {
+            format: FORMAT,
+            system,
+            floor: history.begin(),
+            earlier: Vec::new(),
+            reached: [(quorum.primary.clone(), history.begin())].into(),
+            history,
+            quorum,
+            unmanaged: Nodes::new(),
+            mixed: false,
+        }
+    }
+
+    /// The record for promoting `wal`. The election has shown that no commit beyond `acknowledged` was acknowledged.
+    pub fn promoted(
+        &self,
+        wal: &Wal,
+        timeline: Timeline,
+        acknowledged: Lsn,
+        quorum: Quorum,
+    ) -> Record {
+        let mut next = self.clone();
+        next.earlier.iter_mut().for_each(|(_, end)| *end = acknowledged.min(*end));
+        next.history = wal.fork(timeline);
+        next.reached = [(quorum.primary.clone(), wal.end)].into();
+        next.change(quorum, acknowledged);
+        next
+    }
+
+    /// Replaces the quorum, which must be unable to acknowledge anything beyond `end` that the new one could not.
+    pub fn change(&mut self, quorum: Quorum, end: Lsn) {
+        let former = std::mem::replace(&mut self.quorum, quorum);
+        self.earlier.push((former, end));
+        self.earlier.retain(|(earlier, _)| *earlier != self.quorum);
+        if self.earlier.len() > EARLIER_QUORUMS {
+            self.floor = self.floor.max(self.earlier.remove(0).1);
+        }
+    }
+}
+
+/// What 0.3.0 records, and reads: `SYSTEM:TIMELINE:NODE`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Promotion {
+    pub system: System,
+    pub timeline: Timeline,
+    pub primary: Node,
+}
+
+impl Promotion {
+    pub fn parse(text: &str) -> Option<Promotion> {
+        let mut fields = text.splitn(3, ':');
+        let (system, timeline) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        Some(Promotion { system, timeline, primary: fields.next()?.to_owned() })
+    }
+
+    pub fn of(record: &Record) -> Promotion {
+        let primary = record.quorum.primary.clone();
+        Promotion { system: record.system, timeline: record.history.timeline(), primary }
+    }
+}
+
+impl std::fmt::Display for Promotion {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}:{}", self.system, self.timeline, self.primary)
+    }
+}
+
+/// What the cluster knows about the last promotion.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Past {
+    Nothing,
+    /// The agent of 0.3.0 has made it.
+    Legacy(Promotion),
+    Recorded(Record),
+}
+
+impl Past {
+    /// The record is written first, so it can be one promotion ahead.
+    pub fn new(promotion: Promotion, record: Option<Record>) -> Past {
+        let is_current = |record: &Record| {
+            let own = Promotion::of(record);
+            own == promotion || own.system == promotion.system && own.timeline > promotion.timeline
+        };
+        record.filter(is_current).map_or(Past::Legacy(promotion), Past::Recorded)
+    }
+
+    pub fn promotion(&self) -> Option<Promotion> {
+        match self {
+            Past::Nothing => None,
+            Past::Legacy(promotion) => Some(promotion.clone()),
+            Past::Recorded(record) => Some(Promotion::of(record)),
+        }
+    }
+
+    pub fn record(&self) -> Option<&Record> {
+        if let Past::Recorded(record) = self { Some(record) } else { None }
+    }
+
+    pub fn has_primary(&self, node: &str) -> bool {
+        self.promotion().is_some_and(|last| last.primary == node)
+    }
+
+    pub fn may_be_mixed(&self) -> bool {
+        self.record().is_none_or(|record| record.mixed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn format_1_is_read_unless_an_older_agent_has_promoted_since() {
+        let text = r#"{"format":1,"system":7,"history":[[1,0],[3,80]],"floor":8,
+            "earlier":[[{"primary":"a","standbys":"none"},16],[{"primary":"a","standbys":{"any":{"count":1,"of":2}}},80]],
+            "quorum":{"primary":"b","standbys":{"named":{"count":1,"of":["c"]}}},
+            "reached":{"b":80},"unmanaged":[],"mixed":false}"#;
+        let record: Record = serde_json::from_str(text).unwrap();
+        for (promotion, holds) in
+            [("7:3:b", true), ("7:2:a", true), ("7:3:c", false), ("7:4:b", false), ("8:2:b", false)]
+        {
+            let past = Past::new(Promotion::parse(promotion).unwrap(), Some(record.clone()));
+            assert_eq!(past.record().is_some(), holds, "{promotion}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The PostgreSQL guide on hosts whose page cache is lost with their power.
+
+use cluster_lab::postgresql::{CREATE_TABLE, Client, Database, local_query};
+use cluster_lab::recipe::FLOATING_ADDRESS;
+use cluster_lab::{Machine, Outcome, in_parallel, poll, run_on_all};
+
+use super::vms::{self, RECOVERY};
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn ten_power_losses_lose_no_row() {
+    let site = vms::site();
+    site.follow("postgresql", "Set up");
+    let sql = |node: &Machine, query: &str| Outcome::of(&mut local_query(node, query));
+    let primary_with_two_replicas = || {
+        let query = "select count(*) from pg_stat_replication where sync_state = 'quorum'";
+        let found = poll(RECOVERY, || {
+            std::thread::sleep(RECOVERY / 100);
+            // A node that boots late is fenced.
+            site.nodes.iter().for_each(Machine::power_on);
+            site.nodes.iter().find(|node| sql(node, query).stdout == "2\n")
+        });
+        found.expect("the replicas do not stream")
+    };
+    let role = "create role app login password 'app'; grant all on rows to app";
+    sql(primary_with_two_replicas(), &format!("{CREATE_TABLE}; {role}")).unwrap();
+    run_on_all(&site.nodes, "sync");
+    let conninfo = format!(
+        "host={FLOATING_ADDRESS} user=app password=app connect_timeout=10 tcp_user_timeout=5000"
+    );
+    let database = Database::new(&site.client, &conninfo);
+    let (client, mut vanished) = (Client::start(&database, 1), 0);
+    for round in 1..=10 {
+        let primary = primary_with_two_replicas();
+        primary.run(&format!("echo unsynced >/root/{round}"));
+        client.wait_for_writes("before the power loss");
+        let victims = if round % 3 == 0 { Vec::from_iter(&site.nodes) } else { vec![primary] };
+        in_parallel(victims.iter().copied(), Machine::cut_power);
+        if victims.len() == 1 {
+            client.wait_for_writes("on two nodes");
+        }
+        primary_with_two_replicas();
+        client.wait_for_writes("after the power loss");
+        vanished += u32::from(!primary.sh(&format!("test -s /root/{round}")).succeeded());
+        assert_eq!(client.written().lost(&database.rows()), [0; 0]);
+        eprintln!(
+            "{round}: {} nodes off, {} rows, {vanished} unsynced files lost",
+            victims.len(),
+            client.acknowledged()
+        );
+    }
+    assert!(vanished > 0, "the disks keep unsynced writes");
+}
