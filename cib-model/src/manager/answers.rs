@@ -84,9 +84,11 @@ impl<H: Host> Manager<H> {
         self.awaits_join() && !H::planted(Mutation::AcknowledgeOpen)
     }
 
-    /// A certified replica wins a later join, so it need not wait for a manager that may stay stopped.
+    /// A certified replica wins a later join, so it need not wait for a manager that may stay stopped. Nor may
+    /// it wait for a new node: its join waits for the running agents, and one of them may be the client.
     pub(super) fn awaits_join(&self) -> bool {
-        self.unity.is_open() && !(self.certified && self.unity.lacks_only_stopped())
+        let wins = self.unity.lacks_only_stopped() || self.unity.has_majority_in_sync();
+        self.unity.is_open() && !(self.certified && wins)
     }
 
     fn must_be_durable(&self, number: u64) -> bool {

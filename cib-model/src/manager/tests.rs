@@ -157,6 +157,28 @@ fn success_waits_for_the_join() {
     assert_eq!(group.answers, [Ok(None), Ok(None)]);
 }
 
+#[test]
+fn a_majority_in_sync_does_not_wait_for_the_join_of_another_node() {
+    for (configured, answers) in [(3, 2), (4, 1)] {
+        let mut group = Group::before_join();
+        group.ask("root", CibOperation::Synchronise { from: id(1), ring: 4 });
+        group.deliver();
+        let members = vec![id(0), id(1), id(2)];
+        group.tell_all(Input::Group { members: members.clone(), left: Vec::new() });
+        group.tell_all(Input::Ring(Ring {
+            sequence: 8,
+            members,
+            configured,
+            quorate: true,
+            settled: true,
+        }));
+        group.ask("root", add_node());
+        group.deliver();
+        group.tell(0, Input::Stable(u64::MAX));
+        assert_eq!(group.answers, vec![Ok(None); answers]);
+    }
+}
+
 /// Eve may write the cluster options, and nothing is said of anybody else.
 fn guarded() -> Document {
     let text = "<cib validate-with='pacemaker-4.0' admin_epoch='0' epoch='1' num_updates='0'>

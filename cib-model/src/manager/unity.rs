@@ -104,6 +104,11 @@ impl Unity {
         self.is_quorate() && self.has_kept_up() && self.group.is_subset(&self.united)
     }
 
+    /// Whether more than half of all nodes are in sync, so that any join includes one of them.
+    pub(super) fn has_majority_in_sync(&self) -> bool {
+        self.is_quorate() && 2 * self.united.len() > self.configured
+    }
+
     /// Whether the ring is one with quorum.
     pub(super) fn is_quorate(&self) -> bool {
         self.settled && self.quorate
