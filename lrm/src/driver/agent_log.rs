@@ -17,6 +17,8 @@ pub(super) struct AgentLog {
     /// Where the line starts that is not complete yet.
     line_start: usize,
     lines: usize,
+    /// The last line, if it is an exit reason. Its level depends on the exit code.
+    reason: Option<String>,
 }
 
 impl AgentLog {
@@ -35,6 +37,7 @@ impl AgentLog {
             position: 0,
             line_start: 0,
             lines: 0,
+            reason: None,
         }
     }
 
@@ -49,9 +52,11 @@ impl AgentLog {
     }
 
     /// Logs the part of the agent's standard error that has not been logged yet. Call it after the agent has exited.
-    pub fn finish(mut self, stream: &[u8]) {
+    pub fn finish(mut self, stream: &[u8], is_degraded: bool) {
         self.update(stream);
         self.line(&stream[self.line_start..]);
+        // A degraded resource repeats its reason at each monitor, and the result is logged when it changes.
+        self.log_reason(if is_degraded { log::Level::Debug } else { log::Level::Error });
         if self.lines > MAX_LINES {
             log::warn!("{}: {} further lines were not logged", self.tag, self.lines - MAX_LINES);
         }
@@ -66,7 +71,18 @@ impl AgentLog {
         let text = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_LENGTH)]);
         let text = cib_text::secret::mask_sentence(&text);
         let cut = if bytes.len() > MAX_LENGTH { " [truncated]" } else { "" };
-        log::log!(level(&text), resource = &*self.resource; "{}: {text}{cut}", self.tag);
+        self.log_reason(log::Level::Error);
+        if text.starts_with("ocf-exit-reason:") {
+            self.reason = Some(format!("{text}{cut}"));
+        } else {
+            log::log!(level(&text), resource = &*self.resource; "{}: {text}{cut}", self.tag);
+        }
+    }
+
+    fn log_reason(&mut self, level: log::Level) {
+        if let Some(text) = self.reason.take() {
+            log::log!(level, resource = &*self.resource; "{}: {text}", self.tag);
+        }
     }
 }
 

@@ -211,7 +211,7 @@ impl Processes {
             journal.clear(key);
         }
         let (stdout, stderr) = child.process.into_output(&mut self.scratch);
-        child.log.finish(&stderr);
+        child.log.finish(&stderr, matches!(end, ProcessEnd::Exited(190 | 191)));
         Some((child.run, RunEnd::Process { standard: child.standard, end, stdout, stderr }))
     }
 }
