@@ -162,7 +162,8 @@ impl<const N: usize> Soak<'_, N> {
                 note(format!("{} of primary {}", victim.name(), primary.name()));
                 victim.set_disk_full(true);
                 bulk_load(primary);
-                pause("freed", 25, random);
+                self.wait_for_the_others();
+                pause("freed", 15, random);
                 victim.set_disk_full(false);
             }
             _ => return None,

@@ -13,7 +13,7 @@ use crate::rules::facts::Facts;
 use crate::rules::standby_names::StandbyNames;
 use crate::rules::{MIB, System};
 
-pub const JOB: &str = "check-access";
+pub const JOB: &str = "peers";
 /// The result of that job, if it is an error.
 pub const ACCESS: &str = "access";
 /// A promotion creates a WAL segment at once.

@@ -6,6 +6,7 @@ mod primary;
 mod promotion;
 mod rejoin;
 mod replica;
+mod slots;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -15,7 +16,7 @@ use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, Cluster};
 use crate::host::command::SECOND;
 use crate::host::data::Data;
-use crate::host::queries::{Ping, brief};
+use crate::host::queries::{Ping, brief, is_about_a_file};
 use crate::host::runtime::Runtime;
 use crate::host::server::Server;
 use crate::host::state::State;
@@ -90,7 +91,7 @@ impl Agent<'_> {
             ["usage" | "help", ..] => println!("{USAGE}"),
             ["job", rejoin::JOB, method, primary] => self.rejoin(method, primary)?,
             ["job", archive::JOB] => self.archive_leftovers()?,
-            ["job", checks::JOB] => self.check_access()?,
+            ["job", checks::JOB] => self.check_access().and(self.advance_replica_slot())?,
             ["job", promotion::JOB] => _ = self.server.sql("CHECKPOINT")?,
             _ => return Err(Exit::Unimplemented.because(USAGE)),
         }
@@ -212,7 +213,14 @@ impl Agent<'_> {
     /// `None` for a server that is alive, but refuses the agent.
     fn query(&self, warnings: &mut Vec<String>) -> Result<Option<Facts>> {
         let facts = self.server.facts().map_err(brief);
-        let ping = if facts.is_ok() { Ping::Alive } else { self.server.ping() };
+        let ping = match facts.as_ref().map_err(|error| (self.server.ping(), error)) {
+            Ok(_) => Ping::Alive,
+            // With a failed disk, the server refuses every client.
+            Err((Ping::Alive, error)) if is_about_a_file(error) || !self.data.is_writable() => {
+                Ping::Busy
+            }
+            Err((ping, _)) => ping,
+        };
         // A server that crashes again and again is ready in between, so the timer outlasts a short success.
         let is_calm = self.runtime.lasting("ready", ping == Ping::Alive) >= 5 * SECOND;
         if is_calm {

@@ -3,22 +3,20 @@
 use std::time::Duration;
 
 use super::{Agent, GRACE, attempt};
-use crate::error::{Context, Exit, Result, failed};
+use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, PRIMARY_SCORE};
 use crate::rules::election::Votes;
 use crate::rules::facts::Facts;
 use crate::rules::history::is_end_of_record;
 use crate::rules::integrity::Integrity;
 use crate::rules::record::{Past, Promotion, Quorum, Record, Standbys};
-use crate::rules::slots::{self, Slot};
-use crate::rules::{MIB, Nodes, listed};
+use crate::rules::slots;
+use crate::rules::{Nodes, listed};
 
 /// The start time of the server that is known to be the cluster's primary.
 const CONFIRMED: &str = "primary";
 /// How long a standby keeps its slot without a connection or a heartbeat.
 const SILENCE: Duration = Duration::from_secs(15);
-/// For our slots, unless `max_slot_wal_keep_size` is set. A default for that would also affect other slots.
-const SLOT_LIMIT: u64 = 10 * 1024 * MIB;
 
 pub(super) fn intact_voters(votes: &Votes) -> impl Iterator<Item = String> {
     let intact = votes
@@ -98,7 +96,9 @@ impl Agent<'_> {
         let is_short = self.runtime.lasting("short", present.len() < needed) >= GRACE / 2;
         let is_stuck =
             self.runtime.unchanged("commit", facts.waiting_commit.as_deref()) >= GRACE / 2;
-        let outage = if is_short {
+        let outage = if !self.data.is_writable() {
+            Some("writes fail: the disk is full or read-only".to_owned())
+        } else if is_short {
             Some(format!(
                 "commits hang: {} of {needed} synchronous standbys are streaming",
                 present.len()
@@ -202,69 +202,5 @@ impl Agent<'_> {
         let record =
             Record::first(found.system, found.wal.history.recent(), self.quorum(facts, past, None));
         Ok(Record { mixed: true, ..record })
-    }
-
-    /// Locks out all but the `admitted`, and enforces the size limit. Returns the facts after that.
-    pub(super) fn drop_slots(&self, facts: &Facts, admitted: &Nodes) -> Result<Facts> {
-        let limit = facts.number("max_slot_wal_keep_size").map_or(SLOT_LIMIT, |_| u64::MAX);
-        let kept_anyway = facts.number("wal_keep_size").unwrap_or(0).max(64) * MIB;
-        let limit = limit.min(self.data.free_space("pg_wal")).max(kept_anyway);
-        let wanted = Vec::from_iter(admitted.iter().map(|node| slots::name(node)));
-        let mut has_changed = false;
-        for slot in facts.slots.iter().filter(|slot| slot.is_ours()) {
-            let is_replaced =
-                |name: &String| slots::reserve(name) == slot.name && facts.slot(name).is_some();
-            if slot.retained.is_none_or(|bytes| bytes > limit) {
-                self.parameters.log(&format!(
-                    "dropping the slot {}, which has exceeded its size limit",
-                    slot.name
-                ));
-            } else if !slot.is_reserve() && !wanted.contains(&slot.name) {
-                attempt(self.create_slot(&slots::reserve(&slot.name), Some(slot)));
-            } else if !wanted.iter().any(is_replaced) {
-                continue;
-            }
-            self.drop_slot(slot)?;
-            has_changed = true;
-        }
-        if has_changed { self.server.facts() } else { Ok(facts.clone()) }
-    }
-
-    pub(super) fn drop_slot(&self, slot: &Slot) -> Result {
-        let name = &slot.name;
-        let query = format!(
-            "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = '{name}';
-             SELECT pg_drop_replication_slot('{name}')"
-        );
-        self.server
-            .sql_within(self.parameters.timeout / 6, &query)
-            .map(drop)
-            .context(format!("cannot drop the slot {name}"))
-    }
-
-    /// The nodes that are only `expected` get a reserve slot.
-    pub(super) fn create_slots(&self, facts: &Facts, admitted: &Nodes, expected: &Nodes) -> Result {
-        for name in
-            admitted.iter().map(|node| slots::name(node)).filter(|name| facts.slot(name).is_none())
-        {
-            self.create_slot(&name, facts.slot(&slots::reserve(&name)))?;
-        }
-        let away = expected.difference(admitted).filter(|node| **node != self.parameters.node);
-        away.map(|node| slots::reserve(&slots::name(node)))
-            .filter(|name| facts.slot(name).is_none())
-            .try_for_each(|name| self.create_slot(&name, None))
-    }
-
-    fn create_slot(&self, name: &str, like: Option<&Slot>) -> Result {
-        let query = match like {
-            Some(slot) => {
-                format!("SELECT pg_copy_physical_replication_slot('{}', '{name}')", slot.name)
-            }
-            None => format!("SELECT pg_create_physical_replication_slot('{name}', true)"),
-        };
-        self.server
-            .sql_within(self.parameters.timeout / 6, &query)
-            .map(drop)
-            .context(format!("cannot create the slot {name}"))
     }
 }

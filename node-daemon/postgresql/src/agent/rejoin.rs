@@ -76,6 +76,8 @@ impl Agent<'_> {
         self.repair(serde_json::from_str(method).context("unknown method")?, primary).or_else(
             |error| {
                 self.parameters.log(&error.reason);
+                // Without the primary, the instance must stay for the election.
+                self.server.primary(primary)?;
                 self.runtime.set(FAILURE, &error.reason)
             },
         )

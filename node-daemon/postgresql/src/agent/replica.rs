@@ -94,11 +94,7 @@ impl Agent<'_> {
         self.send_heartbeat(upstream, true);
         let is_eligible = lag <= MAX_LAG && self.handicap(facts, true).is_none();
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
-        facts
-            .slots
-            .iter()
-            .filter(|slot| slot.is_ours())
-            .for_each(|slot| attempt(self.drop_slot(slot)));
+        attempt(self.tidy_replica_slots(facts));
         let is_due = self.runtime.is_due("upkeep", GRACE);
         if is_due {
             self.cluster.retract(&[Attribute::Force]);

@@ -9,9 +9,9 @@ use super::command::Run;
 use super::wal::{Tail, WalDirectory, history_name};
 use crate::error::{Context, Result, failed};
 use crate::parameters::Parameters;
-use crate::rules::System;
 use crate::rules::history::{History, Lsn, Timeline, parse_lsn};
 use crate::rules::integrity::Found;
+use crate::rules::{MIB, System};
 
 /// The output of `pg_controldata`.
 pub struct Control {
@@ -195,6 +195,14 @@ impl Data<'_> {
     pub fn free_space(self, name: &str) -> u64 {
         rustix::fs::statvfs(self.path(name))
             .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
+    pub fn is_writable(self) -> bool {
+        ["base", "pg_wal"].into_iter().all(|name| {
+            self.free_space(name) >= MIB
+                && rustix::fs::access(self.path(name), rustix::fs::Access::WRITE_OK)
+                    != Err(rustix::io::Errno::ROFS)
+        })
     }
 
     pub fn mount_point(self) -> Option<PathBuf> {

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::command::{Run, SECOND, time_limit};
 use super::server::Server;
-use crate::error::{Context, Result, failed};
+use crate::error::{Context, Error, Result, failed};
 use crate::rules::facts::Facts;
 use crate::rules::history::{History, Lsn, Timeline, Wal, parse_lsn};
 use crate::rules::{Node, System};
@@ -37,6 +37,8 @@ pub struct PeerFacts {
     pub received: Option<Lsn>,
     pub started: String,
     pub slots: Vec<String>,
+    /// The oldest position of our slots.
+    pub needed: Option<Lsn>,
     pub tablespaces: Vec<PathBuf>,
 }
 
@@ -145,6 +147,13 @@ impl Server<'_> {
 }
 
 /// Drops libpq's description of the address, because `status` shows only the start of a long reason.
-pub fn brief(error: crate::error::Error) -> crate::error::Error {
+pub fn brief(error: Error) -> Error {
     failed(error.reason.split_once(" failed: ").map_or(&*error.reason, |(_, cause)| cause))
+}
+
+/// `psql` does not print the error code of a failed login, so this works only with English messages.
+pub fn is_about_a_file(error: &Error) -> bool {
+    ["could not open", "could not read", "could not write", "invalid page"]
+        .iter()
+        .any(|text| error.reason.contains(text))
 }

@@ -7,6 +7,8 @@ use serde::Deserialize;
 
 const PREFIX: &str = "understudy_";
 const RESERVE: &str = "_reserve";
+/// On a replica, it retains the WAL that the others would need after its promotion.
+pub const PEERS: &str = "understudy__peers_reserve";
 
 #[derive(Debug, Clone, Deserialize)]
 pub struct Slot {
