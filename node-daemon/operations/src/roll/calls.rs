@@ -138,7 +138,6 @@ fn concern(finding: &Finding) -> Option<Concern> {
     let is_severe = finding.severity >= Severity::Unknown;
     let kind = match finding.code {
         Code::ResourceStopped | Code::ResourceNotPromoted if is_severe => Kind::Outage,
-        // A replica that still copies its data must not be counted on for the next step.
         Code::AgentOutage | Code::AgentWaiting => Kind::Outage,
         Code::OperationFailed => Kind::Failure,
         Code::NodePending | Code::LinkDown | Code::QuorumDevice | Code::ResourceFailed => {

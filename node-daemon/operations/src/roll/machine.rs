@@ -142,6 +142,7 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
         Phase::Waiting => {
             let planner = idle()?;
             planner.check_node(node, &[Kind::Fault, Kind::Outage]).map_err(problem)?;
+            planner.check_ready(node).map_err(pending)?;
             planner.step(&planner.settled, node).map_err(problem)?;
             Ok(Action::Save(record.with_step(|step| begin(step, &planner, view))))
         }
@@ -237,5 +238,6 @@ fn check_recovered(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {
     {
         return Err(Refusal::NotRecovered { id, state });
     }
-    planner.check_health(&step.node, &[Kind::Fault, Kind::Outage])
+    planner.check_health(&step.node, &[Kind::Fault, Kind::Outage])?;
+    planner.check_ready(&step.node)
 }

@@ -71,7 +71,9 @@ impl<'v> Planner<'v> {
     pub fn check_health(&self, node: &str, kinds: &[Kind]) -> Result<(), Refusal> {
         let report = self.view.report(node)?;
         self.check_peers()?;
-        if let Some(concern) = report.concerns(kinds, &self.options.ignore).next() {
+        if let Some(concern) =
+            report.concerns(kinds, &self.options.ignore).find(|concern| !concern.is_passing())
+        {
             return Err(Refusal::Unhealthy { node: node.to_owned(), concern: concern.clone() });
         }
         match self.settled.before.up.iter().any(|up| up == node) {
@@ -84,6 +86,14 @@ impl<'v> Planner<'v> {
     pub fn check_node(&self, node: &str, kinds: &[Kind]) -> Result<(), Refusal> {
         self.check_health(node, kinds)?;
         check_quorum(&self.view.membership, node)
+    }
+
+    /// Whether all instances are ready. A replica that still copies its data cannot replace the next node.
+    pub fn check_ready(&self, node: &str) -> Result<(), Refusal> {
+        let mut concerns = self.view.report(node)?.concerns(&[Kind::Outage], &self.options.ignore);
+        concerns.find(|concern| concern.is_passing()).map_or(Ok(()), |concern| {
+            Err(Refusal::Unhealthy { node: node.to_owned(), concern: concern.clone() })
+        })
     }
 
     fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), Refusal> {

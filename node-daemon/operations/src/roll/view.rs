@@ -69,6 +69,13 @@ pub enum Kind {
     Failure,
 }
 
+impl Concern {
+    /// A roll waits for it, and is not refused. It has no [`Kind`] of its own, which 0.3.0 could not decode.
+    pub(super) fn is_passing(&self) -> bool {
+        self.code == policy_engine::lint::Code::AgentWaiting.to_string()
+    }
+}
+
 impl fmt::Display for Concern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (--ignore {} overrides this)", self.text, self.code)

@@ -6,7 +6,7 @@ use super::{Agent, GRACE, attempt};
 use crate::error::{Context, Exit, Result};
 use crate::host::cluster::Attribute;
 use crate::host::command::{Run, SECOND};
-use crate::host::data::mount_points;
+use crate::host::data::{is_empty, mount_points};
 use crate::host::server::RECOVERY_TARGETS;
 use crate::parameters::{Parameters, names_a_node};
 use crate::rules::facts::Facts;
@@ -87,7 +87,13 @@ impl Agent<'_> {
     /// Otherwise the primary would be cloned onto the file system below.
     pub(super) fn missing_mount(&self) -> Option<String> {
         if !self.data.is_empty() {
-            return None;
+            let mut volumes = self.data.volumes().into_iter().map(|name| self.data.path(&name));
+            let is_whole = self.data.is_complete() && !self.data.has("backup_label");
+            let link = volumes.find(|path| is_whole && path.is_symlink() && is_empty(path))?;
+            return Some(format!(
+                "{} is empty, so its disk is not mounted or was replaced",
+                link.display()
+            ));
         }
         let mounted = mount_points("/proc/self/mounts");
         let listed = mount_points("/etc/fstab")
@@ -106,13 +112,15 @@ impl Agent<'_> {
     }
 
     pub(super) fn lack_of_space(&self) -> Option<String> {
-        let full = ["pg_wal", "base"]
+        let full = self
+            .data
+            .volumes()
             .into_iter()
             .find(|name| self.data.free_space(name) < MINIMUM_SPACE)?;
         Some(format!(
             "less than {} MiB of disk space are free for {}",
             MINIMUM_SPACE / MIB,
-            self.data.path(full).display()
+            self.data.path(&full).display()
         ))
     }
 

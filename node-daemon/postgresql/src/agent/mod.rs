@@ -135,6 +135,7 @@ impl Agent<'_> {
         self.cluster.retract(&[Vote, Ballot, Standby, Score, Lag, Waiting, Summary, Outage]);
         if was_running {
             attempt(self.cluster.past().and_then(|past| self.state.note_stop(&past)));
+            attempt(self.close_quorum());
         }
         Ok(())
     }

@@ -47,7 +47,12 @@ impl Agent<'_> {
             let is_last = past.has_primary(&self.parameters.node)
                 || past == Past::Nothing
                     && self.cluster.own(Attribute::Score).as_deref() == Some(PRIMARY_SCORE);
-            let is_intact = matches!(self.state.inspect(&past)?, Some((_, Integrity::Intact)));
+            let is_intact = match self.state.inspect(&past)? {
+                Some((found, Integrity::Restored)) if is_last && self.leads_all_standbys(&past) => {
+                    self.state.trust(&found, &found.wal.history, true).is_ok()
+                }
+                copy => matches!(copy, Some((_, Integrity::Intact))),
+            };
             if !(is_last && is_intact) {
                 self.cluster.retract(&[Attribute::Score]);
                 return Err(Exit::FailedPromoted
@@ -58,6 +63,41 @@ impl Agent<'_> {
             attempt(self.note_primary());
         }
         self.cluster.report(Attribute::Score, Some(PRIMARY_SCORE));
+        Ok(())
+    }
+
+    /// Then its files were only moved: a standby could not follow a primary that has gone back.
+    fn leads_all_standbys(&self, past: &Past) -> bool {
+        let (Some(record), Ok(facts), Ok(later)) =
+            (past.record(), self.server.facts(), self.server.facts())
+        else {
+            return false;
+        };
+        let following = facts
+            .senders
+            .iter()
+            .filter(|sender| sender.flushed.is_some_and(|flushed| flushed <= later.flushed));
+        let mut following = Nodes::from_iter(following.map(|sender| sender.name.clone()));
+        following.insert(self.parameters.node.clone());
+        following.len() > 1 && following.is_superset(&record.quorum.members())
+    }
+
+    /// For the stop of an instance that has been the primary. No promotion runs at the same time.
+    pub(super) fn close_quorum(&self) -> Result {
+        if !self.runtime.has(CONFIRMED) {
+            return Ok(());
+        }
+        self.runtime.clear(CONFIRMED);
+        let past = self.cluster.past_in_force()?;
+        if let Some(mut record) =
+            past.record().filter(|_| past.has_primary(&self.parameters.node)).cloned()
+            && let Some((found, Integrity::Intact)) = self.state.inspect(&past)?
+            && found.wal.timeline() == record.history.timeline()
+        {
+            record.close(found.wal.end);
+            self.cluster.require_quorum()?;
+            self.cluster.store(&record, &past)?;
+        }
         Ok(())
     }
 
@@ -135,16 +175,21 @@ impl Agent<'_> {
 
     /// A standby loses its slot before it leaves the record, and enters the record before it gets a slot.
     pub(super) fn manage_standbys(&self, facts: &Facts) -> Result<Record> {
-        let (past, is_open) = self.cluster.past_in_force()?;
+        let past = self.cluster.past()?;
         let mut record = self.own_record(facts, &past)?;
+        record.listed.clone_from(&facts.standby_names.names);
+        let slotless = self.cluster.slotless(&record)?;
+        record.widen(&slotless);
         let connected = facts.senders.iter().filter(|sender| sender.uses_its_slot());
         let mut admitted = Nodes::from_iter(connected.map(|sender| sender.name.clone()));
         let is_complete = admitted.len() + 1 >= self.parameters.copies;
         record.mixed &= !is_complete;
-        if !(record.mixed || is_open || facts.standby_names.has_wildcard()) {
+        if !(record.mixed || facts.standby_names.has_wildcard()) {
             record.unmanaged.extend(facts.senders.iter().map(|sender| sender.name.clone()));
         }
-        record.unmanaged.retain(|name| facts.standby_names.lists(name) && !admitted.contains(name));
+        record.unmanaged.retain(|name| {
+            facts.standby_names.lists(name) && !admitted.contains(name) && !slotless.contains(name)
+        });
 
         for sender in &facts.senders {
             self.runtime.unchanged(&slots::name(&sender.name), None);
@@ -167,7 +212,7 @@ impl Agent<'_> {
             rejoining.extend(self.cluster.values(Attribute::Waiting).into_keys());
         }
         let facts = &self.drop_slots(facts, &admitted)?;
-        let standbys = (!record.mixed && !is_open).then(|| &admitted | &record.unmanaged);
+        let standbys = (!record.mixed).then(|| &(&admitted | &record.unmanaged) | &slotless);
         let quorum = self.quorum(facts, &past, standbys.as_ref());
         if quorum != record.quorum {
             record.change(quorum, facts.flushed);

@@ -150,7 +150,7 @@ impl Agent<'_> {
     }
 
     fn candidacy(&self, vacancy: Duration) -> Result<&'static str> {
-        let (past, _) = self.cluster.past_in_force()?;
+        let past = self.cluster.past_in_force()?;
         let mut tally = self.tally(&past)?;
         // The copy that is ahead gets the first chance, but a constraint may rule it out.
         if let (Decision::Fetch(node), true) = (&tally.decision, vacancy >= SECOND) {
@@ -197,7 +197,7 @@ impl Agent<'_> {
     pub(super) fn score(&self, facts: &Facts, lag: u64) -> &'static str {
         let is_slow = lag > 16 * MIB || facts.is_paused || facts.has_conflict;
         let is_unsafe = facts.asynchrony().is_some() && !self.parameters.asynchronous;
-        if is_unsafe || self.runtime.has(ATTEMPTS) {
+        if is_unsafe || facts.is_read_only() || self.runtime.has(ATTEMPTS) {
             "10"
         } else if is_slow {
             "50"
@@ -252,7 +252,7 @@ impl Agent<'_> {
         self.parameters.validate_clone()?;
         self.cancel_rejoin()?;
         self.runtime.cancel(archive::JOB);
-        let (past, _) = self.cluster.past_in_force()?;
+        let past = self.cluster.past_in_force()?;
         let mut tally = self.tally(&past)?;
         if let Decision::Fetch(node) | Decision::Promote { ahead: Some(node), .. } = &tally.decision
         {
@@ -306,7 +306,8 @@ impl Agent<'_> {
             }
             None => Record::first(found.system, found.wal.fork(timeline), quorum),
         };
-        let record = Record { mixed, unmanaged, ..record };
+        let record =
+            Record { mixed, unmanaged, listed: facts.standby_names.names.clone(), ..record };
 
         self.cluster.retract_vote()?;
         self.cluster.store(&record, past)?;

@@ -145,6 +145,9 @@ impl Agent<'_> {
 
     fn recover(&self, source: &Peer) -> Result<bool> {
         let server = self.server;
+        if self.data.find()?.is_none() {
+            self.state.update(|state| state.integrity = Integrity::Restored)?;
+        }
         let can_stream = || {
             let (Ok(facts), Ok(control)) = (server.facts(), self.data.control()) else {
                 return false;

@@ -17,6 +17,8 @@ use crate::rules::{MIB, slots};
 
 /// `TIMELINE POSITION`: a restored copy is intact again when it has reached this position of the primary.
 pub const TARGET: &str = "target";
+/// The promotion after which this replica has admitted itself.
+const SLOTLESS: &str = "slotless";
 /// A replica with more bytes to replay is not promoted, because that could time out.
 pub const MAX_LAG: u64 = 256 * MIB;
 /// How long a replica waits for its slot. The primary creates none while its node is in maintenance.
@@ -72,7 +74,9 @@ impl Agent<'_> {
         };
         let upstream = upstream
             .filter(|upstream| upstream.node == primary && upstream.mode != Mode::Unverified);
-        if let (Some(upstream), Some(facts), Some(lag)) = (upstream, facts, lag) {
+        if let (Some(upstream), Some(facts), Some(lag)) = (upstream, facts, lag)
+            && self.state.is_current()
+        {
             self.stream(&upstream, facts, lag)?;
             return Ok(Progress::Streaming(lag));
         }
@@ -96,6 +100,10 @@ impl Agent<'_> {
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
         attempt(self.tidy_replica_slots(facts));
         let is_due = self.runtime.is_due("upkeep", GRACE);
+        if is_due && upstream.mode == Mode::Slot && self.runtime.has(SLOTLESS) {
+            self.runtime.clear(SLOTLESS);
+            attempt(self.cluster.set_slotless(None));
+        }
         if is_due {
             self.cluster.retract(&[Attribute::Force]);
         }
@@ -187,8 +195,11 @@ impl Agent<'_> {
         }
         if integrity != Integrity::Intact {
             let target = self.target(source)?;
-            self.connect(source, &found.wal, Mode::Unverified)?;
-            if !within(SECOND, || self.server.facts().is_ok_and(|facts| facts.flushed >= target)) {
+            let has_caught_up = || self.server.facts().is_ok_and(|facts| facts.flushed >= target);
+            if !has_caught_up() {
+                self.connect(source, &found.wal, Mode::Unverified)?;
+            }
+            if !within(SECOND, has_caught_up) {
                 return Ok(format!("catching up with {}", source.node));
             }
             found = self.data.find()?.ok_or_else(|| failed("the WAL is unreadable"))?;
@@ -226,11 +237,12 @@ impl Agent<'_> {
         let has_slot = self.has_slot(source);
         let waited = self.runtime.lasting("admission", !has_slot);
         let Some(promotion) = past.promotion().filter(|_| !has_slot) else { return Ok(Mode::Slot) };
-        if !past.may_be_mixed() && !self.cluster.is_open(&promotion)? {
+        if !past.may_be_mixed() && self.runtime.get(SLOTLESS) != Some(promotion.to_string()) {
             if waited < ADMISSION.max(2 * self.parameters.interval) {
                 return Ok(Mode::Slot);
             }
-            self.cluster.open(&promotion)?;
+            self.cluster.set_slotless(Some(&promotion))?;
+            self.runtime.set(SLOTLESS, &promotion.to_string())?;
             self.parameters.log(&format!(
                 "streaming without a slot, because {} has created none",
                 source.node

@@ -7,11 +7,11 @@ use super::command::{Run, SECOND, time_limit};
 use super::runtime::uptime;
 use crate::error::{Context, Exit, Result, failed};
 use crate::parameters::Parameters;
-use crate::rules::Node;
 use crate::rules::election::{Vote, Votes};
 use crate::rules::history::{History, Timeline, Wal};
 use crate::rules::integrity::Integrity;
-use crate::rules::record::{FORMAT, Past, Promotion, Record, Standbys};
+use crate::rules::record::{FORMAT, Past, Promotion, Record};
+use crate::rules::{Node, Nodes, slots};
 
 pub const PRIMARY_SCORE: &str = "1000";
 
@@ -230,16 +230,13 @@ impl<'p> Cluster<'p> {
         Ok(Past::new(promotion, self.stored_record()?))
     }
 
-    /// [`past`](Self::past), with the quorum widened if the timeline [is open](Self::open), and whether it is.
-    pub fn past_in_force(self) -> Result<(Past, bool)> {
+    /// [`past`](Self::past), with the [`slotless`](Self::slotless) standbys in its quorum.
+    pub fn past_in_force(self) -> Result<Past> {
         let mut past = self.past()?;
-        let Past::Recorded(record) = &mut past else { return Ok((past, false)) };
-        let is_open = self.is_open(&Promotion::of(record))?;
-        if let (true, Standbys::Named { count, of }) = (is_open, &record.quorum.standbys) {
-            let of = of.len().max(self.parameters.copies.saturating_sub(1));
-            record.quorum.standbys = Standbys::Any { count: *count, of };
+        if let Past::Recorded(record) = &mut past {
+            record.widen(&self.slotless(record)?);
         }
-        Ok((past, is_open))
+        Ok(past)
     }
 
     pub fn store(self, record: &Record, past: &Past) -> Result {
@@ -250,13 +247,30 @@ impl<'p> Cluster<'p> {
         }
     }
 
-    /// Lets any copy acknowledge commits until the next promotion. It is a property of its own, because only the
-    /// primary may write the record.
-    pub fn open(self, promotion: &Promotion) -> Result {
-        self.set_property("open", &promotion.to_string())
+    /// Admits this node to the quorum, or ends that. It has a property of its own, because only the primary may write
+    /// the record. The property `open` spares the usual reader the search for these.
+    pub fn set_slotless(self, promotion: Option<&Promotion>) -> Result {
+        let node = &self.parameters.node;
+        let Some(promotion) = promotion else {
+            return self.set_property(&own_property(node), "no");
+        };
+        self.set_property("open", &promotion.to_string())?;
+        self.set_property(&own_property(node), &format!("{promotion} {node}"))
     }
 
-    pub fn is_open(self, promotion: &Promotion) -> Result<bool> {
-        Ok(self.property("open")? == Some(promotion.to_string()))
+    /// The standbys that have admitted themselves since the last promotion.
+    pub fn slotless(self, record: &Record) -> Result<Nodes> {
+        let (promotion, mut nodes) = (Promotion::of(record).to_string(), Nodes::new());
+        if self.property("open")?.as_ref() == Some(&promotion) {
+            for name in &record.listed {
+                let value = self.property(&own_property(name))?.unwrap_or_default();
+                nodes.extend(value.strip_prefix(&format!("{promotion} ")).map(str::to_owned));
+            }
+        }
+        Ok(nodes)
     }
+}
+
+fn own_property(node: &str) -> String {
+    format!("open-{}", slots::name(&node.to_ascii_lowercase()))
 }

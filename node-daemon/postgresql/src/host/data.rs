@@ -127,17 +127,29 @@ impl Data<'_> {
             return Ok(None);
         }
         let control = self.control()?;
-        let created =
-            self.path("global/pg_control").metadata().and_then(|file| file.created()).ok();
         Ok(control.tail()?.map(|tail| Found {
             system: control.system,
             wal: tail.wal,
-            created: created
-                .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
-                .map_or(0, |age| age.as_micros() as u64),
+            created: self.created(),
             has_backup_label: self.has("backup_label"),
             has_standby_signal: self.is_standby(),
         }))
+    }
+
+    /// See [`Found::created`].
+    pub fn created(self) -> u64 {
+        let time = self.path("global/pg_control").metadata().and_then(|file| file.created());
+        time.ok()
+            .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
+            .map_or(0, |age| age.as_micros() as u64)
+    }
+
+    /// The subdirectories that can each be on a disk of their own.
+    pub fn volumes(self) -> Vec<String> {
+        let tablespaces = fs::read_dir(self.path("pg_tblspc")).into_iter().flatten().flatten();
+        let tablespaces =
+            tablespaces.map(|entry| format!("pg_tblspc/{}", entry.file_name().display()));
+        ["pg_wal".to_owned(), "base".to_owned()].into_iter().chain(tablespaces).collect()
     }
 
     /// A setting's value in the administrator's files.
@@ -198,7 +210,7 @@ impl Data<'_> {
     }
 
     pub fn is_writable(self) -> bool {
-        ["base", "pg_wal"].into_iter().all(|name| {
+        self.volumes().iter().all(|name| {
             self.free_space(name) >= MIB
                 && rustix::fs::access(self.path(name), rustix::fs::Access::WRITE_OK)
                     != Err(rustix::io::Errno::ROFS)

@@ -4,7 +4,12 @@ WITH wal AS (
 ), files AS (
     SELECT DISTINCT ON (name) * FROM pg_file_settings ORDER BY name, seqno DESC
 ), settings AS (
-    SELECT name, setting, context FROM pg_settings
+    -- What is set for the agent's own role or database does not hold for the clients.
+    SELECT name, context, CASE WHEN source NOT IN ('user', 'database', 'database user') THEN own.setting
+        WHEN vartype IN ('bool', 'enum') AND files.setting ~* '^(of|f|n|0)' THEN 'off'
+        WHEN vartype IN ('bool', 'enum') AND files.setting ~* '^(t|y|1)' THEN 'on'
+        ELSE coalesce(lower(files.setting), boot_val) END AS setting
+    FROM pg_settings own LEFT JOIN files USING (name)
 )
 SELECT jsonb_build_object(
     'is_replica', pg_is_in_recovery(),
@@ -19,7 +24,7 @@ SELECT jsonb_build_object(
     'settings', (SELECT jsonb_object_agg(name, setting) FROM settings WHERE name LIKE 'max%' OR name IN (
         'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',
         'recovery_min_apply_delay', 'server_version_num', 'synchronous_commit', 'wal_keep_size', 'wal_log_hints',
-        'wal_segment_size')),
+        'default_transaction_read_only')),
     'senders', ARRAY(SELECT jsonb_build_object('name', application_name, 'slot', slot_name, 'flushed', flush_lsn - '0/0',
             'acknowledges', state = 'streaming' AND sync_priority > 0)
         FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid

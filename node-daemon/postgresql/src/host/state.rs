@@ -57,6 +57,13 @@ impl State<'_> {
         self.save(&state)
     }
 
+    /// Whether the copy counts as intact, and is still the one that was inspected.
+    pub fn is_current(self) -> bool {
+        self.load().is_some_and(|state| {
+            state.integrity == Integrity::Intact && state.created == Data(self.0).created()
+        })
+    }
+
     fn reached(self) -> Lsn {
         fs::read_to_string(self.path("position"))
             .ok()
@@ -91,7 +98,8 @@ impl State<'_> {
     pub fn inspect(self, past: &Past) -> Result<Option<(Found, Integrity)>> {
         let (old, reached) = (self.load(), self.reached());
         let Some(found) = Data(self.0).find()? else {
-            return self.update(|state| state.integrity = Integrity::Restored).map(|()| None);
+            // A disk may yet be mounted, so the state stays.
+            return Ok(None);
         };
         if past.promotion().is_some_and(|last| last.system != found.system) {
             // The right disk may yet be mounted, so its state stays.

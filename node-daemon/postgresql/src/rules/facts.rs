@@ -78,6 +78,10 @@ impl Facts {
         self.number("max_wal_size").max(self.number("wal_keep_size")).unwrap_or(0) * MIB
     }
 
+    pub fn is_read_only(&self) -> bool {
+        self.setting("default_transaction_read_only") == "on"
+    }
+
     pub fn is_delayed(&self) -> bool {
         self.number("recovery_min_apply_delay") > Some(0)
     }
@@ -118,6 +122,14 @@ impl Facts {
             (
                 !self.setting("promote_trigger_file").is_empty(),
                 "promote_trigger_file bypasses the election",
+            ),
+            (
+                self.is_read_only(),
+                "default_transaction_read_only is on, so writes to this copy fail",
+            ),
+            (
+                !self.is_replica && self.standby_names.names.len() > copies,
+                "synchronous_standby_names lists more nodes than clone-max",
             ),
             (self.is_paused, "the replay is paused"),
             (

@@ -55,6 +55,8 @@ pub struct Record {
     pub quorum: Quorum,
     /// Positions that copies are known to have had.
     pub reached: BTreeMap<Node, Lsn>,
+    /// The names in the primary's `synchronous_standby_names`.
+    pub listed: Vec<String>,
     /// Synchronous standbys that have connected without a slot of ours, so the primary cannot lock them out.
     pub unmanaged: Nodes,
     /// A node may still run the agent of 0.3.0, which uses no slot.
@@ -72,6 +74,7 @@ impl Record {
             reached: [(quorum.primary.clone(), history.begin())].into(),
             history,
             quorum,
+            listed: Vec::new(),
             unmanaged: Nodes::new(),
             mixed: false,
         }
@@ -91,6 +94,21 @@ impl Record {
         next.reached = [(quorum.primary.clone(), wal.end)].into();
         next.change(quorum, acknowledged);
         next
+    }
+
+    /// Adds standbys that have admitted themselves.
+    pub fn widen(&mut self, standbys: &Nodes) {
+        if let Standbys::Named { of, .. } = &mut self.quorum.standbys {
+            of.extend(standbys.iter().cloned());
+        }
+    }
+
+    /// The primary has stopped at `end`, so an election no longer needs its vote.
+    pub fn close(&mut self, end: Lsn) {
+        if !matches!(self.quorum.standbys, Standbys::Asynchronous { .. }) {
+            let standbys = Standbys::Named { count: 1, of: Nodes::new() };
+            self.change(Quorum { standbys, ..self.quorum.clone() }, end);
+        }
     }
 
     /// Replaces the quorum, which must be unable to acknowledge anything beyond `end` that the new one could not.
@@ -180,7 +198,7 @@ mod tests {
         let text = r#"{"format":1,"system":7,"history":[[1,0],[3,80]],"floor":8,
             "earlier":[[{"primary":"a","standbys":"none"},16],[{"primary":"a","standbys":{"any":{"count":1,"of":2}}},80]],
             "quorum":{"primary":"b","standbys":{"named":{"count":1,"of":["c"]}}},
-            "reached":{"b":80},"unmanaged":[],"mixed":false}"#;
+            "reached":{"b":80},"listed":["c"],"unmanaged":[],"mixed":false}"#;
         let record: Record = serde_json::from_str(text).unwrap();
         for (promotion, holds) in
             [("7:3:b", true), ("7:2:a", true), ("7:3:c", false), ("7:4:b", false), ("8:2:b", false)]

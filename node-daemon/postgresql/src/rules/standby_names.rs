@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub struct StandbyNames {
     /// How many must acknowledge; 0 if the setting is empty.
     pub count: usize,
-    names: Vec<String>,
+    pub names: Vec<String>,
 }
 
 impl StandbyNames {

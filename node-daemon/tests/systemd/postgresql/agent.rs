@@ -294,4 +294,37 @@ fn a_restored_or_manually_promoted_copy_does_not_count() {
     // Nor does it wait for ever for a primary whose monitor is suspended.
     bert.run("db start");
     bert.until("db monitor || true; test -e /share/db-open -a -e /share/db-lag@bert");
+    cleo.run(&psql("create table slotless ()"));
+    crash(cleo);
+    bert.run("db stop");
+    anna.exits(1, "db start; db promote", "may be only on bert, cleo");
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn harmless_administration_prevents_no_failover() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+    anna.run(&psql("alter role postgres set synchronous_commit = local"));
+    // As in maintenance, each copy moves to another disk.
+    for node in &site.nodes {
+        let control = format!(
+            "runuser -u postgres -- /usr/lib/postgresql/15/bin/pg_ctl -l /dev/null -D {DATA}"
+        );
+        node.run(&format!(
+            "cd /; {control} stop; mv {DATA} {DATA}.old; cp -a {DATA}.old {DATA}; {control} restart"
+        ));
+    }
+    until_replicas(anna, 2);
+    anna.exits(191, "db monitor", "synchronous_commit is lowered for postgres");
+    until_streaming(anna, &[bert, cleo]);
+    crash(anna);
+    elect(bert, cleo);
+    until_streaming(bert, &[cleo]);
+
+    bert.run(&psql("alter system set synchronous_standby_names = ''"));
+    bert.run(&psql("select pg_reload_conf(); create table asynchronous ()"));
+    bert.until("(db monitor || true) 2>&1 | grep 'no replica would take over'");
+    bert.run("db demote; db stop");
+    cleo.run(&format!("db promote; {}", psql("table asynchronous")));
 }

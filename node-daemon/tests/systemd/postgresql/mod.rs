@@ -88,9 +88,7 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     primary.run(&psql("select pg_terminate_backend(pid) from pg_stat_replication"));
     anna.until("(understudy status --json || true) | grep 'cannot query the primary'");
     anna.until("(understudy status || true) | grep 'CRITICAL: Resource db .* does not serve'");
-    anna.until(
-        "(understudy roll --dry-run -- true || true) 2>&1 | grep -E 'agent-(outage|waiting)'",
-    );
+    anna.until("(understudy roll --dry-run -- true || true) 2>&1 | grep agent-outage");
     configure("synchronous_standby_names = n1");
     cluster_lab::run_on_all(&site.nodes, "pg_ctlcluster 15 main reload");
     anna.until("(understudy status --json || true) | grep synchronous_standby_names");

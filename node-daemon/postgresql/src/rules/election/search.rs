@@ -104,6 +104,10 @@ impl World {
         };
         let mut next = vec![
             self.then(0, |world| world.primary = None),
+            self.then(1, |world| {
+                world.primary = None;
+                world.record.close(source.wal().end);
+            }),
             self.then(1, |world| world.disks[primary].rows.push(source.history.timeline())),
         ];
         for count in (0..3).filter(|count| *count != self.count) {
