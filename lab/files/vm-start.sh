@@ -19,6 +19,8 @@ link set c$number master control up
 END
 # Emulation on a busy host fails the kernel's checks of its timers.
 options="console=ttyS0 quiet no_timer_check tsc=reliable nosoftlockup mitigations=off cryptomgr.notests net.ifnames=0 panic=-1"
+# With random addresses, qemu would translate a program again each time that it runs.
+options+=" norandmaps"
 disk=if=virtio,cache=unsafe tap=script=no,downscript=no
 echo "$pid"
 exec </dev/null >>"$lab/$name/console.log" 2>&1

@@ -4,13 +4,15 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use super::{Agent, GRACE, attempt};
-use crate::error::{Exit, Result};
+use crate::error::{Context, Exit, Result};
 use crate::host::command::Run;
 use crate::host::wal::history_name;
 use crate::rules::facts::Facts;
 use crate::rules::history::Timeline;
 
 pub const JOB: &str = "archive";
+/// A subdirectory of `PGDATA.rejoin`.
+const SAVED: &str = "unarchived";
 const LOOKUP: Duration = Duration::from_secs(3);
 /// For archiving one file.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -48,17 +50,55 @@ impl Agent<'_> {
         timeline
     }
 
-    /// With `archive_mode = on`, neither a former primary nor its successor archives what the former had left.
-    pub(super) fn archive_leftovers(&self) -> Result {
-        let names = self.data.unarchived();
-        if names.is_empty() || self.data.configured("archive_mode")? != "on" {
+    /// The files that a rewind or clone would have destroyed.
+    fn saved(&self) -> Vec<String> {
+        let entries =
+            std::fs::read_dir(self.parameters.work.join(SAVED)).into_iter().flatten().flatten();
+        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        // They become part of a shell command.
+        let is_plain = |name: &String| {
+            name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '.')
+        };
+        let mut names = Vec::from_iter(names.filter(is_plain));
+        names.sort();
+        names
+    }
+
+    pub(super) fn save_unarchived(&self) -> Result {
+        let (names, target) = (self.data.unarchived(), self.parameters.work.join(SAVED));
+        if names.is_empty() || self.data.configured("archive_mode")? == "off" {
             return Ok(());
         }
-        let command = self.data.configured("archive_command")?;
-        for name in names {
-            let is_archived = !command.is_empty()
-                && self.transfer(&command, &name, &format!("pg_wal/{name}"), TIMEOUT);
-            Exit::Failed.unless(is_archived, format!("failed to archive {name}"))?;
+        let script = r#"mkdir -p "$0"; for name; do
+            cp --sparse=always "$name" "$0.partial"; sync "$0.partial"; mv "$0.partial" "$0/$name"; done; sync "$0""#;
+        let mut shell = self.parameters.as_user("sh");
+        shell.current_dir(self.data.path("pg_wal")).args(["-ec", script]).arg(&target).args(names);
+        shell.run().context(format!("cannot save the unarchived WAL in {}", target.display()))
+    }
+
+    /// With `archive_mode = on`, neither a former primary nor its successor archives what the former had left.
+    pub(super) fn archive_leftovers(&self, timeout: Duration) -> Result {
+        let (saved, mut left, started) = (self.saved(), self.data.unarchived(), Instant::now());
+        if !left.is_empty()
+            && (!self.data.is_standby() || self.data.configured("archive_mode")? != "on")
+        {
+            left.clear();
+        }
+        let archive = |name: &str, path: &str| {
+            let command = self.data.configured("archive_command")?;
+            let limit = timeout.saturating_sub(started.elapsed()).min(TIMEOUT);
+            Exit::Failed.unless(
+                !command.is_empty() && self.transfer(&command, name, path, limit),
+                format!("failed to archive {name}"),
+            )
+        };
+        for name in saved {
+            let path = self.parameters.work.join(SAVED).join(&name);
+            archive(&name, &path.to_string_lossy())?;
+            self.parameters.as_user("rm").arg(path).run()?;
+        }
+        for name in left {
+            archive(&name, &format!("pg_wal/{name}"))?;
             let markers = ["ready", "done"]
                 .map(|state| self.data.path(&format!("pg_wal/archive_status/{name}.{state}")));
             self.parameters.as_user("mv").args(markers).run()?;
@@ -67,18 +107,18 @@ impl Agent<'_> {
     }
 
     pub(super) fn watch_archive(&self, facts: &Facts) -> Option<String> {
-        let oldest = self
-            .data
-            .unarchived()
+        let saved = self.saved();
+        let is_ours = facts.is_replica || !saved.is_empty();
+        let oldest = saved
             .into_iter()
+            .chain(self.data.unarchived())
             .next()
             .filter(|_| facts.setting("archive_mode") != "off");
         let waited = self.runtime.unchanged("unarchived", oldest.as_deref());
         let oldest = oldest?;
-        if facts.is_replica && (waited.is_zero() || self.runtime.is_due(JOB, GRACE)) {
+        if is_ours && (waited.is_zero() || self.runtime.is_due(JOB, GRACE)) {
             attempt(self.runtime.spawn(JOB, &[]));
         }
-        (waited >= TIMEOUT)
-            .then(|| format!("the WAL archive lacks {oldest}: archiving fails or hangs"))
+        (waited >= TIMEOUT).then(|| format!("the archive command fails or hangs for {oldest}"))
     }
 }

@@ -90,7 +90,7 @@ impl Agent<'_> {
             ["meta-data", ..] => print!("{METADATA}"),
             ["usage" | "help", ..] => println!("{USAGE}"),
             ["job", rejoin::JOB, method, primary] => self.rejoin(method, primary)?,
-            ["job", archive::JOB] => self.archive_leftovers()?,
+            ["job", archive::JOB] => self.archive_leftovers(Duration::MAX)?,
             ["job", checks::JOB] => self.check_access().and(self.advance_replica_slot())?,
             ["job", promotion::JOB] => _ = self.server.sql("CHECKPOINT")?,
             _ => return Err(Exit::Unimplemented.because(USAGE)),
@@ -125,7 +125,7 @@ impl Agent<'_> {
         for job in [rejoin::JOB, archive::JOB, checks::JOB] {
             self.runtime.cancel(job);
         }
-        let was_running = self.server.runs();
+        let (was_running, started) = (self.server.runs(), Instant::now());
         self.server.halt()?;
         for flag in [PENDING, checks::ACCESS, replica::TARGET] {
             self.runtime.clear(flag);
@@ -136,6 +136,12 @@ impl Agent<'_> {
         if was_running {
             attempt(self.cluster.past().and_then(|past| self.state.note_stop(&past)));
             attempt(self.close_quorum());
+            if meta("notify_promote_uname").is_empty() && self.state.is_current() {
+                // A stop that times out gets the node fenced.
+                attempt(self.archive_leftovers(
+                    (self.parameters.timeout / 3).saturating_sub(started.elapsed()),
+                ));
+            }
         }
         Ok(())
     }

@@ -170,6 +170,14 @@ impl Agent<'_> {
                 },
             );
         };
+        if let Decision::Wait(obstacle @ (Obstacle::Missing(_) | Obstacle::NotIntact(_))) =
+            &tally.decision
+        {
+            return Err(failed(format!(
+                "{obstacle}; {}-force accepts the loss",
+                self.parameters.name
+            )));
+        }
         let (_, is_behind) = permit(&tally.decision)?;
         within(2 * SECOND, || !self.server.is_starting());
         self.server.require_running()?;
@@ -273,7 +281,10 @@ impl Agent<'_> {
             facts.is_some()
         });
         let facts = facts.ok_or_else(|| {
-            failed(parameters.see_log("the replay has not reached the end of the WAL"))
+            failed(parameters.see_log(&format!(
+                "the replay has not reached {}, the end of the WAL",
+                format_lsn(found.wal.end)
+            )))
         })?;
 
         let mut admitted = Nodes::from_iter(intact_voters(&tally.votes));

@@ -91,6 +91,9 @@ impl Agent<'_> {
         }
         if parameters.rejoin {
             parameters.as_user("mkdir").args(["-p", "-m", "700"]).arg(&parameters.work).run()?;
+            if self.data.is_complete() && self.state.is_current() {
+                self.save_unarchived()?;
+            }
         }
         let is_repaired = match method {
             Method::Recover => self.recover(&source)?,
@@ -167,9 +170,6 @@ impl Agent<'_> {
         let Some(found) = self.data.find()? else { return Ok(false) };
         self.keep_diverged_wal(&found.wal, source)
             .context(format!("cannot save the diverged WAL in {}", parameters.work.display()))?;
-        if let Err(error) = self.archive_leftovers() {
-            parameters.log(&format!("{error}; the WAL archive may have a gap"));
-        }
         // pg_rewind needs a clean shutdown at the end of the WAL. Version 15 takes both timelines from the checkpoints.
         self.resume()?;
         if !self

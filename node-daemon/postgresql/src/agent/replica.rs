@@ -50,7 +50,11 @@ impl Agent<'_> {
         self.cluster.report(Attribute::Waiting, waiting.as_deref());
         self.cluster.report(Attribute::Summary, Some(&summary));
         let has_waited = self.runtime.lasting("waiting", waiting.is_some()) >= GRACE;
-        Ok(waiting.filter(|_| has_waited).or_else(|| self.hold_after_failure(true)))
+        Ok(if lag.is_some() {
+            self.hold_after_failure(true)
+        } else {
+            waiting.filter(|_| has_waited)
+        })
     }
 
     pub(super) fn converge(&self, facts: Option<&Facts>) -> Result<Progress> {

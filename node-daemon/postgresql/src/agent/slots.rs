@@ -53,8 +53,12 @@ impl Agent<'_> {
             .try_for_each(|slot| self.drop_slot(slot))
     }
 
+    /// The slot also keeps the files that a former primary has yet to archive.
     pub(super) fn advance_replica_slot(&self) -> Result {
-        let Some(upstream) = self.server.upstream() else { return Ok(()) };
+        let Some(upstream) = self.server.upstream().filter(|_| self.data.unarchived().is_empty())
+        else {
+            return Ok(());
+        };
         let primary = self.server.primary(&upstream.node)?;
         let needed = format_lsn(primary.facts.needed.unwrap_or(primary.wal.end));
         let query = format!(

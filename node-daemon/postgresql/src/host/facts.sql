@@ -42,5 +42,6 @@ SELECT jsonb_build_object(
             OR name IN ('primary_conninfo', 'primary_slot_name') AND sourcefile LIKE '%/postgresql.auto.conf'),
     -- A change that waits for a restart is also listed as an error.
     'errors', ARRAY(SELECT concat(sourcefile, ':', sourceline) FROM files LEFT JOIN settings USING (name)
-        WHERE error IS NOT NULL AND context IS DISTINCT FROM 'postmaster')
+        WHERE error IS NOT NULL AND context IS DISTINCT FROM 'postmaster'
+        UNION ALL SELECT 'pg_hba.conf:' || line_number FROM pg_hba_file_rules WHERE error IS NOT NULL)
 ) FROM wal

@@ -67,12 +67,18 @@ impl WalDirectory {
     pub fn tail(&self) -> io::Result<Option<Tail>> {
         for (timeline, begin, _) in self.files()?.into_iter().rev() {
             let Some(begin) = begin else { continue };
-            let mut reader =
-                Reader { directory: self, timeline, file: None, page: Vec::new(), at: begin };
-            let Some((end, torn)) = reader.scan()? else { continue };
             let file =
                 optional(fs::read(self.path.join(history_name(timeline))))?.unwrap_or_default();
             let history = History::parse(timeline, &String::from_utf8_lossy(&file));
+            let mut reader = Reader {
+                directory: self,
+                timeline,
+                fork: history.begin(),
+                file: None,
+                page: Vec::new(),
+                at: begin,
+            };
+            let Some((end, torn)) = reader.scan()? else { continue };
             if end > history.begin() {
                 return Ok(Some(Tail { wal: Wal { history, end }, torn }));
             }
@@ -108,6 +114,8 @@ enum Read {
 struct Reader<'d> {
     directory: &'d WalDirectory,
     timeline: Timeline,
+    /// Where the timeline begins; 0 if that is unknown.
+    fork: Lsn,
     file: Option<File>,
     page: Vec<u8>,
     at: Lsn,
@@ -115,7 +123,7 @@ struct Reader<'d> {
 
 impl Reader<'_> {
     /// Reads the page that begins here, and returns its flags and the bytes that are left of a continued record. A page
-    /// of a recycled file has an old address.
+    /// of a recycled file has an old address or, after a point-in-time recovery, an old timeline.
     fn enter_page(&mut self) -> io::Result<Option<(u16, u64)>> {
         let offset = self.at % self.directory.segment_size;
         if offset == 0 {
@@ -125,6 +133,8 @@ impl Reader<'_> {
         self.page.resize(self.directory.page_size as usize, 0);
         if optional(file.read_exact_at(&mut self.page, offset))?.is_none()
             || u64::from_ne_bytes(field(&self.page, 8)) != self.at
+            || (1..=self.at).contains(&self.fork)
+                && u32::from_ne_bytes(field(&self.page, 4)) != self.timeline
         {
             return Ok(None);
         }
@@ -234,6 +244,21 @@ mod tests {
             ends.push(wal.len());
         }
         (wal, ends)
+    }
+
+    #[test]
+    fn a_segment_that_was_recycled_under_its_own_number_is_ignored() {
+        let (wal, ends) = frame(&[96; 100]);
+        let folder = tempfile::tempdir().unwrap();
+        let directory = WalDirectory {
+            path: folder.path().into(),
+            segment_size: SEGMENT as u64,
+            page_size: PAGE as u64,
+        };
+        fs::write(folder.path().join(history_name(2)), format!("1 0/{:X}", ends[0])).unwrap();
+        fs::write(directory.file(2, 0), [&wal[..ends[2]], &[0; PAGE]].concat()).unwrap();
+        fs::write(directory.file(2, SEGMENT as u64), &wal[SEGMENT..2 * SEGMENT]).unwrap();
+        assert_eq!(directory.tail().unwrap().unwrap().wal.end, ends[2] as u64);
     }
 
     /// The records end with a page, split their header, and span whole segments.

@@ -1,7 +1,7 @@
 //! The PostgreSQL guide on hosts whose page cache is lost with their power.
 
 use cluster_lab::postgresql::{CREATE_TABLE, Client, Database, local_query};
-use cluster_lab::recipe::FLOATING_ADDRESS;
+use cluster_lab::recipe::{FLOATING_ADDRESS, listings};
 use cluster_lab::{Machine, Outcome, in_parallel, poll, run_on_all};
 
 use super::vms::{self, RECOVERY};
@@ -10,7 +10,13 @@ use super::vms::{self, RECOVERY};
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
 fn ten_power_losses_lose_no_row() {
     let site = vms::site();
-    site.follow("postgresql", "Set up");
+    // Under emulation, a login takes seconds.
+    let slower = r#"| sed -e '/^rejoin/a conninfo = "connect_timeout=20 sslmode=disable"' \
+        -e '/^monitor/s/"\([23]\)s"/"\1s", timeout = "120s"/g' \
+        -e '/^op =/{s/60s/120s/g; s/{/{ start.timeout = "120s", notify.timeout = "120s",/}' >postgresql.toml"#;
+    for listing in listings("postgresql", "Set up") {
+        site.run_listing(&listing.replace(">postgresql.toml", slower));
+    }
     let sql = |node: &Machine, query: &str| Outcome::of(&mut local_query(node, query));
     let primary_with_two_replicas = || {
         let query = "select count(*) from pg_stat_replication where sync_state = 'quorum'";
@@ -26,7 +32,7 @@ fn ten_power_losses_lose_no_row() {
     sql(primary_with_two_replicas(), &format!("{CREATE_TABLE}; {role}")).unwrap();
     run_on_all(&site.nodes, "sync");
     let conninfo = format!(
-        "host={FLOATING_ADDRESS} user=app password=app connect_timeout=10 tcp_user_timeout=5000"
+        "host={FLOATING_ADDRESS} user=app password=app sslmode=disable connect_timeout=10 tcp_user_timeout=5000"
     );
     let database = Database::new(&site.client, &conninfo);
     let (client, mut vanished) = (Client::start(&database, 1), 0);

@@ -197,6 +197,44 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
 
 #[test]
 #[ignore = "needs root and systemd"]
+fn the_archive_outlasts_a_rewind_and_spares_a_clone() {
+    let site = site();
+    let [anna, bert, cleo] = &site.nodes;
+    let settings = "archive_mode = on\narchive_command = 'cp %p /share/wal/%f'\n\
+                    restore_command = 'cp /share/wal/%f %p'\nwal_keep_size = 0";
+    site.nodes
+        .iter()
+        .for_each(|node| node.write("/etc/postgresql/15/main/conf.d/wal.conf", settings));
+    anna.run("db demote");
+    run_on_all(&site.nodes, "db stop");
+    elect(anna, bert);
+    until_streaming(anna, &[bert]);
+    anna.run(&psql("select pg_switch_wal(); create table replicated ()"));
+    bert.run("db stop");
+    write_locally(anna);
+    crash(anna);
+    bert.run("db start; db promote");
+    anna.run("db start");
+    until_streaming(bert, &[anna]);
+    anna.run(&format!("ls {DATA}.rejoin/unarchived/000000030*; mkdir -m 777 /share/wal"));
+    anna.until(&format!("db monitor || true; rmdir {DATA}.rejoin/unarchived"));
+
+    let reserves =
+        "select pg_drop_replication_slot(slot_name) from pg_replication_slots where not active";
+    bert.run(&psql(&format!("{reserves}; select pg_switch_wal(); create table later ()")));
+    bert.until(&format!(
+        "{}; ! ls {DATA}/pg_wal | grep -E '^0000000[23]0[0-9A-F]*$'",
+        psql("checkpoint")
+    ));
+    cleo.run("db start");
+    until_streaming(bert, &[cleo]);
+    cleo.run(&format!(
+        "grep 'restored log file' /var/log/postgresql/db.log; test ! -e {DATA}.rejoin/previous"
+    ));
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
 fn a_limit_can_be_raised_and_lowered() {
     let site = site();
     let [anna, bert, cleo] = &site.nodes;

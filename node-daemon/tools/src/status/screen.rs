@@ -109,7 +109,12 @@ pub(super) fn render(assessment: &Assessment, size: Size) -> String {
     let findings = &assessment.findings;
     // One row separates the findings, and one counts those left out.
     let rows = size.rows.saturating_sub(lines.rows + unchecked.rows + 2);
-    let shown = select(findings, size.columns, rows);
+    let summaries: usize =
+        assessment.resources.iter().map(|resource| resource.summaries.len()).sum();
+    // Unless something is critical, the instances' summaries may take half of the rows.
+    let has_share = summaries > 0 && assessment.health != Health::Critical;
+    let reserved = if has_share { (summaries + 4).min(rows / 2) } else { 0 };
+    let shown = select(findings, size.columns, rows - reserved);
     let taken = shown.iter().map(|index| Lines::of(&findings[*index], size.columns).rows).sum();
     lines.text += &placement(&assessment.resources, size.columns, rows.saturating_sub(taken));
     lines.text += &unchecked.text;
@@ -184,8 +189,7 @@ fn placement(resources: &[Placement], columns: usize, mut rows: usize) -> String
         for (node, summary) in summaries {
             details.paragraph(("", Style::new()), &format!("- {node}: {summary}"), Style::new());
         }
-        // The other resources come first.
-        if lines.rows + details.rows + left - 1 <= rows {
+        if lines.rows + details.rows + usize::from(left > 1) <= rows {
             lines.rows += details.rows;
             lines.text += &details.text;
         }
