@@ -36,6 +36,17 @@ impl Site {
         Site::formed_of(NODES, binary)
     }
 
+    /// The same with `cleo` in a VM, and a longer token timeout. A node that is fenced stays off.
+    pub fn formed_with_vm(image: &Image, binary: impl AsRef<Path>) -> Site {
+        let lab = Lab::with_image(image);
+        let nodes =
+            NODES.map(|name| lab.add(name, if name == "cleo" { Kind::Vm } else { Kind::Systemd }));
+        nodes.iter().for_each(Machine::wait_for_boot);
+        let site = Site::prepare(lab, nodes).install(binary).form();
+        site.any_node().run("understudy ring set-token 8000");
+        site
+    }
+
     /// The same in VMs, with watchdog fencing. A node that is fenced or reset stays off.
     pub fn formed_in_vms(image: &Image) -> Site {
         let lab = Lab::with_image(image);
@@ -67,22 +78,28 @@ impl<const N: usize> Site<N> {
 
     /// [`Site::formed`] with other nodes.
     pub fn formed_of(names: [&str; N], binary: impl AsRef<Path>) -> Self {
-        let binary = binary.as_ref().canonicalize().expect("the binary does not exist");
         let (lab, nodes) = boot(names);
-        let site = Site::prepare(lab, nodes);
+        Site::prepare(lab, nodes).install(binary).form()
+    }
+
+    /// A VM has the package already.
+    fn install(self, binary: impl AsRef<Path>) -> Self {
+        let binary = binary.as_ref().canonicalize().expect("the binary does not exist");
+        let nodes =
+            Vec::from_iter(self.nodes.iter().filter(|node| node.kind() != Kind::Vm).cloned());
         // `install` would leave Debian's tools in place. Purging their packages takes much longer.
         let install = format!(
             "dpkg -L corosync pacemaker pacemaker-cli-utils | grep -E 'bin/|/init.d/|[.]service$' | xargs rm -f
              '{}' install",
             binary.display()
         );
-        run_on_all(&site.nodes, &install);
+        run_on_all(&nodes, &install);
         if is_draft() {
             let agents = format!("'{}'/node-daemon/agents/*", project().display());
             let copy = format!("install -Dt /usr/lib/ocf/resource.d/understudy {agents}");
-            run_on_all(&site.nodes, &format!("! ls {agents} || {copy}"));
+            run_on_all(&nodes, &format!("! ls {agents} || {copy}"));
         }
-        site.form()
+        self
     }
 
     fn form(self) -> Self {

@@ -196,8 +196,8 @@ impl<const N: usize> Soak<'_, N> {
         lose(primary);
         replicas.iter().for_each(|replica| replica.filter(""));
         pause("on", 20, random);
+        self.site.lab.fence_device().set_boot_delay(Some(Duration::from_secs(5)));
         primary.power_on();
-        primary.wait_for_boot();
         self.client.wait_for_writes("writes after the boot");
         // A rewind may copy the setting, so it is reset until all copies stream.
         let reset = format!(

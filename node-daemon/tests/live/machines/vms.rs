@@ -30,6 +30,10 @@ pub fn site() -> Site {
     Site::formed_in_vms(&IMAGE)
 }
 
+pub fn site_with_one_vm() -> Site {
+    Site::formed_with_vm(&IMAGE, std::env::var("IMAGE_DAEMON").unwrap())
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     PowerLoss,
