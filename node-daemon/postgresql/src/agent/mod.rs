@@ -172,6 +172,10 @@ impl Agent<'_> {
             "post-start" if is_replica && !is_failover => {
                 self.converge(self.server.facts().ok().as_ref()).map(drop)
             }
+            "pre-start" if !is_replica && self.is_known_primary() => {
+                self.report_hanging_commits();
+                Ok(())
+            }
             "post-start" | "post-stop"
                 if !is_replica && !is_failover && self.is_known_primary() =>
             {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::{Agent, GRACE, attempt};
 use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, PRIMARY_SCORE};
+use crate::host::command::{SECOND, within};
 use crate::rules::election::Votes;
 use crate::rules::facts::Facts;
 use crate::rules::history::is_end_of_record;
@@ -139,10 +140,7 @@ impl Agent<'_> {
         let outage = if !self.data.is_writable() {
             Some("writes fail: the disk is full or read-only".to_owned())
         } else if is_short {
-            Some(format!(
-                "commits hang: {} of {needed} synchronous standbys are streaming",
-                present.len()
-            ))
+            facts.lack_of_standbys()
         } else {
             is_stuck.then(|| {
                 "commits hang: the synchronous standbys are behind or do not answer".to_owned()
@@ -151,6 +149,15 @@ impl Agent<'_> {
         self.cluster.report(Attribute::Summary, Some(&summary));
         self.cluster.report(Attribute::Outage, outage.as_deref());
         warnings
+    }
+
+    /// A new primary's first monitor waits for the start of other instances, so their notification reports instead.
+    pub(super) fn report_hanging_commits(&self) {
+        let lack = || self.server.facts().ok()?.lack_of_standbys();
+        if !within(SECOND, || lack().is_none()) {
+            self.runtime.lasting("short", true);
+            self.cluster.report(Attribute::Outage, lack().as_deref());
+        }
     }
 
     /// Who acknowledges commits under the settings in force. `admitted` is `None` if replicas may stream without slots.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use cluster_files::{AtomicFile, sync_parent};
 
+use super::cluster::Cluster;
 use super::data::Data;
 use crate::error::{Context, Result};
 use crate::parameters::Parameters;
@@ -105,7 +106,12 @@ impl State<'_> {
             // The right disk may yet be mounted, so its state stays.
             return Ok(Some((found, Integrity::Foreign)));
         }
-        let integrity = assess(&self.0.node, &found, old.as_ref(), reached, past);
+        let mut integrity = assess(&self.0.node, &found, old.as_ref(), reached, past);
+        if integrity == Integrity::Foreign {
+            // The copy may have streamed from a node that was promoted after `past` was read.
+            let past = Cluster::new(self.0, None).past()?;
+            integrity = assess(&self.0.node, &found, old.as_ref(), reached, &past);
+        }
         if integrity != old.as_ref().map_or(Integrity::Intact, |old| old.integrity) {
             self.0.log(&format!("this copy {integrity}"));
         }

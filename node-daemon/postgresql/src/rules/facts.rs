@@ -73,6 +73,16 @@ impl Facts {
         }
     }
 
+    pub fn lack_of_standbys(&self) -> Option<String> {
+        let (present, needed) = (
+            self.senders.iter().filter(|sender| sender.acknowledges).count(),
+            self.acknowledgements(),
+        );
+        (present < needed).then(|| {
+            format!("commits hang: {present} of {needed} synchronous standbys are streaming")
+        })
+    }
+
     /// The bytes of WAL that the server may keep without any slot.
     pub fn usual_wal(&self) -> u64 {
         self.number("max_wal_size").max(self.number("wal_keep_size")).unwrap_or(0) * MIB

@@ -328,6 +328,7 @@ fn a_restored_or_manually_promoted_copy_does_not_count() {
     anna.run(&psql("create table last ()"));
     crash(anna);
     cleo.run(&format!("db promote; {}", psql("table last")));
+    cleo.run("db notify CRM_meta_notify_operation=start; rm /share/db-outage@cleo");
     cleo.until("db monitor || true; grep 'commits hang' /share/db-outage@cleo");
     // Nor does it wait for ever for a primary whose monitor is suspended.
     bert.run("db start");
