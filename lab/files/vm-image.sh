@@ -61,7 +61,7 @@ build_disk() {
     rm -r root
 }
 
-[ -e initrd ] && [ -d base/usr/lib/postgresql ] || build_base
+[[ -e initrd && -d base/usr/lib/postgresql ]] || build_base
 [ -n "$package" ] || exit 0
 disk=$cache/$({ declare -f build_disk; dpkg --fsys-tarfile "$package" | tar -xO --exclude=doc; } | sha256sum | cut -c -16).raw
 [ -e "$disk" ] || build_disk "$disk"
