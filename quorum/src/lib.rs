@@ -26,6 +26,7 @@ pub mod options;
 pub mod store;
 pub mod wire;
 
+mod voters;
 pub mod votes;
 
 pub mod device;
@@ -36,7 +37,8 @@ pub mod status;
 pub mod mutation;
 
 pub use id::{NodeId, RingId};
-pub use options::{Section, Settings};
+pub use options::{Section, Settings, TieBreaker};
+pub use voters::{Voters, VotersError};
 pub use votes::{Input, Output, Refusal, Request, View, Votes};
 
 // Crates whose types appear in public signatures.

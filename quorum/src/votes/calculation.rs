@@ -123,7 +123,7 @@ pub struct Verdict {
     pub by_votes: bool,
 }
 
-/// Counts a partition's votes and decides whether it is quorate.
+/// Counts a partition's votes and decides whether it is quorate. [`Voters`](crate::Voters) needs only node ids.
 #[must_use]
 pub fn judge(
     rules: &Rules<'_>,

@@ -2,7 +2,7 @@
 //!
 //! It requires ordered group messaging with extended virtual synchrony: all members of a view receive the same messages
 //! in the same order, and members that move together from one view to the next have received the same messages before.
-//! The state machine does no I/O.
+//! The state machine does no I/O. To ask only whether some nodes would have quorum, use [`Voters`](crate::Voters).
 //!
 //! # Drain contract
 //! After every [`Votes::handle`] take outputs with [`Votes::poll_output`] until there is none, then
