@@ -1,4 +1,4 @@
-// The README's example needs the driver.
+// The README's examples need the driver.
 #![cfg_attr(any(feature = "driver", not(doctest)), doc = include_str!("../README.md"))]
 //!
 //! ## Modules
@@ -31,8 +31,13 @@ pub mod service;
 
 #[cfg(feature = "driver")]
 pub mod driver;
+#[cfg(feature = "driver")]
+mod local_resource;
 #[cfg(feature = "remote")]
 pub mod remote;
+
+#[cfg(feature = "driver")]
+pub use local_resource::{LocalResource, ResourceError, ResourceState};
 
 // Crates whose types appear in public signatures.
 #[cfg(any(feature = "driver", feature = "remote"))]

@@ -125,6 +125,8 @@ impl Fencer for NoFencer {
 }
 
 /// Runs the executor on the local host; see the [module documentation](self).
+///
+/// To run one resource without an event loop, use [`LocalResource`](crate::LocalResource).
 pub struct Driver {
     poll: Poll,
     ready: Events,

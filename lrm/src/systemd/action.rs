@@ -340,7 +340,7 @@ fn pending() -> Progress {
     Progress::Over(PENDING)
 }
 
-fn not_found(agent: &str) -> Outcome {
+pub(crate) fn not_found(agent: &str) -> Outcome {
     Outcome::new(
         OcfExit::NotInstalled,
         ExecStatus::NotInstalled,

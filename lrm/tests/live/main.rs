@@ -8,6 +8,7 @@ mod rig;
 mod scripted_systemd;
 
 mod debian;
+mod local_resource;
 mod misbehaving;
 #[cfg(feature = "dbus")]
 mod real_systemd;
