@@ -9,9 +9,10 @@ use mio::{Events, Poll, Registry};
 
 use crate::agent::Action;
 use crate::clock::Moment;
-use crate::executor::CallId;
+use crate::executor::{AgentReport, CallId};
 use crate::fencer::{Fencer, Input, Notification, Output, Response};
 use crate::name::NodeName;
+use crate::outcome::{ExecutionStatus, Outcome, exit};
 use crate::process::{Finished, ProcessDriver};
 
 /// The callbacks that the application provides to the driver.
@@ -38,12 +39,14 @@ pub struct Driver {
     fencer: Fencer,
     processes: ProcessDriver,
     started: Instant,
+    /// The last agent run, if it failed. The result of an operation lacks the agent's standard error.
+    agent_failure: Option<AgentReport>,
 }
 
 impl Driver {
     /// A driver for a fencer.
     pub fn new(fencer: Fencer, processes: ProcessDriver) -> Self {
-        Self { fencer, processes, started: Instant::now() }
+        Self { fencer, processes, started: Instant::now(), agent_failure: None }
     }
 
     /// Read-only access to the fencer state machine.
@@ -109,6 +112,7 @@ impl Driver {
             }
             let now = self.now();
             for end in finished {
+                self.agent_failure = failure_of(&end);
                 self.fencer.handle(
                     now,
                     match end {
@@ -130,6 +134,16 @@ impl Driver {
             Output::Notify(notification) => host.notify(notification),
             Output::SelfFence { action } => host.self_fence(action),
             Output::Log(line) => log::log!(line.level, "{}", line.text),
+        }
+    }
+}
+
+fn failure_of(end: &Finished) -> Option<AgentReport> {
+    match end {
+        Finished::Run(_, report) => (!report.outcome.is_ok()).then(|| report.clone()),
+        Finished::Metadata(_, answer) => {
+            let reason = format!("no metadata: {}", answer.as_ref().err()?);
+            Some(Outcome::failed(ExecutionStatus::Error, exit::ERROR, reason).into())
         }
     }
 }
@@ -206,6 +220,8 @@ impl<H> AsRawFd for Embedded<H> {
 }
 
 /// A single-node fencer with its own event loop, for CLI tools, tests and demonstrations.
+///
+/// To fence a node with one call, use [`FenceDevice`](crate::FenceDevice).
 pub struct Standalone(Embedded<Alone>);
 
 /// Takes what a lone fencer says: messages go back to it, answers are kept.
@@ -291,6 +307,10 @@ impl Standalone {
     /// Takes the replies produced since the last call.
     pub fn take_replies(&mut self) -> Vec<(CallId, Response)> {
         std::mem::take(&mut self.0.host.replies)
+    }
+
+    pub(crate) fn take_agent_failure(&mut self) -> Option<AgentReport> {
+        self.0.driver.agent_failure.take()
     }
 
     /// Takes the notifications produced since the last call.

@@ -1,6 +1,7 @@
-#![doc = include_str!("../README.md")]
+// The README's first example needs the driver.
+#![cfg_attr(any(feature = "driver", not(doctest)), doc = include_str!("../README.md"))]
 //!
-//! ## How to use it
+//! ## Driving the state machine
 //!
 //! [`Fencer`] is a state machine without I/O. Pass it [`Input`]s with the current time. After each, drain its
 //! [`Output`]s, then wait until [`poll_timeout`](Fencer::poll_timeout) or the next input. Spurious calls are harmless.
@@ -65,6 +66,9 @@ pub mod process;
 #[cfg(feature = "driver")]
 pub mod driver;
 
+#[cfg(feature = "driver")]
+mod fence_device;
+
 #[cfg(feature = "planted-faults")]
 pub mod fault;
 #[cfg(not(feature = "planted-faults"))]
@@ -72,6 +76,8 @@ mod fault;
 
 #[cfg(feature = "driver")]
 pub use driver::{Driver, Embedded, Standalone};
+#[cfg(feature = "driver")]
+pub use fence_device::{FenceDevice, FenceDeviceError};
 pub use fencer::{Fencer, Input, Output, Request, Response};
 
 // Crates whose types appear in public signatures.

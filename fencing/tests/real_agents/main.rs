@@ -3,6 +3,7 @@
 
 mod controllers;
 mod debian;
+mod fence_device;
 mod lone;
 mod misbehaving;
 mod plugins;
