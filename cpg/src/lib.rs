@@ -1,4 +1,5 @@
-#![doc = include_str!("../README.md")]
+// The README's first example needs the driver.
+#![cfg_attr(any(feature = "driver", not(doctest)), doc = include_str!("../README.md"))]
 //!
 //! ## Layers
 //!
@@ -90,6 +91,8 @@ pub mod group;
 pub mod memory;
 pub mod node;
 
+#[cfg(feature = "driver")]
+mod channel;
 pub mod configuration;
 #[cfg(feature = "driver")]
 pub mod driver;
@@ -98,6 +101,8 @@ pub mod link;
 pub mod security;
 mod usable;
 
+#[cfg(feature = "driver")]
+pub use channel::{Channel, ChannelError};
 pub use group::{Event, GroupName, Member, Message, View};
 pub use identity::NodeId;
 pub use memory::Group;

@@ -114,6 +114,8 @@ pub enum DriverError {
 
 /// Runs an [`Endpoint`] on UDP sockets, with a real clock and the ring sequence number on disk. See the module
 /// documentation for an example.
+///
+/// To join one group without an event loop, use [`Channel`](crate::Channel).
 #[derive(Debug)]
 pub struct Driver {
     poll: Poll,
@@ -125,30 +127,44 @@ pub struct Driver {
     /// The token that is expected was looked for before data.
     token_sought: bool,
     ends: LocalEnds,
-    numbers: Numbers,
+    numbers: Option<Numbers>,
     watch: Watch,
     batching: Batching,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Normal,
+    Early,
+    WithoutStore,
 }
 
 impl Driver {
     /// Opens sockets and the store, and starts the node. A configuration that cannot work is refused with
     /// [`DriverError::System`], which names the value and what would be accepted.
     pub fn start(configuration: DriverConfiguration) -> Result<Driver, DriverError> {
-        Driver::open(configuration, false)
+        Driver::open(configuration, Start::Normal)
     }
 
     /// As [`Driver::start`], but a local address that the host does not have yet is logged instead of refused. Its link
     /// comes up when the address appears.
     pub fn start_early(configuration: DriverConfiguration) -> Result<Driver, DriverError> {
-        Driver::open(configuration, true)
+        Driver::open(configuration, Start::Early)
     }
 
-    fn open(mut configuration: DriverConfiguration, early: bool) -> Result<Driver, DriverError> {
+    /// Starts like a node that has lost its [`RingStore`]: the random incarnation keeps its ring ids unique.
+    pub(crate) fn start_without_store(
+        endpoint: EndpointConfiguration,
+    ) -> Result<Driver, DriverError> {
+        Driver::open(DriverConfiguration::new(endpoint, "".as_ref()), Start::WithoutStore)
+    }
+
+    fn open(mut configuration: DriverConfiguration, start: Start) -> Result<Driver, DriverError> {
         configuration.check_addresses().map_err(refused)?;
         let poll = Poll::new()?;
         let (mut ends, mut sockets) = (LocalEnds::new(configuration.socket_buffer), Vec::new());
         for (bind, error) in ends.set(&configuration.binds, &mut sockets, poll.registry()) {
-            if !early || error.kind() != io::ErrorKind::AddrNotAvailable {
+            if start != Start::Early || error.kind() != io::ErrorKind::AddrNotAvailable {
                 return Err(cannot_bind((bind, error)));
             }
             let (link, ip) = (bind.link, bind.address.ip());
@@ -159,11 +175,17 @@ impl Driver {
         // Ranges are checked after the socket buffers have lowered the windows.
         configuration.endpoint.check().map_err(refused)?;
         let node = configuration.endpoint.ring.node;
-        let store = RingStore::open(&configuration.state_directory, node)?;
         let seed = random_bytes()?;
-        let numbers = Numbers::start(store, u64::from_le_bytes(random_bytes()?))?;
+        let gap = u64::from_le_bytes(random_bytes()?);
+        let (first, numbers) = if start == Start::WithoutStore {
+            (crate::Reservation::above(0, gap).first(), None)
+        } else {
+            let numbers =
+                Numbers::start(RingStore::open(&configuration.state_directory, node)?, gap)?;
+            (numbers.first(), Some(numbers))
+        };
         let clock = Clock::start();
-        let endpoint = Endpoint::new(configuration.endpoint, numbers.first(), seed, clock.now());
+        let endpoint = Endpoint::new(configuration.endpoint, first, seed, clock.now());
         let ready = Events::with_capacity(64);
         let outbound = Outbound::default();
         let token_sought = false;
@@ -392,7 +414,9 @@ impl Driver {
         while let Some(output) = self.endpoint.poll_output() {
             match output {
                 EndpointOutput::Persist { ring_sequence } => {
-                    self.numbers.used(ring_sequence);
+                    if let Some(numbers) = &mut self.numbers {
+                        numbers.used(ring_sequence);
+                    }
                 }
                 EndpointOutput::Transmit { link, to, datagram, road: Road::Common } => {
                     self.outbound.push(link, to, datagram);
