@@ -12,7 +12,7 @@ use super::StateMachine;
 use super::background::{finished, spawn};
 use super::core::Core;
 
-/// Most addresses that are used of one name.
+/// Most addresses that are used of one name, for each address family.
 const MAX_ADDRESSES: usize = 4;
 /// Failure timeouts between lookups while all nodes are reachable. Otherwise it is one.
 const CALM_INTERVAL: u32 = 30;
@@ -27,13 +27,15 @@ struct Lookup {
 pub(super) struct Resolver(BTreeMap<String, Lookup>);
 
 fn resolve(name: &str) -> Result<Vec<SocketAddr>, String> {
-    let mut addresses: Vec<_> =
-        name.to_socket_addrs().map_err(|error| error.to_string())?.collect();
+    Ok(select(name.to_socket_addrs().map_err(|error| error.to_string())?.collect()))
+}
+
+fn select(mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     // Name servers rotate their answers.
     addresses.sort_unstable();
     addresses.dedup();
-    addresses.truncate(MAX_ADDRESSES);
-    Ok(addresses)
+    let families = addresses.chunk_by(|left, right| left.is_ipv4() == right.is_ipv4());
+    families.flat_map(|family| family.iter().copied().take(MAX_ADDRESSES)).collect()
 }
 
 impl Resolver {
@@ -62,5 +64,18 @@ impl Resolver {
                 None => {}
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_keeps_both_address_families() {
+        let ipv4 = |host| SocketAddr::from(([127, 0, 0, host], 7000));
+        let ipv6 = |host| SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, host], 7000));
+        let answer = [[5, 1, 1, 4, 3, 2].map(ipv6), [6, 5, 4, 3, 2, 1].map(ipv4)].concat();
+        assert_eq!(select(answer), [[1, 2, 3, 4].map(ipv4), [1, 2, 3, 4].map(ipv6)].concat());
     }
 }
