@@ -18,6 +18,8 @@ pub(crate) fn load(path: &Path) -> io::Result<BTreeSet<List>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeSet::new()),
         result => result?,
     };
+    // The content was synced before the rename, but the rename itself may not be durable.
+    cluster_files::sync_parent(path)?;
     let mut lines = text.lines();
     let list = |line: &str| line.split(' ').map(|id| id.parse().ok()).collect();
     let lists = (lines.next() == Some(HEADER)).then(|| lines.map(list).collect()).flatten();

@@ -18,7 +18,8 @@ pub(in crate::durable) trait Disk: Send + Sync {
     fn remove(&self, name: &str) -> Result<(), Error>;
 }
 
-/// A crash may lose any of the sectors that were written since the last `sync`.
+/// A crash may lose any of the sectors that were written since the last `sync`. After a failed `sync` they stay
+/// readable, but no later `sync` stores them unless they are written again.
 pub(in crate::durable) trait File: Send + Sync {
     fn size(&self) -> Result<u64, Error>;
     fn read(&self, offset: u64, length: u64) -> Result<Vec<u8>, Error>;

@@ -1,5 +1,6 @@
 //! One log file, with an index of where its snapshot and its entries are.
 
+use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use crc32fast::Hasher;
 
 use super::File;
 use super::format::{Codec, FRAME, HEADER, Head, MAX_HEAD, Meta, could_seem_torn};
-use super::image::{Chunks, EntryReader, Extent, Image};
+use super::image::{CHUNK, Chunks, EntryReader, Extent, Image};
 use crate::durable::Error;
 use crate::durable::message::{Entry, Position, to_bytes};
 use crate::durable::replicated::undecodable;
@@ -23,6 +24,8 @@ pub(in crate::durable) struct LogFile {
     /// The end of the last record.
     pub(super) length: u64,
     allocated: u64,
+    /// The start of the last record that `read` found.
+    last_read: u64,
     /// At index 0 and empty until the node has joined a cluster.
     pub(super) snapshot: (Position, Extent),
     /// The first index of each record with entries. A record replaces the entries from that index on.
@@ -36,7 +39,18 @@ impl LogFile {
     pub(super) fn new(file: Arc<dyn File>, codec: Codec) -> LogFile {
         let (meta, snapshot, records, terms) = Default::default();
         let (length, allocated) = (HEADER, 0);
-        LogFile { file, codec, meta, length, allocated, snapshot, records, terms, last: 0 }
+        LogFile {
+            file,
+            codec,
+            meta,
+            length,
+            allocated,
+            last_read: HEADER,
+            snapshot,
+            records,
+            terms,
+            last: 0,
+        }
     }
 
     /// Checks and indexes a file. Also returns how many bytes a torn write has left after the last record.
@@ -86,8 +100,30 @@ impl LogFile {
         let (first, entries): (u64, Vec<Entry>) =
             postcard::from_bytes(&tail).map_err(|why| undecodable("a record", why))?;
         self.index(first, &entries, Extent::of(snapshot.end(), &tail))?;
-        (self.meta, self.length) = (head.meta, end);
+        (self.meta, self.last_read, self.length) = (head.meta, self.length, end);
         Ok(true)
+    }
+
+    /// Drops a torn write, and makes the records that `read` found durable.
+    ///
+    /// After a failed sync, Linux keeps the new bytes in the page cache but marks them clean, so another sync would skip
+    /// them. Only the last record can be affected, because none is appended until its predecessor is durable. It is
+    /// rewritten with the same bytes, so a crash meanwhile damages nothing.
+    pub(super) fn recover(&mut self) -> Result<(), Error> {
+        let end = self.length;
+        self.file.truncate(end)?;
+        for offset in (self.last_read..end).step_by(CHUNK as usize) {
+            self.file.write(offset, &self.file.read(offset, CHUNK.min(end - offset))?)?;
+        }
+        self.file.sync()?;
+        // Clean pages may have been evicted since the record was checked.
+        self.length = self.last_read;
+        if self.read_record(end)? {
+            return Ok(());
+        }
+        Err(Error::system(io::Error::other(
+            "the log's last record was lost during recovery; start the node again",
+        )))
     }
 
     pub(super) fn checksum(&self, head: &[u8], snapshot: Extent, tail: &[u8]) -> u32 {

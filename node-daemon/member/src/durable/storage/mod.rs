@@ -83,7 +83,7 @@ impl Log {
             empty.append(Meta::default(), 0, &[])?;
             disk.rename(COMPACTED, LOG)?;
         }
-        let (file, torn) = LogFile::read(open_log(&*disk)?)?;
+        let (mut file, torn) = LogFile::read(open_log(&*disk)?)?;
         if file.codec.instance == Instance::NONE {
             return Err(Error::Restore("the log is a backup; pass it to Node::restore".to_owned()));
         }
@@ -92,12 +92,10 @@ impl Log {
             return Err(Error::OtherNode(owner));
         }
         let synced = SyncedLength::check(&*disk, &file)?;
+        file.recover()?;
         if file.last > 0 {
             disk.remove(RESTORED)?;
         }
-        file.file.truncate(file.length)?;
-        // This also syncs what a killed process had written, before the node acknowledges it.
-        file.file.sync()?;
         let (meta, base) = (file.meta, file.position(file.meta.commit));
         let mut log = Log {
             disk,

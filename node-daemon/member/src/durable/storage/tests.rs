@@ -83,3 +83,52 @@ fn entries_are_read_from_the_file_as_last_written_and_checked() {
     disk.damage(LOG, |bytes| bytes[end - 1] ^= 1);
     assert!(read().is_err() && matches!(log.read_error.get(), Some(Error::Corrupt(_))));
 }
+
+#[test]
+fn a_record_recovered_after_a_failed_sync_survives_a_power_cut() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for size in [1, 500, 5000, CHUNK as usize + 5000] {
+        for failed_restarts in 0..3 {
+            let (disk, mut log) = written(&[b"first"]);
+            disk.set_failing(true);
+            log.meta.vote = 3;
+            log.append(vec![entry(2, 1, &vec![9; size])]).unwrap_err();
+            (0..failed_restarts).for_each(|_| assert!(open(&disk).is_err()));
+            disk.set_failing(false);
+            assert_eq!(open(&disk).unwrap().file.last, 2);
+            disk.cut_power(&mut random);
+            let log = open(&disk).unwrap();
+            assert_eq!((log.file.last, log.meta.vote), (2, 3), "{size} bytes");
+        }
+    }
+}
+
+#[test]
+fn a_power_cut_during_recovery_loses_nothing() {
+    for seed in 0..20 {
+        let (disk, _) = written(&[b"first", &[9; 5000]]);
+        disk.set_failing(true);
+        assert!(open(&disk).is_err());
+        disk.cut_power(&mut fastrand::Rng::with_seed(seed));
+        disk.set_failing(false);
+        assert_eq!(open(&disk).unwrap().file.last, 2, "seed {seed}");
+    }
+}
+
+#[test]
+fn other_files_whose_sync_failed_are_not_trusted() {
+    for seed in 0..20 {
+        let (disk, mut log) = written(&[b"first", &[9; 5000]]);
+        disk.set_failing(true);
+        for name in [COMPACTED, RECEIVED] {
+            let draft = log.draft(name, log.applied_position()).unwrap();
+            log.switch_to(name, draft).unwrap_err();
+        }
+        log.synced.clear().unwrap_err();
+        marks::mark_corrupt(&*disk, "reason").unwrap_err();
+        disk.set_failing(false);
+        open(&disk).unwrap().append(vec![entry(3, 1, b"third")]).unwrap();
+        disk.cut_power(&mut fastrand::Rng::with_seed(seed));
+        assert_eq!(open(&disk).unwrap().file.last, 3, "seed {seed}");
+    }
+}

@@ -29,6 +29,8 @@ struct Content {
     synced_size: usize,
     /// The synced bytes of the sectors that have been overwritten since, by offset.
     overwritten: BTreeMap<usize, Vec<u8>>,
+    /// The same for sectors whose sync failed. As in Linux, later syncs skip them until they are written again.
+    skipped: BTreeMap<usize, Vec<u8>>,
 }
 
 impl Content {
@@ -36,11 +38,21 @@ impl Content {
         (self.synced_size, self.overwritten) = (self.bytes.len(), BTreeMap::new());
     }
 
+    fn fail_sync(&mut self) {
+        self.skipped.append(&mut self.overwritten);
+        let sector = SECTOR as usize;
+        for offset in (self.synced_size.next_multiple_of(sector)..self.bytes.len()).step_by(sector)
+        {
+            self.skipped.entry(offset).or_default();
+        }
+    }
+
     /// Keeps some of the unsynced sectors, and part of the growth.
     fn cut_power(&mut self, random: &mut fastrand::Rng) {
         for (number, sector) in self.bytes.chunks_mut(SECTOR as usize).enumerate() {
             let offset = number * SECTOR as usize;
-            let old = self.overwritten.get(&offset).map(Vec::as_slice);
+            let old =
+                self.overwritten.get(&offset).or(self.skipped.get(&offset)).map(Vec::as_slice);
             if let Some(old) = old.or((offset >= self.synced_size).then_some(&[]))
                 && random.bool()
             {
@@ -48,6 +60,7 @@ impl Content {
             }
         }
         self.bytes.truncate(random.usize(self.synced_size..=self.bytes.len()));
+        self.skipped.clear();
         self.sync();
     }
 }
@@ -70,6 +83,7 @@ impl MemoryDisk {
         let file = lock(&self.files)[name].clone();
         let mut content = lock(&file.content);
         change(&mut content.bytes);
+        content.skipped.clear();
         content.sync();
     }
 }
@@ -116,8 +130,11 @@ impl File for MemoryFile {
     }
 
     fn write(&self, offset: u64, new: &[u8]) -> Result<(), Error> {
-        let Content { bytes, synced_size, overwritten } = &mut *lock(&self.content);
+        let Content { bytes, synced_size, overwritten, skipped } = &mut *lock(&self.content);
         let (start, end, sector) = (offset as usize, offset as usize + new.len(), SECTOR as usize);
+        for at in (start - start % sector..end).step_by(sector) {
+            overwritten.extend(skipped.remove_entry(&at));
+        }
         for at in (start - start % sector..end.min(*synced_size)).step_by(sector) {
             overwritten
                 .entry(at)
@@ -131,12 +148,14 @@ impl File for MemoryFile {
     fn truncate(&self, size: u64) -> Result<(), Error> {
         let mut content = lock(&self.content);
         content.bytes.truncate(size as usize);
+        content.skipped.retain(|offset, _| *offset < size as usize);
         content.sync();
         Ok(())
     }
 
     fn sync(&self) -> Result<(), Error> {
         if self.fails_syncs.load(Ordering::Relaxed) {
+            lock(&self.content).fail_sync();
             return Err(Error::system(io::Error::other("power cut")));
         }
         lock(&self.content).sync();
