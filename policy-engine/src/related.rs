@@ -16,7 +16,12 @@ pub fn related_resources(cib: &Document, now: DateTime) -> BTreeMap<String, usiz
     let document = upgraded_configuration(cib);
     let generated = input::generate(&document);
     let cluster = Cluster::read_configuration(&document, &generated, now).with_constraints();
-    let mut links = links(&cluster);
+    sets(&cluster)
+}
+
+/// The same for a cluster with its constraints.
+pub(crate) fn sets(cluster: &Cluster<'_>) -> BTreeMap<String, usize> {
+    let mut links = links(cluster);
     let mut sets = BTreeMap::new();
     for (set, resource) in cluster.resources.iter().enumerate() {
         sets.entry(resource.base_id.to_string()).or_insert(set);

@@ -1,5 +1,6 @@
 //! Builds the in-memory XML document from parser events, in document order.
 
+use super::buffer::Buffer;
 use super::names::{Name, Names};
 use super::{AttributeData, Document, NONE, NodeData, NodeKind};
 
@@ -12,9 +13,13 @@ pub(super) struct Draft {
 
 impl Draft {
     /// The document, given the source it was read from.
-    pub(super) fn finish(self, mut source: String) -> Document {
-        source.push_str(&self.appended);
-        Document { text: source, ..self.document }
+    pub(super) fn finish(mut self, source: String) -> Document {
+        // Address space counts against a limit on memory even if it is unused.
+        const MAX_SPARE: usize = 1 << 18;
+        let Document { nodes, attributes, .. } = &mut self.document;
+        nodes.shrink_to(nodes.len() + MAX_SPARE);
+        attributes.shrink_to(attributes.len() + MAX_SPARE);
+        Document { text: Buffer::new(source, &self.appended), ..self.document }
     }
 }
 

@@ -223,7 +223,7 @@ impl Document {
         let start = self.attributes.len() as u32;
         let slots = theirs.attributes_of(source.id);
         self.attributes.reserve(slots.len());
-        self.text.reserve(slots.iter().map(|slot| slot.len as usize).sum());
+        self.text.own.reserve(slots.iter().map(|slot| slot.len as usize).sum());
         for slot in slots {
             let name = self.names.adopt(slot.name, &theirs.names);
             let (value_start, len) = self.add_text(theirs.text_at(slot.start, slot.len));
@@ -291,7 +291,7 @@ impl Document {
 
     fn add_text(&mut self, text: &str) -> (u32, u32) {
         let start = u32::try_from(self.text.len()).expect("a document smaller than 4 GiB");
-        self.text.push_str(text);
+        self.text.own.push_str(text);
         (start, text.len() as u32)
     }
 
@@ -346,7 +346,7 @@ impl Document {
         let names = std::mem::take(&mut self.names);
         let mut keep = |start: u32, len: u32| {
             let place = self.text.len() as u32;
-            self.text.push_str(&text[start as usize..(start + len) as usize]);
+            self.text.own.push_str(text.get(start, len));
             place
         };
         for node in &mut self.nodes {

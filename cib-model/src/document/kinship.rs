@@ -16,7 +16,7 @@ impl Kinship {
         let kin = copy.nodes.len() >= original.nodes.len()
             && original.root == copy.root
             && original.names.begin(&copy.names)
-            && copy.text.as_bytes().starts_with(original.text.as_bytes());
+            && copy.text.extends(&original.text);
         if !kin {
             return None;
         }

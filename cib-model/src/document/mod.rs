@@ -24,6 +24,7 @@
 //! Namespaces carry no meaning in a CIB and are dropped: a name is its local part, and of two
 //! attributes with the same local part the first is kept.
 
+mod buffer;
 mod build;
 mod characters;
 mod edit;
@@ -49,6 +50,7 @@ pub use references::{IdIndex, ReferenceError, References};
 
 pub(crate) use kinship::Kinship;
 
+use buffer::Buffer;
 use names::Names;
 use packed::PackedLists;
 
@@ -111,7 +113,7 @@ struct AttributeData {
 
 /// An XML document held in an arena. See the [module documentation](self).
 pub struct Document {
-    text: String,
+    text: Buffer,
     nodes: Vec<NodeData>,
     attributes: Vec<AttributeData>,
     names: Names,
@@ -130,7 +132,7 @@ impl Document {
     pub fn new(root_name: &str) -> Document {
         let mut document = Document::rootless(Names::default());
         // Most new documents are short messages, which then need not grow.
-        document.text.reserve(256);
+        document.text.own.reserve(256);
         document.attributes.reserve(16);
         document.root = document.new_element(root_name).0;
         document
@@ -138,7 +140,7 @@ impl Document {
 
     fn rootless(names: Names) -> Document {
         Document {
-            text: String::new(),
+            text: Buffer::default(),
             nodes: Vec::new(),
             attributes: Vec::new(),
             names,
@@ -207,7 +209,7 @@ impl Document {
 
     #[inline]
     fn text_at(&self, start: u32, len: u32) -> &str {
-        &self.text[start as usize..start as usize + len as usize]
+        self.text.get(start, len)
     }
 }
 
@@ -217,7 +219,7 @@ impl Clone for Document {
     fn clone(&self) -> Document {
         let room = |used: usize| used + used / 16;
         let mut copy = Document {
-            text: String::with_capacity(room(self.text.len())),
+            text: Buffer::new(String::with_capacity(room(self.text.own.len())), ""),
             nodes: Vec::with_capacity(room(self.nodes.len())),
             attributes: Vec::with_capacity(room(self.attributes.len())),
             names: self.names.clone(),
@@ -230,7 +232,7 @@ impl Clone for Document {
 
     fn clone_from(&mut self, source: &Document) {
         let Document { text, nodes, attributes, names, packed, .. } = self;
-        text.clone_from(&source.text);
+        text.copy_from(&source.text);
         nodes.clone_from(&source.nodes);
         attributes.clone_from(&source.attributes);
         names.clone_from(&source.names);

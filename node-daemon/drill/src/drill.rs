@@ -8,10 +8,11 @@ use cib_model::model::CibVersion;
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::{Environment, Votes};
+use cluster_policy::Simulation;
 use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
-use policy_engine::survey::{Depth, Survey, Surveyor};
+use policy_engine::survey::{Depth, Survey};
 use policy_engine::transition::{ClusterTask, FenceTask};
 
 use crate::answer::{DeviceAnswer, Host, NoAnswer, ResourceAnswer, Validation};
@@ -90,16 +91,17 @@ impl Drill {
         let environment = Environment::of(votes.cloned());
         let assumptions = environment.clone().assumptions();
         let survey = Survey { nodes: Depth::Single, ..Survey::default() };
-        let surveyor = Surveyor::prepare_with(cib, now, &survey, &assumptions);
-        let baseline = Baseline::new(cib, now, &primitives, &environment);
+        let cluster = Simulation::of_current(cib.clone(), now, environment.clone());
+        let failed = |error| format!("the cluster cannot be simulated: {error}");
+        let surveyor = cluster.survey(&survey).map_err(failed)?;
+        let baseline = Baseline::new(cluster, &primitives).map_err(failed)?;
+        let stable = Arc::new(baseline.stable.forecast().cib().clone());
         let remotes = || nodes.iter().filter(|node| node.kind == "remote");
         let mut scenarios = Vec::new();
-        for mut failure in surveyor.scenarios().iter().cloned() {
-            // The simulation finds that out itself, and gives the reason.
-            failure.quorum_lost = false;
+        for failure in surveyor.scenarios() {
             let name = failure.to_string();
             let is_remote = remotes().any(|node| node.name == name);
-            scenarios.push(baseline.simulate(&name, is_remote, &failure.events()));
+            scenarios.push(baseline.simulate(&name, is_remote).map_err(failed)?);
         }
 
         let mut findings = hosts::judge(&hosts, remotes().next().is_some());
@@ -119,9 +121,10 @@ impl Drill {
         }
         let off = Some(ClusterTask::Fence(FenceTask::Off));
         let off = scenarios.iter().flat_map(Scenario::actions).any(|it| it.cluster_task() == off);
-        let fences = seen.facts.fencing_enabled.then(|| {
-            Fences::read(Arc::clone(&baseline.stable.cib), now, environment, &scenarios, off)
-        });
+        let fences = seen
+            .facts
+            .fencing_enabled
+            .then(|| Fences::read(Arc::clone(&stable), now, environment, &scenarios, off));
         let in_force = Settings::at(cib, now);
         let timeout =
             |id: &String| Some((id.clone(), settings::timeout(&in_force, id, "validate-all")?));
@@ -137,7 +140,7 @@ impl Drill {
             (Times::read(cib, &hosts), settings::action_limit(&in_force), skipped.to_vec());
         Ok(Drill {
             heading,
-            discoverable: settings::discoverable(&baseline.stable.cib, now),
+            discoverable: settings::discoverable(&stable, now),
             timeouts: primitives.keys().filter_map(timeout).collect(),
             now,
             hosts,
@@ -164,7 +167,7 @@ impl Drill {
         };
         for step in self.scenarios.iter().flat_map(|scenario| &scenario.moves) {
             let (id, primitive) = (&step.resource, &self.primitives[&step.resource]);
-            let role = if primitive.family.is_some() { Role::Peer } else { Role::Standby };
+            let role = if primitive.is_replicated { Role::Peer } else { Role::Standby };
             add(&step.target, id, role, &step.parameters);
             step.next.iter().for_each(|(node, parameters)| add(node, id, role, parameters));
             primitive.nodes.iter().for_each(|node| add(node, id, Role::Active, &step.parameters));
@@ -328,7 +331,19 @@ impl Drill {
             let verdict = if recovers { Verdict::AtRisk } else { Verdict::WouldFail };
             out.push(Finding::new(verdict, Check::Quorum, format!("quorum is lost: {reason}")));
         }
-        let unknown = scenario.basis.unknown.iter();
+        out.extend(scenario.basis.pinned.iter().map(|(id, node)| {
+            Finding::new(
+                Verdict::AtRisk,
+                Check::Placement,
+                format!("{id} is pinned to {node}, and stops with it"),
+            )
+        }));
+        let conditions = scenario
+            .basis
+            .conditions
+            .iter()
+            .map(|condition| format!("it is not known whether {condition}"));
+        let unknown = conditions.chain(scenario.basis.unknown.clone());
         out.extend(unknown.map(|reason| Finding::new(Verdict::Unknown, Check::Quorum, reason)));
         out.extend(
             scenario.unstable.map(|text| Finding::new(Verdict::WouldFail, Check::Placement, text)),

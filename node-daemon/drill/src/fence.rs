@@ -10,7 +10,7 @@ use cluster_infrastructure::{Attempt, Environment, Fencers, Reach as Tested};
 use fencing::agent::Action;
 use fencing::device::Device;
 use fencing::name::NodeName;
-use policy_engine::forecast::infrastructure::{Decision, FenceRequest};
+use policy_engine::forecast::infrastructure::{Condition, Decision, FenceRequest};
 
 use crate::answer::{Fencing, Reach};
 use crate::duration::Cost;
@@ -154,10 +154,14 @@ impl Judge<'_> {
         let mut findings = Vec::from_iter(tests.filter_map(|((node, ..), tested)| match tested {
             Tested::Fails(reason) => Some(finding(failure, reason).on(node)),
             Tested::Unknown(reason) => Some(finding(Verdict::Unknown, reason).on(node)),
-            Tested::Works | Tested::Absent => None,
+            Tested::Works | Tested::If(_) | Tested::Absent => None,
         }));
         let decided = match decision {
             Decision::Yes => None,
+            Decision::If(conditions) => Some(finding(
+                Verdict::Unknown,
+                &format!("it is not known whether {}", Condition::joined(conditions)),
+            )),
             Decision::Unknown(reason) => Some(finding(Verdict::Unknown, reason)),
             Decision::No(reason) | Decision::Harmful(reason) => Some(finding(failure, reason)),
         };

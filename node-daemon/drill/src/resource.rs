@@ -145,7 +145,7 @@ impl Judge<'_> {
             target: answer,
             source,
             provided: &provided,
-            is_clone: primitive.family.is_some(),
+            is_clone: primitive.is_replicated,
             created: (kind(primitive) == "symlink").then_some("link"),
         };
         let mut out: Vec<Finding> = comparison.findings().collect();

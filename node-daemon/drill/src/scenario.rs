@@ -1,17 +1,12 @@
 //! Simulates the failure of each node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use cib_model::{DateTime, Document};
-use policy_engine::forecast::Assumptions;
-use policy_engine::forecast::infrastructure::{
-    Answer, Basis, Decision, Delay, FenceRequest, Infrastructure, Model, Partition,
-};
-use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
-use policy_engine::simulate::{Bounds, Ending, Event, Places, Simulation, simulate_with};
+use cluster_policy::{Edit, Event, Prediction, Simulation};
+use policy_engine::forecast::{self, Basis};
+use policy_engine::report::snapshot::ResourceStatus;
+use policy_engine::simulate::{Ending, Places};
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
-use policy_engine::{Options, plan};
 
 const PROMOTED: &str = "Promoted";
 
@@ -22,8 +17,8 @@ pub(crate) struct Primitive {
     pub agent: String,
     /// The nodes on which it is active.
     pub nodes: BTreeSet<String>,
-    /// For an instance of a clone or a part of a bundle, a name that it shares with those that do the same work.
-    pub family: Option<String>,
+    /// Whether it is an instance of a clone or a part of a bundle.
+    pub is_replicated: bool,
 }
 
 impl Primitive {
@@ -40,31 +35,27 @@ impl Primitive {
 pub(crate) type Primitives = BTreeMap<String, Primitive>;
 
 pub(crate) fn primitives(resources: &[ResourceStatus]) -> Primitives {
-    type Family<'f> = &'f dyn Fn(&PrimitiveStatus) -> Option<String>;
-    fn add(out: &mut Primitives, resource: &ResourceStatus, family: Family<'_>) {
+    fn add(out: &mut Primitives, resource: &ResourceStatus, is_replicated: bool) {
         match resource {
             ResourceStatus::Primitive(status) => {
                 let primitive = out.entry(status.shown_id.clone()).or_default();
                 primitive.agent.clone_from(&status.resource_agent);
                 primitive.nodes.extend(status.nodes.iter().map(|(name, ..)| name.clone()));
-                primitive.family = family(status);
+                primitive.is_replicated = is_replicated;
             }
             ResourceStatus::Group { members, .. } => {
-                members.iter().for_each(|member| add(out, member, family));
+                members.iter().for_each(|member| add(out, member, is_replicated));
             }
             ResourceStatus::Clone { instances, .. } => {
-                let family = |it: &PrimitiveStatus| it.shown_id.split(':').next().map(Into::into);
-                instances.iter().for_each(|instance| add(out, instance, &family));
+                instances.iter().for_each(|instance| add(out, instance, true));
             }
-            ResourceStatus::Bundle { facts, replicas, .. } => {
-                let family =
-                    |it: &PrimitiveStatus| Some(format!("{} {}", facts.id, it.resource_agent));
-                replicas.iter().flatten().for_each(|part| add(out, part, &family));
+            ResourceStatus::Bundle { replicas, .. } => {
+                replicas.iter().flatten().for_each(|part| add(out, part, true));
             }
         }
     }
     let mut out = Primitives::new();
-    resources.iter().for_each(|resource| add(&mut out, resource, &|_| None));
+    resources.iter().for_each(|resource| add(&mut out, resource, false));
     out
 }
 
@@ -103,128 +94,64 @@ impl Scenario {
     }
 }
 
-/// Lets all fencing succeed, so that the takeovers behind an unfenceable node are checked too.
-#[derive(Debug, Clone)]
-struct PerfectFencing(Arc<dyn Model>);
-
-impl Infrastructure for PerfectFencing {
-    fn model(&self, _: &Document, _: DateTime) -> Arc<dyn Model> {
-        Arc::new(self.clone())
-    }
-}
-
-impl Model for PerfectFencing {
-    fn quorum(&self, partition: &Partition<'_>) -> Answer {
-        self.0.quorum(partition)
-    }
-
-    fn resets_without_quorum(&self, node: &str) -> bool {
-        self.0.resets_without_quorum(node)
-    }
-
-    fn fence(&self, _: &FenceRequest<'_>) -> (Answer, Delay) {
-        (Answer { decision: Decision::Yes, assumed: Vec::new() }, Delay::default())
-    }
-}
-
 /// The stable state from which every scenario starts.
 pub(crate) struct Baseline<'p> {
-    pub stable: Simulation,
-    now: DateTime,
+    pub stable: Prediction,
     primitives: &'p Primitives,
-    assumptions: Assumptions,
 }
 
 impl<'p> Baseline<'p> {
+    /// All fencing succeeds, so that the takeovers behind an unfenceable node are checked too.
     pub fn new(
-        cib: &Document,
-        now: DateTime,
+        cluster: Simulation,
         primitives: &'p Primitives,
-        infrastructure: &dyn Infrastructure,
-    ) -> Baseline<'p> {
-        let perfect = Arc::new(PerfectFencing(infrastructure.model(cib, now)));
-        let assumptions = Assumptions::default().infrastructure(perfect);
-        let (stable, _) = simulate_with(cib.clone(), &[], now, &Bounds::default(), &assumptions);
-        Baseline { stable, now, primitives, assumptions }
+    ) -> Result<Baseline<'p>, forecast::Error> {
+        let stable = cluster.with_perfect_fencing().without_reasons().with_graphs().settle()?;
+        Ok(Baseline { stable, primitives })
     }
 
-    pub fn simulate(&self, node: &str, is_remote: bool, events: &[Event]) -> Scenario {
-        let (transitions, end, basis) = self.run(&self.stable.cib, events);
-        let mut moves = self.moves(&transitions, &end.after);
-        if let Some(banned) = self.with_bans(&moves) {
-            let (transitions, end, _) = self.run(&banned, events);
-            for other in self.moves(&transitions, &end.after) {
-                let is_before = |it: &&mut Move| {
-                    it.resource == other.resource && it.target != other.target && !it.is_promotion
+    pub fn simulate(&self, node: &str, is_remote: bool) -> Result<Scenario, forecast::Error> {
+        let failure = [Event::NodeFails(node.to_owned())];
+        let end = self.stable.then().inject(&failure)?;
+        let mut moves = self.moves(&end);
+        // A failed start bans a resource from its target. Simulating the failures would take a transition for each.
+        let single = moves.iter().filter(|step| {
+            let primitive = &self.primitives[&step.resource];
+            // The connection to a guest is not configured, and follows its VM.
+            !primitive.is_replicated && !primitive.is_connection()
+        });
+        let bans = Vec::from_iter(single.map(|step| Edit::ban(&step.resource, &step.target)));
+        let banned = (!bans.is_empty()).then(|| self.stable.then().edit(bans).ok()).flatten();
+        if let Some(banned) = banned {
+            for other in self.moves(&banned.then().inject(&failure)?) {
+                let is_before = |step: &&mut Move| {
+                    step.resource == other.resource
+                        && step.target != other.target
+                        && !step.is_promotion
                 };
                 if let Some(first) = moves.iter_mut().find(is_before) {
                     first.next = Some((other.target, other.parameters));
                 }
             }
         }
-        let unstable = match end.ending {
+        let unstable = match end.ending() {
             Ending::Stable => None,
             Ending::Stuck => Some("the recovery is blocked"),
-            Ending::Invalid(_) => Some("the failure cannot be simulated"),
             _ => Some("the cluster does not become stable"),
         };
-        let lost = self.lost(node, &end);
-        Scenario { node: node.to_owned(), is_remote, transitions, moves, lost, unstable, basis }
-    }
-
-    /// Bans each resource from its target, as a failed start would. Simulating the failures takes a transition for each.
-    fn with_bans(&self, moves: &[Move]) -> Option<Document> {
-        let mut single =
-            moves.iter().filter(|it| self.primitives[&it.resource].family.is_none()).peekable();
-        single.peek()?;
-        let mut cib = Document::clone(&self.stable.cib);
-        let constraints = cib.root().child("configuration")?.child("constraints")?.id();
-        for step in single {
-            let (ban, id) = (
-                cib.append_element(constraints, "rsc_location"),
-                format!("drill-ban-{}", step.resource),
-            );
-            for (name, value) in [
-                ("id", &*id),
-                ("rsc", &step.resource),
-                ("node", &step.target),
-                ("score", "-INFINITY"),
-            ] {
-                cib.set_attribute(ban, name, value);
-            }
-        }
-        Some(cib)
-    }
-
-    /// A simulation does not keep its transitions, so each is scheduled again from the state before it.
-    fn run(&self, start: &Document, events: &[Event]) -> (Vec<Transition>, Simulation, Basis) {
-        let simulate = |cib: &Document, events, bounds| {
-            simulate_with(cib.clone(), events, self.now, &bounds, &self.assumptions)
-        };
-        let (end, basis) = simulate(start, events, Bounds::default());
-        let step = |cib: &Document, events, transitions| {
-            simulate(cib, events, Bounds { transitions, ..Bounds::default() }).0.cib
-        };
-        let mut state: Option<Arc<Document>> = None;
-        let transitions = end.rounds.iter().map(|_| {
-            let cib = match &state {
-                None => step(start, events, 0),
-                Some(previous) => step(previous, &[], 1),
-            };
-            plan(state.insert(cib), self.now, &Options::default()).transition
-        });
-        (transitions.collect(), end, basis)
+        let (transitions, lost, basis) = (end.graphs().to_vec(), lost(&end), end.basis().clone());
+        Ok(Scenario { node: node.to_owned(), is_remote, transitions, moves, lost, unstable, basis })
     }
 
     /// The starts and promotions that lead to the final placement. A restart in place is none.
-    fn moves(&self, transitions: &[Transition], after: &Places) -> Vec<Move> {
+    fn moves(&self, end: &Prediction) -> Vec<Move> {
+        let (before, after) = (&self.stable.forecast().after, &end.forecast().after);
         let mut moves: BTreeMap<(&str, &str), Move> = BTreeMap::new();
-        for transition in transitions {
+        for transition in end.graphs() {
             let graph = transition.synapses().iter().map(|it| (it.action.head.id, it)).collect();
             for synapse in transition.synapses() {
                 let Some((resource, node)) = activation(&synapse.action) else { continue };
-                let (was, is) =
-                    (role(&self.stable.after, resource, node), role(after, resource, node));
+                let (was, is) = (role(before, resource, node), role(after, resource, node));
                 let is_new = is.is_some() && (was.is_none() || is == Some(PROMOTED) && was != is);
                 if !is_new || self.primitives.get(resource).is_none_or(Primitive::is_fence_device) {
                     continue;
@@ -246,40 +173,21 @@ impl<'p> Baseline<'p> {
         }
         moves.into_values().collect()
     }
+}
 
-    fn lost(&self, node: &str, end: &Simulation) -> Vec<(String, String)> {
-        let has = |places: &Places, id: &str, only: Option<&str>| {
-            let mut instances = places.running.get(id).into_iter().flatten();
-            instances.any(|place| only.is_none_or(|role| place.role == role))
-        };
-        let is_lost = |id: &str, primitive: &Primitive, role| {
-            let is_kin =
-                |other: &Primitive| other.family.is_some() && other.family == primitive.family;
-            has(&self.stable.after, id, role)
-                && !has(&end.after, id, role)
-                && !self.primitives.iter().any(|(id, it)| is_kin(it) && has(&end.after, id, role))
-        };
-        // A fence device can be used while its resource is stopped.
-        let watched =
-            self.primitives.iter().filter(|(id, it)| *id != node && !it.is_fence_device());
-        let lost: Vec<(&String, &str)> = watched
-            .filter_map(|(id, primitive)| match () {
-                () if is_lost(id, primitive, None) => Some((id, "it would not be recovered")),
-                () if is_lost(id, primitive, Some(PROMOTED)) => {
-                    Some((id, "no instance is promoted"))
-                }
-                () => None,
-            })
-            .collect();
-        let explain = Options { explain: true, ..Options::default() };
-        let record =
-            (!lost.is_empty()).then(|| plan(&end.cib, self.now, &explain).record).flatten();
-        let explained = lost.into_iter().map(|(id, effect)| {
-            let reason = record.as_ref().and_then(|record| record.reason(id));
-            (id.clone(), reason.map_or_else(|| effect.to_owned(), |it| format!("{effect}: {it}")))
-        });
-        explained.collect()
-    }
+fn lost(end: &Prediction) -> Vec<(String, String)> {
+    let unpromoted = end.unpromoted().iter().map(|id| (id, "no instance is promoted"));
+    let all = BTreeMap::from_iter(
+        unpromoted.chain(end.lost().iter().map(|id| (id, "it would not be recovered"))),
+    );
+    let explained = all.into_iter().map(|(id, effect)| {
+        (
+            id.clone(),
+            end.reason(id)
+                .map_or_else(|| effect.to_owned(), |reason| format!("{effect}: {reason}")),
+        )
+    });
+    explained.collect()
 }
 
 fn role(places: &Places, resource: &str, node: &str) -> Option<&'static str> {

@@ -1,15 +1,18 @@
 //! What fence agents do, as far as the configuration tells.
 
 use fencing::agent::Metadata;
-use fencing::device::{Device, DeviceOptions, HostCheck};
+use fencing::device::{Device, HostCheck};
 use fencing::executor::AgentRun;
 use fencing::name::NodeName;
-use policy_engine::forecast::infrastructure::Delay;
+use policy_engine::forecast::infrastructure::{Condition, Delay, Topic};
+
+use crate::parameters;
 
 /// The prefixes of agents for the management board of a single host. They ignore the target's name.
-const BOARDS: [&str; 12] = [
+const BOARDS: [&str; 13] = [
     "fence_alom",
     "fence_amt",
+    "fence_drac",
     "fence_idrac",
     "fence_ilo",
     "fence_imm",
@@ -21,15 +24,10 @@ const BOARDS: [&str; 12] = [
     "external/ipmi",
     "external/riloe",
 ];
-/// They have one of those prefixes, but serve a chassis.
-const CHASSIS: [&str; 1] = ["fence_ilo_moonshot"];
+/// They have one of those prefixes, but can serve a chassis.
+const CHASSIS: [&str; 2] = ["fence_drac5", "fence_ilo_moonshot"];
 /// They log in to the target, or run on it.
 const ON_TARGET: [&str; 4] = ["external/ssh", "fence_ssh", "ssh", "suicide"];
-/// With these, one address serves several boards.
-const SELECTORS: [&str; 4] = ["ipport", "systems_uri", "systems-uri", "target"];
-/// They do not tell two devices apart.
-const INCIDENTAL: [&str; 7] = ["delay", "login", "passwd", "password", "plug", "port", "username"];
-
 /// The standard actions that leave a node running.
 const HARMLESS: [&str; 6] = ["list", "metadata", "monitor", "on", "status", "validate-all"];
 
@@ -38,7 +36,9 @@ const HARMLESS: [&str; 6] = ["list", "metadata", "monitor", "on", "status", "val
 pub enum Reach {
     /// It does.
     Works,
-    /// It may, for this reason.
+    /// It does if this fact, which the configuration lacks, is true.
+    If(Condition),
+    /// Its test gave no result, for this reason.
     Unknown(String),
     /// It is tried and fails, for this reason.
     Fails(String),
@@ -63,6 +63,13 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
     let hosts =
         ["hostname", "hostlist"].iter().find_map(|name| device.definition.parameters.get(name));
     let hosts = hosts.filter(|_| agent.is_plugin() && check == HostCheck::DynamicList);
+    if let Some(name) = parameters::rejected(device).filter(|_| tested.is_none()) {
+        return Reach::Fails(format!(
+            "{agent} rejects the {name} of {id}, which must be a whole number without a unit"
+        ));
+    }
+    let provided =
+        |text: String, remedy: String| Reach::If(Condition::missing(Topic::Fencing, text, remedy));
     match (agent.as_str(), tested, hosts) {
         ("fence_kdump", ..) => Reach::Fails(format!("{id} confirms only a kernel crash")),
         (_, Some(tested), _) => tested.clone(),
@@ -72,21 +79,28 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             Reach::Works
         }
         (.., Some(_)) if board(device).is_some() => Reach::Absent,
-        _ if has_custom_action(device) => Reach::Unknown(format!(
-            "the pcmk_reboot_action or pcmk_off_action of {id} is not a standard action"
-        )),
-        _ if lacks_plug(device) => Reach::Unknown(format!(
-            "{id} gets no plug for {target}, because its pcmk_host_argument is none"
-        )),
+        _ if has_custom_action(device) => provided(
+            format!("the custom action of {id} fences a node"),
+            format!("set pcmk_reboot_action and pcmk_off_action of {id} to standard actions"),
+        ),
+        _ if lacks_plug(device) => provided(
+            format!("{id} finds the node without a plug"),
+            format!("remove pcmk_host_argument=none from {id}"),
+        ),
         _ if is_listed
             || device.options.host_check == Some(HostCheck::None)
             || board(device).is_some() =>
         {
             Reach::Works
         }
-        _ => Reach::Unknown(format!(
-            "only {id} itself knows whether it can fence {target}; set its pcmk_host_list"
-        )),
+        _ if fixed_plug(device).is_some() => provided(
+            "each fence device with a fixed plug is used only for that plug's node".to_owned(),
+            "set pcmk_host_list of each such device".to_owned(),
+        ),
+        _ => provided(
+            format!("the fence device {id} knows the node"),
+            format!("set pcmk_host_list or pcmk_host_map of {id}"),
+        ),
     }
 }
 
@@ -119,7 +133,7 @@ pub(crate) fn has_effect(device: &Device, run: &AgentRun) -> bool {
 }
 
 fn own_delay(device: &Device) -> Option<u32> {
-    device.definition.parameters.get("delay")?.trim().parse().ok()
+    parameters::get(device, "delay")?.parse().ok()
 }
 
 /// What a device switches for a target. Not `Debug`, because parameters may be secret.
@@ -129,25 +143,29 @@ pub(crate) enum Outlet {
     Plug { plug: String, device: Vec<String> },
 }
 
-pub(crate) fn outlet(device: &Device, target: &NodeName) -> Outlet {
-    board(device).map(Outlet::Board).unwrap_or_else(|| {
-        let parameters = &device.definition.parameters;
-        let argument = device.options.host_argument.as_deref();
-        let names = argument.map_or(vec!["plug", "port"], |name| vec![name]);
-        // The `port` of a Linux-HA plugin is a TCP port.
-        let fixed = names.into_iter().find_map(|name| parameters.get(name)).filter(|plug| {
-            !plug.eq_ignore_ascii_case("dynamic") && device.default_host_argument().is_some()
-        });
-        let plug = fixed.or(device.options.host_map.port(target)).unwrap_or(target.as_str());
-        let own = parameters
-            .iter()
-            .filter(|(name, _)| !DeviceOptions::is_hidden(name) && !INCIDENTAL.contains(name));
-        let own = own.map(|(name, value)| format!("{name}={}", value.expose()));
-        Outlet::Plug {
-            plug: plug.to_owned(),
-            device: own.chain([device.definition.agent.to_string()]).collect(),
-        }
+/// A node with several power supplies has several plugs.
+pub(crate) fn outlets(device: &Device, target: &NodeName) -> Vec<Outlet> {
+    if let Some(board) = board(device) {
+        return vec![Outlet::Board(board)];
+    }
+    let plugs =
+        fixed_plug(device).or(device.options.host_map.port(target)).unwrap_or(target.as_str());
+    let separator = parameters::get(device, "plug_separator").filter(|text| !text.is_empty());
+    let plugs = plugs.split(separator.unwrap_or(",")).map(|plug| plug.trim().to_owned());
+    plugs.map(|plug| Outlet::Plug { plug, device: parameters::identity(device) }).collect()
+}
+
+/// The plug that the device switches, whatever the target. The `port` of a Linux-HA plugin is a TCP port.
+pub(crate) fn fixed_plug(device: &Device) -> Option<&str> {
+    let argument = device.options.host_argument.as_deref().filter(|name| *name != "none");
+    parameters::get(device, argument.unwrap_or("plug")).filter(|plug| {
+        !plug.eq_ignore_ascii_case("dynamic") && device.default_host_argument().is_some()
     })
+}
+
+/// A node whose key has been removed from a disk cannot remove another's.
+pub(crate) fn is_reservation(device: &Device) -> bool {
+    matches!(device.definition.agent.as_str(), "fence_mpath" | "fence_scsi")
 }
 
 fn is_board(device: &Device) -> bool {
@@ -161,20 +179,8 @@ pub(crate) fn shares_power(device: &Device) -> bool {
 }
 
 fn board(device: &Device) -> Option<Vec<String>> {
-    let parameters = &device.definition.parameters;
-    let address = ["ip", "ipaddr", "ilo_hostname"]
-        .iter()
-        .find_map(|name| parameters.get(name))
-        .filter(|_| is_board(device))?;
-    // A secret or masked address is only a placeholder.
-    let is_address = address.chars().all(|c| c.is_alphanumeric() || ".:-_[]%".contains(c));
-    let selectors = SELECTORS.iter().filter_map(|name| parameters.get(name));
-    Some(
-        selectors
-            .chain([if is_address { address } else { device.id().as_str() }])
-            .map(str::to_lowercase)
-            .collect(),
-    )
+    (is_board(device) && parameters::get(device, "ip").is_some())
+        .then(|| parameters::identity(device))
 }
 
 /// The fencer's delay, and the agent's own.

@@ -19,11 +19,12 @@ use fencing::topology::Topology;
 use fencing::{Fencer, Input};
 use policy_engine::fence_devices;
 use policy_engine::forecast::infrastructure::{
-    Answer, Decision, Delay, FenceRequest, cluster_nodes,
+    Answer, Condition, Decision, Delay, FenceRequest, Topic, cluster_nodes,
 };
 
 use crate::agents::{self, Outlet, Reach};
 use crate::operation::{self, Member, Played};
+use crate::votes::SUPPLY_VOTES;
 use crate::{Environment, Votes};
 
 /// sbd's default. It only sets how long the fencer waits.
@@ -38,6 +39,8 @@ pub struct Fencers {
     remote_nodes: Vec<String>,
     /// Each device with the nodes that may use it; several times if its parameters depend on the node.
     devices: Vec<(Device, BTreeSet<String>)>,
+    /// The ids of all fence devices, usable or not.
+    configured: Vec<String>,
     /// Without devices.
     common: Configuration,
     timeout: Seconds,
@@ -95,11 +98,14 @@ impl Fencers {
         {
             common.watchdog_timeout = None;
         }
-        let connections = cib
-            .elements()
-            .filter(|it| it.name() == "primitive" && it.attribute("type") == Some("remote"));
+        let primitives = |attribute, value| {
+            let all = cib.elements().filter(|element| element.name() == "primitive");
+            let matching = all.filter(|primitive| primitive.attribute(attribute) == Some(value));
+            Vec::from_iter(matching.filter_map(|primitive| primitive.xml_id().map(str::to_owned)))
+        };
         Fencers {
-            remote_nodes: connections.filter_map(|it| it.xml_id().map(str::to_owned)).collect(),
+            remote_nodes: primitives("type", "remote"),
+            configured: primitives("class", "stonith"),
             nodes: nodes.into_iter().map(str::to_owned).collect(),
             devices: devices
                 .into_values()
@@ -155,32 +161,17 @@ impl Fencers {
         {
             return refused(Decision::Harmful(reason.clone()));
         }
-        let unknown = played.tried.iter().find_map(|(_, reach)| match reach {
-            Reach::Unknown(reason) => Some(reason.clone()),
-            _ => None,
-        });
-        let unknown = unknown.filter(|_| !self.play(request, &target, Usable::Known).is_fenced);
         let used: Vec<&Device> = played.used().collect();
-        let may_share_quorum = self.environment.votes.is_none() && self.nodes.len() == 2;
-        let unknown = unknown.or_else(|| {
-            (may_share_quorum && used.is_empty()).then(|| {
-                "the votes are not known, and a watchdog alone cannot fence with two_node"
-                    .to_owned()
-            })
-        });
-        let unknown = unknown.or_else(|| {
-            (played.has_timeout && used.is_empty()).then(|| {
-                format!("the fencing of {target} may time out before it falls back on the watchdog")
-            })
-        });
-        let assumed = match used.is_empty() {
-            true => "a lost node's watchdog resets it in time",
-            false if self.needs_power(request) => {
-                "the fence devices work, and a failed node's management board still has power"
-            }
-            false => "the fence devices work",
+        let means = if used.is_empty() {
+            "a lost node's watchdog resets it in time"
+        } else {
+            "the fence devices work"
         };
-        let may_race = (may_share_quorum || self.shares_quorum())
+        let mut assumed = vec![means.to_owned()];
+        if !used.is_empty() && self.needs_power(request) {
+            assumed.push("a failed node's management board still has power".to_owned());
+        }
+        let may_race = (self.may_share_quorum() || self.shares_quorum())
             && self.nodes.iter().any(|it| it == request.target);
         let race_delay = match request.members {
             [node] if may_race => self.race_delay.before(node, request.target).into(),
@@ -188,10 +179,7 @@ impl Fencers {
         };
         let delays = played.tried.iter().map(|(device, _)| agents::delay(device, &target));
         Attempt {
-            answer: Answer {
-                decision: unknown.map_or(Decision::Yes, Decision::Unknown),
-                assumed: vec![assumed.to_owned()],
-            },
+            answer: Answer { decision: self.certainty(request, &target, &played), assumed },
             race_delay,
             delay: delays.fold(Delay { min: race_delay, max: race_delay }, |sum, it| Delay {
                 min: sum.min + it.min,
@@ -199,6 +187,38 @@ impl Fencers {
             }),
             used,
         }
+    }
+
+    /// The decision for an operation that has succeeded in the favourable case.
+    fn certainty(
+        &self,
+        request: &FenceRequest<'_>,
+        target: &NodeName,
+        played: &Played<'_>,
+    ) -> Decision {
+        let mut conditions = Vec::new();
+        let mut open =
+            played.tried.iter().map(|(_, reach)| reach).filter(|reach| is_open(reach)).peekable();
+        if open.peek().is_some() && !self.play(request, target, Usable::Known).is_fenced {
+            for reach in open {
+                match reach {
+                    Reach::Unknown(reason) => return Decision::Unknown(reason.clone()),
+                    Reach::If(condition) => conditions.push(condition.clone()),
+                    _ => {}
+                }
+            }
+        }
+        let is_by_watchdog = played.used().next().is_none();
+        if is_by_watchdog && played.has_timeout {
+            return Decision::Unknown(format!(
+                "the fencing of {target} may time out before it falls back on the watchdog"
+            ));
+        }
+        if is_by_watchdog && self.may_share_quorum() {
+            let text = "there is a quorum device (a watchdog alone cannot fence with two_node)";
+            conditions.push(Condition::missing(Topic::Quorum, text, SUPPLY_VOTES));
+        }
+        if conditions.is_empty() { Decision::Yes } else { Decision::If(conditions) }
     }
 
     /// Whether the fencing fails if the target has lost power, because it depends on a device that shares that.
@@ -214,8 +234,11 @@ impl Fencers {
     }
 
     fn play(&self, request: &FenceRequest<'_>, target: &NodeName, usable: Usable) -> Played<'_> {
-        let candidates: Vec<_> =
-            self.devices.iter().filter(|(it, _)| is_watchdog(it) || may_know(it, target)).collect();
+        let candidates: Vec<_> = self
+            .devices
+            .iter()
+            .filter(|(it, _)| is_watchdog(it) || self.may_know(it, target))
+            .collect();
         let (mut members, mut seen): (Vec<Member<'_>>, _) = (Vec::new(), BTreeSet::new());
         for (node, name) in
             request.members.iter().filter_map(|it| Some((it, NodeName::new(it).ok()?)))
@@ -226,7 +249,7 @@ impl Fencers {
             own.retain(|(at, reach)| match usable {
                 _ if *reach == Reach::Absent => false,
                 Usable::All => true,
-                Usable::Known => !matches!(reach, Reach::Unknown(_)),
+                Usable::Known => !is_open(reach),
                 Usable::Powered => !agents::shares_power(&candidates[*at].0),
             });
             // One of the nodes with the same devices stands for all, which keeps large clusters fast.
@@ -243,8 +266,9 @@ impl Fencers {
             allow_self: request.members.len() == 1,
             ..FenceOrder::new(target.clone(), action, self.timeout)
         };
-        let may_wait =
-            request.has_quorum && !self.shares_quorum() && self.may_have_watchdog(request.target);
+        let is_shared =
+            self.shares_quorum() || matches!(usable, Usable::Known) && self.may_share_quorum();
+        let may_wait = request.has_quorum && !is_shared && self.may_have_watchdog(request.target);
         operation::play(&self.common, &members, &order, may_wait)
     }
 
@@ -254,6 +278,20 @@ impl Fencers {
         }
         let key = (node.to_owned(), device.id().to_string(), target.to_string());
         agents::reach(device, target, self.environment.devices.get(&key))
+    }
+
+    /// A device without a host list whose plug is another node's name can at best leave the target alone.
+    fn may_know(&self, device: &Device, target: &NodeName) -> bool {
+        let is_other_node =
+            |plug: &str| plug != target.as_str() && self.nodes.iter().any(|node| node == plug);
+        match agents::reach(device, target, None) {
+            Reach::If(_) => !agents::fixed_plug(device).is_some_and(is_other_node),
+            reach => reach != Reach::Absent,
+        }
+    }
+
+    fn may_share_quorum(&self) -> bool {
+        self.environment.votes.is_none() && self.nodes.len() == 2
     }
 
     fn shares_quorum(&self) -> bool {
@@ -273,7 +311,7 @@ impl Fencers {
         });
         let mut reasons: Vec<String> = failed.collect();
         let knowing =
-            || self.devices.iter().filter(|(it, _)| !is_watchdog(it) && may_know(it, target));
+            || self.devices.iter().filter(|(it, _)| !is_watchdog(it) && self.may_know(it, target));
         let others = || request.members.iter().filter(|node| *node != request.target);
         let is_usable = |id: &_| {
             knowing().any(|(it, users)| it.id() == id && others().any(|node| users.contains(node)))
@@ -302,8 +340,27 @@ impl Fencers {
             true if !request.has_quorum => {
                 "a watchdog cannot be relied on without quorum".to_owned()
             }
-            _ if banned.is_empty() => "no enabled fence device has it among its hosts".to_owned(),
+            _ if banned.is_empty() => {
+                format!("no enabled fence device has it among its hosts{}", self.hint())
+            }
             _ => format!("no other node may use {}", Vec::from_iter(banned).join(", ")),
+        }
+    }
+
+    /// The settings to look at when no device knows a node.
+    fn hint(&self) -> String {
+        let usable =
+            BTreeSet::from_iter(self.devices.iter().map(|(device, _)| device.id().as_str()));
+        let unusable = self.configured.iter().map(String::as_str).filter(|id| !usable.contains(id));
+        match Vec::from_iter(unusable).join(", ") {
+            ids if !ids.is_empty() => format!(" (disabled or banned everywhere: {ids})"),
+            _ if usable.is_empty() && self.common.watchdog_timeout.is_none() => {
+                ", and watchdog fencing is off (it needs have-watchdog and stonith-watchdog-timeout)".to_owned()
+            }
+            _ if (1..=3).contains(&usable.len()) => {
+                format!(" (see pcmk_host_list and pcmk_host_map of {})", Vec::from_iter(usable).join(", "))
+            }
+            _ => String::new(),
         }
     }
 
@@ -328,7 +385,9 @@ impl Fencers {
             let request =
                 FenceRequest { target: target.as_str(), action: "off", members, has_quorum: true };
             for device in self.play(&request, target, Usable::Known).used() {
-                users.entry(agents::outlet(device, target)).or_default().push((target, device));
+                for outlet in agents::outlets(device, target) {
+                    users.entry(outlet).or_default().push((target, device));
+                }
             }
         }
         let mut found = BTreeMap::new();
@@ -363,6 +422,6 @@ fn is_watchdog(device: &Device) -> bool {
     device.definition.agent.is_watchdog()
 }
 
-fn may_know(device: &Device, target: &NodeName) -> bool {
-    agents::reach(device, target, None) != Reach::Absent
+fn is_open(reach: &Reach) -> bool {
+    matches!(reach, Reach::If(_) | Reach::Unknown(_))
 }

@@ -1,6 +1,6 @@
 //! Decides quorum and fencing in forecasts, with the code of the running cluster. Only fence agents are simulated.
 //!
-//! **Internal to `node-daemon`.** Every tool that predicts passes [`Environment::assumptions`] to `policy-engine`.
+//! **Internal to `node-daemon`.** Programs and commands use it through `cluster_policy::Simulation`.
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
@@ -8,6 +8,7 @@
 mod agents;
 mod fencers;
 mod operation;
+mod parameters;
 mod votes;
 
 pub use agents::Reach;
@@ -20,7 +21,7 @@ use std::sync::Arc;
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::Assumptions;
 use policy_engine::forecast::infrastructure::{
-    Answer, Delay, FenceRequest, Infrastructure, Model, Partition,
+    Answer, Decision, Delay, FenceRequest, Infrastructure, Model, Partition,
 };
 
 /// What is known of a cluster beyond its CIB. The default knows nothing.
@@ -43,6 +44,11 @@ impl Environment {
     /// The argument for `policy-engine`.
     pub fn assumptions(self) -> Assumptions {
         Assumptions::default().infrastructure(Arc::new(self))
+    }
+
+    /// The same, but all fencing succeeds.
+    pub fn with_perfect_fencing(self) -> Assumptions {
+        Assumptions::default().infrastructure(Arc::new(PerfectFencing(self)))
     }
 }
 
@@ -76,5 +82,39 @@ impl Model for Stack {
 
     fn needs_power(&self, request: &FenceRequest<'_>) -> bool {
         self.fencers.needs_power(request)
+    }
+
+    fn decides_race(&self, request: &FenceRequest<'_>) -> bool {
+        self.fencers
+            .fence(request)
+            .used
+            .first()
+            .is_some_and(|device| agents::is_reservation(device))
+    }
+}
+
+#[derive(Debug)]
+struct PerfectFencing<T>(T);
+
+impl Infrastructure for PerfectFencing<Environment> {
+    fn model(&self, cib: &Document, now: DateTime) -> Arc<dyn Model> {
+        Arc::new(PerfectFencing(self.0.model(cib, now)))
+    }
+}
+
+impl Model for PerfectFencing<Arc<dyn Model>> {
+    fn quorum(&self, partition: &Partition<'_>) -> Answer {
+        self.0.quorum(partition)
+    }
+
+    fn resets_without_quorum(&self, node: &str) -> bool {
+        self.0.resets_without_quorum(node)
+    }
+
+    fn fence(&self, _: &FenceRequest<'_>) -> (Answer, Delay) {
+        (
+            Answer { decision: Decision::Yes, assumed: vec!["all fencing succeeds".to_owned()] },
+            Delay::default(),
+        )
     }
 }

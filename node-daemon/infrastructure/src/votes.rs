@@ -2,15 +2,18 @@
 
 use cib_model::Document;
 use cib_model::configuration::{self, KeyPath, QuorumAlgorithm};
-use policy_engine::forecast::infrastructure::{Answer, Decision, Partition, cluster_nodes};
+use policy_engine::forecast::infrastructure::{
+    Answer, Condition, Decision, Partition, Topic, cluster_nodes,
+};
 use quorum::device::{Algorithm, Arbiter, Heuristics, Sighting};
 use quorum::memory::{LastQuorate, Memory};
 use quorum::options::{Entry, NodeVotes, TieBreaker};
 use quorum::votes::{Mandate, Roll, Rules, judge};
 use quorum::{NodeId, RingId, Section, Settings};
 
-const TWO_NODES: &str = "one node of two has quorum only with two_node or a quorum device; pass --corosync-conf, or set \
-                         two-node or quorum-device in [assume]";
+const ASSUMED: &str = "[assume]";
+pub(crate) const SUPPLY_VOTES: &str =
+    "pass --corosync-conf FILE, or set assume.two-node or assume.quorum-device in a policy file";
 
 /// A node of the node list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +31,7 @@ pub struct Voter {
 pub struct Votes {
     /// Such as `the running node`; `None` if they are a guess.
     source: Option<String>,
-    /// By ascending id.
+    /// By ascending id. With multicast there need be no node list, and the voters are then the nodes of the CIB.
     voters: Vec<Voter>,
     settings: Settings,
     /// `None` if there is no quorum device, or if it is down.
@@ -61,7 +64,9 @@ impl Votes {
         voters.sort_by_key(|voter| voter.id);
         let nodes: Vec<_> =
             voters.iter().map(|it| NodeVotes { id: it.id, votes: it.votes }).collect();
-        let first = nodes.first().ok_or("no node is listed")?.id;
+        let first =
+            nodes.first().map(|node| node.id).or(section.expected_votes.and(NodeId::new(1)));
+        let first = first.ok_or("it has neither a node list nor quorum.expected_votes")?;
         let (settings, _) =
             Settings::start(first, section, &nodes).map_err(|error| error.to_string())?;
         let net = |key: &str| {
@@ -133,12 +138,42 @@ impl Votes {
             (section.auto_tie_breaker, section.auto_tie_breaker_node) =
                 (favoured.is_some(), favoured);
         }
-        let votes = Votes::of_section(Some("[assume]"), &section, voters)
+        let votes = Votes::of_section(Some(ASSUMED), &section, voters)
             .map_err(|reason| path.error(reason))?;
         if section.auto_tie_breaker && votes.settings.tie_breaker.is_none() {
             return Err(path.key("tie-breaker").error("it needs an even number of votes"));
         }
         Ok(Some(votes))
+    }
+
+    /// The reverse of [`Votes::assumed`]. It returns false, and leaves the table alone, if that cannot express them.
+    pub fn describe(&self, cib: &Document, assume: &mut configuration::Assumptions) -> bool {
+        let Votes { voters, settings, arbiter, .. } = self.clone().named_by(cib);
+        let mut table = assume.clone();
+        let weighted = voters.iter().filter(|voter| voter.votes != 1);
+        table.votes.extend(weighted.filter_map(|voter| Some((voter.name.clone()?, voter.votes))));
+        table.quorum_device = arbiter.as_ref().map(|(algorithm, _)| match algorithm {
+            Algorithm::FiftyFifty => QuorumAlgorithm::FiftyFifty,
+            Algorithm::LastManStanding => QuorumAlgorithm::LastManStanding,
+        });
+        table.two_node = (voters.len() == 2 && arbiter.is_none()).then_some(settings.two_node);
+        let favoured =
+            arbiter.map(|(_, rule)| rule).or(settings.tie_breaker).and_then(|rule| match rule {
+                TieBreaker::Lowest => voters.first(),
+                TieBreaker::Highest => voters.last(),
+                TieBreaker::List(ids) => {
+                    ids.iter().find_map(|id| voters.iter().find(|voter| voter.id == *id))
+                }
+            });
+        table.tie_breaker = favoured.and_then(|voter| voter.name.clone());
+        let same =
+            Votes::assumed(&table, cib).map(|votes| votes.unwrap_or_else(|| Votes::guess(cib)));
+        let is_exact =
+            same.is_ok_and(|same| same.settings.expected_votes == settings.expected_votes);
+        if is_exact {
+            *assume = table;
+        }
+        is_exact
     }
 
     /// One vote for each node, and `two_node` for two.
@@ -152,7 +187,20 @@ impl Votes {
     }
 
     pub(crate) fn named_by(mut self, cib: &Document) -> Votes {
-        let configured = voters_of(cib);
+        let mut configured = voters_of(cib);
+        // Without `nodeid`, corosync 2 derives the ids from the addresses.
+        let is_anonymous = |voter: &Voter| {
+            voter.name.is_none()
+                && voter.votes == self.settings.votes
+                && configured.iter().all(|node| node.id != voter.id)
+        };
+        if [0, configured.len()].contains(&self.voters.len())
+            && self.voters.iter().all(is_anonymous)
+        {
+            configured.sort_by_key(|voter| voter.id);
+            configured.iter_mut().for_each(|voter| voter.votes = self.settings.votes);
+            return Votes { voters: configured, ..self };
+        }
         for voter in self.voters.iter_mut().filter(|voter| voter.name.is_none()) {
             voter.name =
                 configured.iter().find(|it| it.id == voter.id).and_then(|it| it.name.clone());
@@ -169,6 +217,11 @@ impl Votes {
             }
         }
         self
+    }
+
+    /// Whether they come from a policy.
+    pub fn are_assumed(&self) -> bool {
+        self.source.as_deref() == Some(ASSUMED)
     }
 
     /// Whether the CIB has exactly these nodes.
@@ -214,12 +267,17 @@ impl Votes {
                 if is_down { "; the quorum device does not vote" } else { "" }
             )),
             (None, _) if self.are_shared() && roll.ids.len() == 1 => {
-                Decision::Unknown(TWO_NODES.to_owned())
+                Decision::If(vec![Condition::missing(
+                    Topic::Quorum,
+                    "two_node is set (or a quorum device votes)",
+                    SUPPLY_VOTES,
+                )])
             }
             _ => Decision::Yes,
         };
         let mut assumed = vec![match &self.source {
             Some(source) => format!("the votes are those of {source}"),
+            None if self.are_shared() => "each node has one vote".to_owned(),
             None => "each node has one vote, and there is no quorum device".to_owned(),
         }];
         assumed.extend(roll.device_casts.then(|| "the quorum device stays reachable".to_owned()));

@@ -93,6 +93,7 @@ pub(crate) fn bounded_with_capacity(from: impl Read, capacity: u64) -> io::Resul
         }
     }
     bytes.truncate(filled);
+    bytes.shrink_to(MAX_CAPACITY as usize);
     if bytes.len() > LARGEST {
         let text = format!("the input is larger than {} MiB", LARGEST >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));

@@ -6,11 +6,14 @@
 #![forbid(unsafe_code)]
 
 pub mod archive;
+pub mod cib;
 mod compression;
 mod file;
 mod members;
 pub mod report;
+mod supportconfig;
 mod text;
+pub mod time;
 pub mod votes;
 
 use std::io::{self, Read};
@@ -37,7 +40,7 @@ pub enum Error {
     Io(#[from] io::Error),
     #[error("this is {form}, not a CIB; {advice}")]
     Unsupported { form: &'static str, advice: &'static str },
-    #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml{}", .warnings.first().map(|it| format!(" ({it})")).unwrap_or_default())]
+    #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml, and no supportconfig with a CIB{}", .warnings.first().map(|it| format!(" ({it})")).unwrap_or_default())]
     NoCib { warnings: Vec<String>, records: Option<Records> },
     #[error("{0} and {1} are of different clusters; pass the folder or archive of one of them")]
     SeveralClusters(String, String),
@@ -62,11 +65,19 @@ pub fn from_reader(name: &Path, from: impl Read) -> Result<Input, Error> {
 fn from_stream(name: &Path, from: impl Read, expected_size: u64) -> Result<Input, Error> {
     let budget = Budget::new();
     let (start, content) = file::peek(compression::decoder(budget.packed(from))?)?;
-    if !archive::is_tar(&start) {
+    let mut members = Members::new(&budget);
+    if archive::is_tar(&start) {
+        members.add_archive(Path::new(""), &mut { content })?;
+    } else if supportconfig::starts(&start) {
+        let modified = time::now().epoch();
+        members.add(
+            Path::new(""),
+            Path::new("ha.txt"),
+            archive::Member::File(modified, &mut { content }),
+        )?;
+    } else {
         text::refuse_zip(&start)?;
         return text::recognise(name, file::bounded_with_capacity(content, expected_size)?);
     }
-    let mut members = Members::new(&budget);
-    members.add_archive(Path::new(""), &mut { content })?;
     Ok(Input::Report(Report::new(members)?))
 }

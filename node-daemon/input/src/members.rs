@@ -85,6 +85,7 @@ pub(crate) enum Kind {
     CorosyncConf,
     Record,
     Archive,
+    Supportconfig,
 }
 
 impl Kind {
@@ -102,6 +103,7 @@ impl Kind {
             ("", _) => None,
             (_, "" | "raw" | "xml") if is_series => Some(Kind::Input),
             ("cib", "xml" | "xml.live") => Some(Kind::Cib),
+            ("ha", "txt") => Some(Kind::Supportconfig),
             // `tmpfiles.d` and the like have files of the same name.
             ("corosync", "conf") if folder.extension().is_none_or(|it| it != "d") => {
                 Some(Kind::CorosyncConf)
@@ -187,7 +189,7 @@ impl Members<'_> {
         if is_archive { Ok(()) } else { Err(io::Error::other("not a tar archive")) }
     }
 
-    fn add(&mut self, archive: &Path, name: &Path, member: Member<'_>) -> io::Result<()> {
+    pub fn add(&mut self, archive: &Path, name: &Path, member: Member<'_>) -> io::Result<()> {
         self.visited += 1;
         require(self.visited <= MAX_MEMBERS, || format!("it has more than {MAX_MEMBERS} files"))?;
         self.budget.deadline.check()?;
@@ -198,6 +200,14 @@ impl Members<'_> {
                 decoder(content)
                     .and_then(|mut it| self.add_archive(&path, &mut it))
                     .map_err(named(name))?;
+            }
+            Member::File(modified, content) if kind == Kind::Supportconfig => {
+                let budget = self.budget;
+                let content =
+                    io::BufReader::new(budget.counted(decoder(content)?, &budget.unpacked));
+                crate::supportconfig::read(content, &mut |name, mut section| {
+                    self.add(&path, Path::new(name), Member::File(modified, &mut section))
+                })?;
             }
             Member::File(modified, content) => {
                 let mut bytes = Vec::new();

@@ -1,17 +1,15 @@
 //! Opens the file of a command that needs one CIB or policy.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use anstream::eprintln;
-use cib_model::{Document, Element};
-use cib_text::secret::{MASK, has_placeholder};
+use cib_model::Document;
 use cluster_infrastructure::Environment;
 use cluster_input::report::CorosyncConf;
 use cluster_input::{Error, Input};
+pub(crate) use cluster_policy::masked_objects as masked;
 use cluster_policy::{Context, Policy};
 
-use crate::policy::text::listed;
 use crate::time::now;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -67,30 +65,8 @@ pub fn whole_cib(document: Document) -> Result<Document, cluster_policy::Error> 
     }
 }
 
-/// The ids of the resources and other objects with a value that a report has masked.
-pub(crate) fn masked(cib: &Document) -> Option<String> {
-    let elements = cib.root().children_named("configuration").flat_map(Element::descendants);
-    let masked = elements.filter(|it| {
-        it.attributes().any(|(name, value)| {
-            name != "description" && value.contains(MASK) && has_placeholder(value)
-        })
-    });
-    let ids = BTreeSet::from_iter(masked.filter_map(|it| {
-        let owner = it
-            .ancestors()
-            .find(|it| matches!(it.name(), "primitive" | "template" | "bundle" | "alert"));
-        owner.and_then(Element::xml_id).or(it.xml_id()).map(str::to_owned)
-    }));
-    (!ids.is_empty()).then(|| listed(&ids))
-}
-
-/// The digests in the status are those of the real values.
 pub fn warn_of_masks(cib: &Document) {
-    if let Some(ids) = masked(cib) {
-        eprintln!(
-            "warning: secrets of {ids} are masked; a predicted change, restart or reload may come from that alone"
-        );
-    }
+    cluster_policy::mask_warning(cib).inspect(|warning| eprintln!("warning: {warning}"));
 }
 
 /// Refuses an output file that holds a policy or a report. Naming one is a slip, and it may be the only copy.

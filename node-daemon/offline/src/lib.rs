@@ -29,7 +29,9 @@ pub mod duration;
 pub mod exit;
 pub mod interrupt;
 mod progress;
-pub mod time;
+pub mod time {
+    pub use cluster_input::time::{local_time, now};
+}
 pub mod xml;
 
 use std::process::ExitCode;

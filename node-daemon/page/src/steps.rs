@@ -3,9 +3,8 @@
 use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::is_masked;
-use crate::whatif::{BOUNDS, WhatIfError, changed_from, simulate};
-use cib_model::Document;
-use policy_engine::simulate::{Bounds, Ending, Step};
+use crate::whatif::{WhatIfError, changed_from, predict};
+use policy_engine::simulate::Step;
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Synapse};
 use policy_engine::{Options, plan};
 use serde::Serialize;
@@ -27,24 +26,19 @@ pub(crate) struct Action {
 
 /// The steps of the next transition; with changes, those of each transition until the cluster is stable.
 pub(crate) fn of(seen: &Seen, changes: &[Change]) -> Result<Vec<Steps>, WhatIfError> {
-    let transition_of = |cib: &Document, sanitized| {
-        plan(cib, seen.now, &Options { sanitized, ..Options::default() }).transition
-    };
     let mut all = Vec::new();
     if changes.is_empty() {
-        all.push(steps(transition_of(&seen.cib, is_masked(&seen.cib)).synapses(), &|_| true));
+        let options = Options { sanitized: is_masked(&seen.cib), ..Options::default() };
+        all.push(steps(plan(&seen.cib, seen.now, &options).transition.synapses(), &|_| true));
     } else {
-        let bounds = |transitions| Bounds { transitions, ..BOUNDS };
-        let (cib, events) = changed_from(seen, changes)?;
-        let mut simulation = simulate(seen, cib, &events, &bounds(0)).0;
-        while matches!(simulation.ending, Ending::TransitionBound(_)) && all.len() < MAX_TRANSITIONS
+        let prediction = predict(changed_from(seen, changes)?, seen.now, &seen.environment)?;
+        for (graph, round) in
+            prediction.graphs().iter().zip(prediction.transitions()).take(MAX_TRANSITIONS)
         {
-            let transition = transition_of(&simulation.cib, false);
-            simulation = simulate(seen, Document::clone(&simulation.cib), &[], &bounds(1)).0;
             // A transition that gets stuck executes only some of its actions.
-            let executed = simulation.rounds.iter().flat_map(|round| &round.steps);
-            let executed: BTreeSet<Action> = executed.filter_map(Action::executed).collect();
-            all.push(steps(transition.synapses(), &|action| executed.contains(action)));
+            let executed: BTreeSet<Action> =
+                round.steps.iter().filter_map(Action::executed).collect();
+            all.push(steps(graph.synapses(), &|action| executed.contains(action)));
         }
     }
     all.retain(|steps| !steps.is_empty());

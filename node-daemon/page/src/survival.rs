@@ -6,8 +6,7 @@ use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::Annex;
 use crate::whatif::{self, WhatIfError};
-use policy_engine::forecast::infrastructure::Basis;
-use policy_engine::simulate::Places;
+use policy_engine::forecast::Basis;
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
 #[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime};
@@ -73,6 +72,8 @@ struct Failure {
     moved: usize,
     lost: Names,
     unpromoted: Names,
+    /// Resources that stop with the node that they belong to.
+    pinned: Names,
     /// Resources that may still be active on a node that was not fenced.
     uncertain: Names,
     /// Nodes over their capacity.
@@ -141,7 +142,7 @@ impl Survey {
             seen.now,
             depth,
             &seen.environment,
-        );
+        )?;
         let singles = surveyor.scenarios().iter().filter(|scenario| scenario.faults.len() == 1);
         let result = Survival {
             number: seen.number,
@@ -161,12 +162,11 @@ impl Survey {
         let Some(surveyor) = self.surveyor.take() else { return self };
         let began = Instant::now();
         let idle: Vec<String> = surveyor.idle().iter().map(ToString::to_string).collect();
-        let baseline = surveyor.report(Vec::new()).baseline;
         for scenario in surveyor.scenarios().iter().skip(self.result.failures.len()) {
             let (mut outcome, basis) = surveyor.run_with_basis(scenario);
-            fold_bundles(&mut outcome.lost, &self.seen.annex, &baseline);
+            fold_bundles(&mut outcome.lost, &self.seen.annex);
             self.result.failures.push(Failure::of(outcome, &basis, &idle));
-            self.result.assumed.extend(basis.assumed);
+            self.result.assumed.extend(basis.assumed.iter().map(ToString::to_string));
             if began.elapsed() >= SLICE {
                 break;
             }
@@ -194,19 +194,14 @@ impl Survey {
     }
 }
 
-/// The container of a replica is a resource of its own, but a bundle is lost only with its last replica.
-fn fold_bundles(lost: &mut Vec<String>, annex: &Annex, baseline: &Places) {
+/// Names a lost bundle instead of all its parts.
+fn fold_bundles(lost: &mut Vec<String>, annex: &Annex) {
     // The instances of an anonymous clone are listed without their number.
     let names = |part: &String, id: &String| part == id || part.split(':').next() == Some(id);
     for (bundle, replicas) in &annex.replicas {
-        let survives = |part: &String| {
-            let ran = baseline.running.iter().any(|(id, on)| names(part, id) && !on.is_empty());
-            ran && !lost.iter().any(|id| names(part, id))
-        };
-        let has_survivor = replicas.iter().any(|parts| parts.iter().all(survives));
         let before = lost.len();
         lost.retain(|id| !replicas.iter().flatten().any(|part| names(part, id)));
-        if lost.len() < before && !has_survivor {
+        if lost.len() < before {
             lost.push(bundle.clone());
         }
     }
@@ -215,13 +210,18 @@ fn fold_bundles(lost: &mut Vec<String>, annex: &Annex, baseline: &Places) {
 impl Failure {
     fn of(outcome: Outcome, basis: &Basis, idle: &[String]) -> Failure {
         let skipped = outcome.skipped.into_iter().find(|text| !idle.contains(text));
-        let ending = whatif::caveat(&outcome.ending, basis);
+        let ending = whatif::caveat(
+            &outcome.ending,
+            basis,
+            outcome.lost.is_empty() && outcome.unpromoted.is_empty(),
+        );
         let has_moved = |to: &&Move| to.after.iter().any(|place| !to.before.contains(place));
         Failure {
             nodes: outcome.scenario.nodes().into_iter().map(str::to_owned).collect(),
             quorum_lost: outcome.scenario.quorum_lost,
             moved: outcome.moved.iter().filter(has_moved).count(),
             lost: Names::of(outcome.lost.into_iter()),
+            pinned: Names::of(basis.pinned.keys().cloned()),
             unpromoted: Names::of(outcome.unpromoted.into_iter()),
             uncertain: Names::of(outcome.uncertain.into_iter()),
             overloaded: Names::of(outcome.overloaded.into_iter().map(|overload| overload.node)),

@@ -7,8 +7,10 @@ use cib_model::{DateTime, Document, schema, validate};
 use policy_engine::report::summary::Summary;
 
 use cluster_infrastructure::Environment;
-use policy_engine::forecast::infrastructure::Basis;
-use policy_engine::simulate::{Bounds, Ending, Event, Place, Simulation, simulate_with};
+use cluster_policy::target::Target;
+use cluster_policy::{Prediction, Simulation, Verdict};
+use policy_engine::forecast::{self, Basis, Condition, Forecast};
+use policy_engine::simulate::{Bounds, Ending, Event, Place};
 use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
@@ -20,7 +22,7 @@ use std::thread;
 pub const MOST_CHANGES: usize = 64;
 
 /// A simulation ends there: what has not come to rest by then is told as such.
-pub(crate) const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
+const BOUNDS: Bounds = Bounds { transitions: 16, actions: 200_000 };
 
 /// The maximum number of failure scenarios that one simulation of all single and double node failures may have.
 pub const MOST_FAILURES: usize = 5_000;
@@ -77,6 +79,9 @@ pub enum WhatIfError {
         "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); the survey command has no limit"
     )]
     TooManyFailures(usize),
+    /// The cluster cannot be simulated.
+    #[error(transparent)]
+    Forecast(#[from] forecast::Error),
 }
 
 /// Returns a copy of the CIB with the configuration changes applied, and the changes that are events to simulate, such
@@ -132,30 +137,37 @@ pub(crate) fn changed_at(
 /// As [`changed`].
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let mut commands = Vec::new();
-    let (cib, events) = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)?;
-    let (simulation, basis) = simulate(seen, cib, &events, &BOUNDS);
-    let stable = simulation.ending == Ending::Stable;
+    let changed = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)?;
+    let prediction = predict(changed, seen.now, &seen.environment)?;
+    let (forecast @ Forecast { before, after, .. }, basis) =
+        (prediction.forecast(), prediction.basis());
+    let (old, new) = (&before.running, &after.running);
+    let stable = *prediction.ending() == Ending::Stable;
     let after = match stable {
-        true => Picture::before(&simulation.cib, seen.now, Summary::default()),
-        false => Picture::of(&simulation.cib, seen.now),
+        true => Picture::before(forecast.cib(), seen.now, Summary::default()),
+        false => Picture::of(forecast.cib(), seen.now),
     };
-    let (old, new) = (simulation.before.running, simulation.after.running);
+    let open = basis
+        .conditions
+        .iter()
+        .map(|condition| format!("whether {}", Condition::with_remedies([condition])));
     let all: std::collections::BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let place = |places: &std::collections::BTreeMap<String, Vec<Place>>, resource| {
         places.get(resource).cloned().unwrap_or_default()
     };
     let moved = all.into_iter().filter_map(|resource| {
-        let (before, after) = (place(&old, resource), place(&new, resource));
+        let (before, after) = (place(old, resource), place(new, resource));
         (before != after).then(|| Moved { resource: resource.clone(), before, after })
     });
     Ok(Answer {
-        ending: caveat(&simulation.ending, &basis).unwrap_or_else(|| ending(&simulation.ending)),
+        ending: caveat(prediction.ending(), basis, prediction.verdict() == Verdict::Conditional)
+            .unwrap_or_else(|| ending(prediction.ending())),
         stable,
         quorum_lost: basis.quorum_lost.is_some(),
-        actions: simulation.rounds.iter().map(|round| round.actions).sum(),
+        actions: prediction.transitions().iter().map(|round| round.actions).sum(),
         moved: moved.collect(),
-        plan: simulation.rounds.into_iter().map(|round| round.summary).collect(),
-        skipped: simulation.skipped.into_iter().chain(basis.unknown).collect(),
+        plan: prediction.transitions().iter().map(|round| round.summary.clone()).collect(),
+        skipped: prediction.skipped().iter().chain(&basis.unknown).cloned().chain(open).collect(),
         commands: commands.concat(),
         after,
     })
@@ -166,26 +178,37 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
 /// # Errors
 /// As [`changed`].
 pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
-    let (cib, events) = changed_from(seen, changes)?;
-    let (simulation, _) = simulate(seen, cib, &events, &BOUNDS);
-    Ok(Seen::new(seen.number, Document::clone(&simulation.cib), seen.now, seen.environment.clone()))
+    let prediction = predict(changed_from(seen, changes)?, seen.now, &seen.environment)?;
+    Ok(Seen::new(
+        seen.number,
+        prediction.forecast().cib().clone(),
+        seen.now,
+        seen.environment.clone(),
+    ))
 }
 
-pub(crate) fn simulate(
-    seen: &Seen,
-    cib: Document,
-    events: &[Event],
-    bounds: &Bounds,
-) -> (Simulation, Basis) {
-    simulate_with(cib, events, seen.now, bounds, &seen.environment.clone().assumptions())
+pub(crate) fn predict(
+    (mut cib, events): (Document, Vec<Event>),
+    now: DateTime,
+    environment: &Environment,
+) -> Result<Prediction, forecast::Error> {
+    Target::of(&cib).restrict(&mut cib);
+    let cluster = Simulation::of_current(cib, now, environment.clone())
+        .with_bounds(BOUNDS)
+        .without_reasons()
+        .with_graphs();
+    cluster.settle_with(&Vec::from_iter(events.into_iter().map(forecast::Event::Injected)))
 }
 
 /// A sentence on why a simulation does not become stable, or why its result is not certain.
-pub(crate) fn caveat(end: &Ending, basis: &Basis) -> Option<String> {
+pub(crate) fn caveat(end: &Ending, basis: &Basis, survives: bool) -> Option<String> {
     let unfenced =
         basis.unfenced.as_ref().map(|sentence| sentence.trim_end_matches('.').to_owned());
     let unstable = (*end != Ending::Stable).then(|| ending(end));
-    unfenced.or(unstable).or_else(|| Some(format!("not checked: {}", basis.unknown.as_ref()?)))
+    let unknown = basis.unknown.as_ref().map(|reason| format!("not checked: {reason}"));
+    let conditional = (survives && !basis.conditions.is_empty())
+        .then(|| format!("survives, if {}", Condition::with_remedies(&basis.conditions)));
+    unfenced.or(unstable).or(unknown).or(conditional)
 }
 
 /// How a simulation ended, in words.
@@ -229,8 +252,9 @@ impl Failure {
     fn of((outcome, basis): &(Outcome, Basis)) -> Failure {
         Failure {
             failure: outcome.scenario.to_string(),
-            ending: caveat(&outcome.ending, basis).unwrap_or_else(|| ending(&outcome.ending)),
-            harmless: outcome.is_harmless() && basis.unknown.is_none(),
+            ending: caveat(&outcome.ending, basis, outcome.is_harmless())
+                .unwrap_or_else(|| ending(&outcome.ending)),
+            harmless: outcome.is_harmless() && basis.is_certain(),
             quorum_lost: outcome.scenario.quorum_lost,
             lost: outcome.lost.clone(),
             fewer: outcome.fewer.iter().map(|fewer| fewer.resource.clone()).collect(),
@@ -241,15 +265,16 @@ impl Failure {
 
 /// Prepares a survey of node failures that starts where the events leave the cluster.
 pub(crate) fn surveyor(
-    (cib, events): (Document, Vec<Event>),
+    changed: (Document, Vec<Event>),
     now: DateTime,
     nodes: Depth,
     environment: &Environment,
-) -> Surveyor {
-    let assumptions = environment.clone().assumptions();
-    let start = simulate_with(cib, &events, now, &BOUNDS, &assumptions).0.cib;
-    let survey = Survey { nodes, bounds: BOUNDS, ..Survey::default() };
-    Surveyor::prepare_with(&start, now, &survey, &assumptions)
+) -> Result<Surveyor, forecast::Error> {
+    predict(changed, now, environment)?.then().survey(&Survey {
+        nodes,
+        bounds: BOUNDS,
+        ..Survey::default()
+    })
 }
 
 /// Simulates the failure of every node and of every pair of nodes, after applying these changes.
@@ -275,7 +300,7 @@ pub(crate) fn survey_in(
         now,
         Depth::Pairs,
         environment,
-    );
+    )?;
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {
         return Err(WhatIfError::TooManyFailures(scenarios.len()));

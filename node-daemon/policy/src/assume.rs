@@ -86,7 +86,7 @@ impl Assumed {
 
     /// Only the facts for a CIB from before the change, if that lacks a name in the table.
     fn all(&self, cib: &Document) -> Assumptions {
-        let all = checks::assumptions(Some(&self.table), self.environment.clone());
+        let all = checks::assumptions(Some(&self.table), self.facts());
         if all.validate(cib, self.now).is_ok() { all } else { self.facts() }
     }
 

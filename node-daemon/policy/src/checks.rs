@@ -1,7 +1,6 @@
 //! Converts a policy file's TOML tables `expect`, `assume` and `suppress` to the types of the policy engine.
 
 use cib_model::configuration::{self, Configuration, FailureKind, KeyPath};
-use cluster_infrastructure::Environment;
 use policy_engine::expect::{Expectation, Failures};
 use policy_engine::forecast::Assumptions;
 use policy_engine::lint::Suppression;
@@ -50,9 +49,8 @@ fn failures(entry: &configuration::Expectation) -> Option<Failures> {
 
 pub(crate) fn assumptions(
     table: Option<&configuration::Assumptions>,
-    environment: Environment,
+    mut result: Assumptions,
 ) -> Assumptions {
-    let mut result = environment.assumptions();
     let Some(assume) = table else { return result };
     for (node, attributes) in &assume.attributes {
         for (name, value) in attributes {

@@ -60,4 +60,10 @@ pub enum Error {
     /// The cluster's version of Pacemaker cannot load the configuration, for this reason.
     #[error("{0}")]
     Unsupported(String),
+    /// An input cannot be read, or is no CIB, policy or report. The text names the file and the cause.
+    #[error("{0}")]
+    Input(String),
+    /// An [`Edit`](crate::Edit) does not fit the cluster.
+    #[error(transparent)]
+    Edit(#[from] cib_model::settings::EditError),
 }

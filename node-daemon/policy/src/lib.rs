@@ -9,9 +9,11 @@ mod checks;
 mod context;
 mod effects;
 mod error;
+mod export;
 pub mod history;
 #[doc(hidden)]
 pub mod installed;
+mod masks;
 mod outcome;
 mod plan;
 mod policy;
@@ -19,6 +21,7 @@ mod policy;
 pub mod post_mortem;
 mod proposal;
 mod retry;
+mod simulation;
 mod stop;
 mod store;
 #[doc(hidden)]
@@ -34,11 +37,16 @@ pub use error::Error;
 pub use outcome::{Applied, Outcome};
 pub use plan::{Plan, Stranded, plan};
 pub use policy::{Policy, is_xml};
+#[doc(inline)]
+pub use policy_engine::forecast::{Change, ChangeKind, Condition, Event, Topic};
+pub use simulation::{Cause, Edit, Prediction, Simulation, Verdict};
 pub use stop::undo_stop_stage;
 pub use store::{Store, StoreError};
 pub use verify::{Finding, Verification, verify};
 #[doc(hidden)]
 pub use {
+    export::assume_as_recorded,
+    masks::{mask_warning, masked_objects},
     outcome::Report,
     trial::abort_trial,
     wait::{Activity, poll},

@@ -7,6 +7,7 @@ use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
 use cluster_census::{Account, Pending, Unannounced, census, summary};
+use policy_engine::forecast::pending_dampening;
 use policy_engine::status::Status;
 
 use crate::policy::for_scheduler;
@@ -15,6 +16,8 @@ use crate::store::{epoch, wall_clock};
 use crate::wait::{Activity, follow, pending};
 use crate::{Error, Store};
 
+/// From the end of its dampening until an attribute is in the CIB.
+const ATTRIBUTE_LAG: Duration = Duration::from_secs(2);
 const STALLED: &str =
     "Pacemaker has actions left that are blocked or wait for its next recheck (`crm_simulate -LR`)";
 
@@ -119,10 +122,18 @@ impl Applied {
         let (started, mut account) = (Instant::now(), self.account.clone());
         let uncleared = self.clear_failures(store, limit, &mut account, is_cancelled)?;
         let limit = limit.saturating_sub(started.elapsed());
+        let (mut idle_since, store_is_live) = (None, store.is_live());
         let observe = |cib: &Document, activity| {
             let (upgraded, _) = record(&mut account, cib, self.now())?;
             let (outcome, is_idle) = self.observe(cib, activity)?;
-            Ok::<_, Error>(((outcome, is_idle, upgraded), is_idle || is_cancelled()))
+            idle_since = is_idle.then(|| idle_since.unwrap_or_else(Instant::now));
+            // The rest of the plan may wait for an attribute that is not written yet.
+            let is_final = idle_since.is_some_and(|since| {
+                let dampening = pending_dampening(&upgraded, self.now())
+                    .filter(|_| store_is_live && self.later_transitions > 0);
+                dampening.is_none_or(|delay| since.elapsed() > delay + ATTRIBUTE_LAG)
+            });
+            Ok::<_, Error>(((outcome, is_idle, upgraded), is_final || is_cancelled()))
         };
         let (mut outcome, is_idle, mut cib) =
             follow(store, limit, self.later_transitions, self.utc_offset, observe)?;

@@ -3,11 +3,11 @@ use cib_model::configuration::{
 };
 use cib_model::{Document, schema};
 use cluster_infrastructure::{Environment, Votes};
-use policy_engine::forecast::{Assumptions, settle};
+use policy_engine::forecast::Assumptions;
 use policy_engine::lint::Suppression;
 
 use crate::target::Target;
-use crate::{Context, Error, checks};
+use crate::{Context, Error, Simulation, checks};
 
 /// A declarative cluster configuration, together with the source text from which it was parsed.
 #[derive(Debug, Clone)]
@@ -126,7 +126,7 @@ impl Policy {
     /// When the policy is invalid.
     pub fn at_rest(&self, context: &Context<'_>) -> Result<Document, Error> {
         let (cib, _) = self.offline(&|source| context.secret(source))?;
-        let mut cib = settle(&cib, context.now, &self.assumptions(&cib, context)?)?.cib().clone();
+        let mut cib = self.simulation(cib, context)?.at_rest()?.cib().clone();
         self.target()?.mark(&mut cib);
         Ok(cib)
     }
@@ -191,8 +191,19 @@ impl Policy {
     ) -> Result<Assumptions, Error> {
         Ok(checks::assumptions(
             self.configuration.assume.as_ref(),
-            self.environment_in(cib, context)?,
+            self.environment_in(cib, context)?.assumptions(),
         ))
+    }
+
+    /// `cib` is this policy's [`offline`](Policy::offline) form.
+    pub(crate) fn simulation(
+        &self,
+        cib: Document,
+        context: &Context<'_>,
+    ) -> Result<Simulation, Error> {
+        let environment = self.environment_in(&cib, context)?;
+        Ok(Simulation::of_current(cib, context.now, environment)
+            .assuming(self.configuration.assume.clone()))
     }
 
     pub(crate) fn environment_in(
@@ -200,8 +211,12 @@ impl Policy {
         cib: &Document,
         context: &Context<'_>,
     ) -> Result<Environment, Error> {
-        let assumed = self.environment(cib)?;
-        Ok(Environment { votes: context.votes.clone().or(assumed.votes), ..assumed })
+        if context.votes.is_none() {
+            return self.environment(cib);
+        }
+        // The assumed votes need not fit: the cluster may have grown since the policy was exported.
+        let watchdog = self.configuration.assume.as_ref().and_then(|assume| assume.watchdog);
+        Ok(Environment { watchdog, ..Environment::of(context.votes.clone()) })
     }
 
     /// Converts the policy to a CIB as it is written, without filling in secrets.

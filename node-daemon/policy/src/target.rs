@@ -12,17 +12,18 @@ use policy_engine::lint::{Code, Finding, Severity};
 use crate::Error;
 use crate::assume::recorded;
 
-/// Releases of Pacemaker, each with a feature set that no older one has, and its newest schema.
-const RELEASES: [(&str, &str, Schema); 10] = [
+/// Releases of Pacemaker, each with its feature set and its newest schema.
+const RELEASES: [(&str, &str, Schema); 11] = [
     ("2.0.0", "3.1.0", Schema::V3_0),
-    ("2.0.1", "3.2.0", Schema::V3_2),
-    ("2.0.4", "3.4.0", Schema::V3_3),
+    ("2.0.1", "3.1.0", Schema::V3_2),
+    ("2.0.4", "3.3.0", Schema::V3_3),
     ("2.0.5", "3.6.1", Schema::V3_5),
-    ("2.1.0", "3.11.0", Schema::V3_7),
+    ("2.1.0", "3.10.0", Schema::V3_7),
     ("2.1.3", "3.15.0", Schema::V3_8),
     ("2.1.5", "3.16.1", Schema::V3_9),
     ("2.1.7", "3.19.0", Schema::V3_9),
-    ("2.1.8", "3.19.7", Schema::V3_10),
+    ("2.1.8", "3.19.5", Schema::V3_10),
+    ("2.1.9", "3.19.6", Schema::V3_10),
     ("3.0.0", "3.20.0", Schema::V4_0),
 ];
 
@@ -31,6 +32,11 @@ pub(crate) const ASSUMED: &str = "-assumed";
 
 const OPTION: &str = "cluster_property_set";
 const META: &str = "meta_attributes";
+const PARAMETER: &str = "instance_attributes";
+/// As a setting's value, it stands for every list with a value for each node.
+const PER_NODE: &str = "NODE:DELAY";
+/// 3.0.0 lacks it, although 2.1.10 has it. There it is true by default.
+const FENCE_REMOTE: &str = "fence-remote-without-quorum";
 
 /// A name, or one value of it, that not every Pacemaker from 2.0.0 on understands.
 struct Setting {
@@ -53,7 +59,7 @@ const SETTINGS: &[(&str, &str, &str, &str)] = &[
     (OPTION, "no-quorum-policy=demote", "2.0.5", ""),
     (OPTION, "node-pending-timeout", "2.1.7", ""),
     (OPTION, "no-quorum-policy=fence", "2.1.9", "suicide"),
-    (OPTION, "fence-remote-without-quorum", "3.0.1", ""),
+    (OPTION, FENCE_REMOTE, "3.0.1", ""),
     (OPTION, "fencing-enabled", "3.0.2", "stonith-enabled"),
     (OPTION, "fencing-action", "3.0.2", "stonith-action"),
     (OPTION, "fencing-timeout", "3.0.2", "stonith-timeout"),
@@ -63,6 +69,7 @@ const SETTINGS: &[(&str, &str, &str, &str)] = &[
     (OPTION, "stop-removed-resources", "3.0.2", "stop-orphan-resources"),
     (OPTION, "cancel-removed-actions", "3.0.2", "stop-orphan-actions"),
     (OPTION, "understudy-fence-race-delay", "", ""),
+    (PARAMETER, "pcmk_delay_base=NODE:DELAY", "2.1.2", ""),
     (META, "on-fail=demote", "2.0.5", ""),
     (META, "critical", "2.1.0", ""),
     (META, "target-role=Promoted", "2.1.0", "Master"),
@@ -109,6 +116,17 @@ fn identity(pair: Element<'_>) -> [Option<&str>; 3] {
     [owner, pair.attribute("name"), pair.attribute("value")]
 }
 
+fn add_option(cib: &mut Document, set_id: &str, name: &str, value: &str) -> Option<()> {
+    let set =
+        cib.append_element(cib.root().child("configuration")?.child("crm_config")?.id(), OPTION);
+    cib.set_attribute(set, "id", set_id);
+    let pair = cib.append_element(set, "nvpair");
+    cib.set_attribute(pair, "id", &format!("{set_id}-{name}"));
+    cib.set_attribute(pair, "name", name);
+    cib.set_attribute(pair, "value", value);
+    Some(())
+}
+
 impl Target {
     fn new(version: &str) -> Target {
         let known = RELEASES.iter().rfind(|it| Version(it.0) <= Version(version));
@@ -121,8 +139,11 @@ impl Target {
             // The history has the feature set of the software that runs now.
             let all = cib.elements().filter_map(|it| it.attribute("crm_feature_set"));
             let features = all.map(Version).max()?;
-            let (version, _, newest) = RELEASES.iter().rfind(|it| Version(it.1) <= features)?;
-            (claimed(cib).ok()? <= *newest && *newest < Schema::V4_0).then(|| Target::new(version))
+            let (_, known, _) = RELEASES.iter().rfind(|release| Version(release.1) <= features)?;
+            let schema = claimed(cib).ok()?;
+            let (version, _, newest) =
+                RELEASES.iter().find(|release| release.1 == *known && schema <= release.2)?;
+            (*newest < Schema::V4_0).then(|| Target::new(version))
         };
         Target::of_dc(cib).or_else(by_feature_set).unwrap_or_default()
     }
@@ -153,16 +174,8 @@ impl Target {
 
     /// Names the target in a simulated CIB.
     pub(crate) fn mark(&self, cib: &mut Document) {
-        let options = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
-        if let (Some(version), Some(options), None) =
-            (self.pacemaker(), options, recorded(cib, "dc-version"))
-        {
-            let set = cib.append_element(options.id(), OPTION);
-            cib.set_attribute(set, "id", "understudy-target");
-            let pair = cib.append_element(set, "nvpair");
-            cib.set_attribute(pair, "id", "understudy-target-version");
-            cib.set_attribute(pair, "name", "dc-version");
-            cib.set_attribute(pair, "value", &format!("{version}{ASSUMED}"));
+        if let (Some(version), None) = (self.pacemaker(), recorded(cib, "dc-version")) {
+            add_option(cib, "understudy-target", "dc-version", &format!("{version}{ASSUMED}"));
         }
     }
 
@@ -196,26 +209,35 @@ impl Target {
             Setting { set, name, value, since, older }
         });
         all.filter(|it| self.pacemaker.is_some() && it.since.is_none_or(|it| self.is_before(it)))
+            .filter(|setting| setting.name != FENCE_REMOTE || !self.fences_remote_by_default())
+    }
+
+    fn fences_remote_by_default(&self) -> bool {
+        self.is_before("3.0.0") && !self.is_before("2.1.10")
     }
 
     fn unsupported<'d>(&self, cib: &'d Document) -> Vec<(Element<'d>, Setting)> {
         let configuration = self.pacemaker().and(cib.root().child("configuration"));
         let sets = configuration.into_iter().flat_map(Element::descendants);
-        let pairs =
-            sets.filter(|it| matches!(it.name(), OPTION | META)).flat_map(Element::children);
+        let pairs = sets
+            .filter(|it| matches!(it.name(), OPTION | META | PARAMETER))
+            .flat_map(Element::children);
         let found = pairs.filter_map(|pair| {
             let (set, name) = (pair.parent()?.name(), pair.attribute("name")?);
             let value = pair.attribute("value")?;
             let setting = self.lacks().find(|it| {
                 (it.set, it.name) == (set, name)
-                    && it.value.is_none_or(|it| it.eq_ignore_ascii_case(value))
+                    && it.value.is_none_or(|known| {
+                        known.eq_ignore_ascii_case(value)
+                            || known == PER_NODE && value.contains(':')
+                    })
             });
             Some((pair, setting?))
         });
         found.collect()
     }
 
-    /// Removes the settings that the target ignores, so that a prediction does not count on them.
+    /// Removes the settings that the target ignores, so that a prediction does not count on them, and adds its defaults.
     pub fn restrict(&self, cib: &mut Document) {
         let pairs = self.unsupported(cib);
         let ids = BTreeSet::from_iter(pairs.iter().filter_map(|(pair, _)| pair.xml_id()));
@@ -224,6 +246,12 @@ impl Target {
                 && it.xml_id().or(it.attribute("id-ref")).is_some_and(|id| ids.contains(id))
         });
         Vec::from_iter(ignored.map(Element::id)).into_iter().for_each(|pair| cib.remove(pair));
+        if self.fences_remote_by_default()
+            && recorded(cib, FENCE_REMOTE).is_none()
+            && crate::catalog::used_by(cib).contains("ocf:pacemaker:remote")
+        {
+            add_option(cib, "understudy-target-defaults", FENCE_REMOTE, "true");
+        }
     }
 
     /// A [restricted](Target::restrict) copy in the current schema, with a status and without a pending trial.

@@ -4,8 +4,7 @@ use std::fmt;
 
 use cib_model::Document;
 use cib_model::configuration::{Position, Rendered, Secrets};
-use policy_engine::expect::{Checked, check};
-use policy_engine::forecast::settle;
+use policy_engine::expect::Checked;
 use policy_engine::lint::{self, Severity, Suppression, lint_all};
 use serde::Serialize;
 
@@ -145,8 +144,8 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {
-        let forecast = settle(&cib, context.now, &policy.assumptions(&cib, context)?)?;
-        verification.expectations = check(&forecast, &expectations, context.progress);
+        verification.expectations =
+            policy.simulation(cib, context)?.check_with(&expectations, context.progress)?;
     }
     verification.notes.extend(target.caveat());
     Ok(verification)

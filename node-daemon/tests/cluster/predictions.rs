@@ -87,9 +87,10 @@ fn surveyed(case: &Case, policy: &Policy, cib: &Document, now: DateTime) -> Verd
         let faults = nodes.iter().map(|node| survey::Fault::Node(name(id(*node as u32)))).collect();
         let (outcome, basis) =
             surveyor.run_with_basis(&survey::Scenario { faults, quorum_lost: false });
-        let down = [outcome.lost, outcome.unpromoted].concat();
+        let down =
+            [outcome.lost, outcome.unpromoted, basis.pinned.keys().cloned().collect()].concat();
         let is_down = down.iter().any(|id| case.services.contains(&id.as_str()));
-        Verdict::of(is_down || basis.harm.is_some(), basis.unknown.is_some())
+        Verdict::of(is_down || basis.harm.is_some(), !basis.is_certain())
     });
     verdicts.max().unwrap()
 }

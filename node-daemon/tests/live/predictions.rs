@@ -75,9 +75,13 @@ fn surveyed(case: &Case, node: &Machine, lost: &[String]) -> Option<Verdict> {
     let faults = Value::from_iter(lost.iter().map(|name| json!({ "Node": name })));
     let outcome = items(&survey["outcomes"]).find(|it| it["scenario"]["faults"] == faults)?;
     let mut down = items(&outcome["lost"]).chain(items(&outcome["unpromoted"]));
+    let is_pinned =
+        case.services.iter().any(|id| survey["pinned"][lost.join(" + ")][id].is_string());
     let is_unknown = survey["not_checked"][lost.join(" + ")].is_string();
     Some(Verdict::of(
-        is_harmful(&survey["unfenced"][lost.join(" + ")]) || down.any(|id| is_service(case, id)),
+        is_pinned
+            || is_harmful(&survey["unfenced"][lost.join(" + ")])
+            || down.any(|id| is_service(case, id)),
         is_unknown,
     ))
 }
@@ -89,8 +93,12 @@ fn shown(case: &Case, node: &Machine, lost: &[String]) -> Option<Verdict> {
         serde_json::from_str::<Value>(&text).ok().filter(|it| it["running"] == false)
     });
     let failure = items(&survival["failures"]).find(|it| it["nodes"] == json!(lost))?;
-    let mut down = items(&failure["lost"]["first"]).chain(items(&failure["unpromoted"]["first"]));
-    let is_unknown = failure["unsettled"].as_str().is_some_and(|it| it.starts_with("not checked"));
+    let mut down = ["lost", "unpromoted", "pinned"]
+        .into_iter()
+        .flat_map(|list| items(&failure[list]["first"]));
+    let is_unknown = failure["unsettled"]
+        .as_str()
+        .is_some_and(|text| text.starts_with("not checked") || text.starts_with("survives, if"));
     Some(Verdict::of(
         is_harmful(&failure["unsettled"]) || down.any(|id| is_service(case, id)),
         is_unknown,
@@ -104,7 +112,13 @@ fn drill_agrees(case: &Case, node: &Machine, lost: &str, predicted: Verdict) -> 
     let failure = items(&drill["failures"]).find(|it| it["node"] == lost).expect("every node");
     let fails = |it: &Value| it["verdict"] == "would-fail" || it["verdict"] == "cannot-fence";
     match predicted {
-        Verdict::Broken => fails(failure),
+        Verdict::Broken => {
+            fails(failure)
+                || case
+                    .services
+                    .iter()
+                    .any(|id| failure["findings"].to_string().contains(&format!("{id} is pinned")))
+        }
         Verdict::NotChecked => true,
         Verdict::Holds if case.mistake.is_none() => !fails(failure),
         Verdict::Holds => {

@@ -14,11 +14,11 @@ const ALLOWED: &str = "
     control: incident tenure cpg quorum
     controller: cib-model census fence-config incident mailbox tenure lrm policy-engine quorum
     cpg: corosync-conf
-    drill: cib-model fence-config infrastructure fencing policy-engine
+    drill: cib-model fence-config infrastructure policy fencing policy-engine
     failover: cib-model fence-config member tenure fencing lrm policy-engine
     fence-config: cib-model fencing policy-engine
     fencing: agent-process
-    health: cib-model incident infrastructure policy-engine quorum
+    health: cib-model incident infrastructure policy policy-engine quorum
     infrastructure: cib-model fence-config fencing policy-engine quorum
     input: cib-model corosync-conf incident infrastructure quorum
     lrm: agent-process
@@ -29,7 +29,7 @@ const ALLOWED: &str = "
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model
-    policy: cib-model census client incident infrastructure policy-engine
+    policy: cib-model census client incident infrastructure input policy-engine
     postgresql: files
     services: ipc cpg quorum
     subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
@@ -90,4 +90,18 @@ fn the_tests_reuse_the_build_of_the_demo() {
     // The daemon does not use it.
     rebuilt.retain(|package| !package.starts_with("tokio "));
     assert_eq!(rebuilt, BTreeSet::new(), "add the tests' features to benches/Cargo.toml");
+}
+
+#[test]
+fn the_commands_and_the_web_ui_predict_only_through_the_simulation_api() {
+    let lower = r"(^|[^.a-z_])(settle\(&[a-z.]*cib|simulate_with|simulate_in|Surveyor::prepare|forecast::(predict|unsettled))";
+    let folders = ["drill", "health", "offline", "operations", "page", "tools"]
+        .map(|name| format!("node-daemon/{name}/src"));
+    let found = Command::new("grep")
+        .args(["-rnE", "--exclude=tests.rs", lower])
+        .args(folders)
+        .current_dir(crate::pages::root())
+        .output()
+        .unwrap();
+    assert_eq!(found.status.code(), Some(1), "{}", String::from_utf8_lossy(&found.stdout));
 }

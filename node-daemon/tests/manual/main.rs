@@ -32,7 +32,7 @@ const WHOLE_EXAMPLES: [&str; 4] = [
 const EXCERPTED: [&str; 4] = [
     "node-daemon/client/examples/drain.rs",
     "node-daemon/client/examples/watch.rs",
-    "policy-engine/examples/plan.rs",
+    "node-daemon/policy/examples/what-if.rs",
     "policy-engine/src/plan/mod.rs",
 ];
 

@@ -20,8 +20,10 @@ pub mod node;
 mod node_index;
 pub mod options;
 pub mod presumed;
+pub mod published;
 pub mod read;
 pub mod resource;
+pub mod restrictions;
 pub mod situation;
 pub mod unfencing;
 

@@ -27,15 +27,11 @@ pub fn running(document: &Document) -> Document {
 
 /// Returns a copy of the CIB with quorum and all cluster nodes online, keeping ticket states but no operation history.
 pub fn all_up(document: &Document) -> Document {
-    let mut out = Document::new("cib");
+    // A clone shares the text of a large document, but would copy a history only to remove it.
+    let mut out = if has_status(document) { without_status(document) } else { document.clone() };
     let root = out.root_id();
-    for (name, value) in document.root().attributes() {
-        out.set_attribute(root, name, value);
-    }
+    out.root().child("status").map(Element::id).into_iter().for_each(|status| out.remove(status));
     out.set_attribute(root, "have-quorum", "1");
-    if let Some(configuration) = document.root().child("configuration") {
-        out.copy_subtree(root, configuration);
-    }
     presume_watchdog(&mut out);
     let status = out.append_element(root, "status");
     for node in members(document) {
@@ -57,6 +53,18 @@ pub fn all_up(document: &Document) -> Document {
     }
     if let Some(tickets) = document.root().child("status").and_then(|s| s.child("tickets")) {
         out.copy_subtree(status, tickets);
+    }
+    out
+}
+
+fn without_status(document: &Document) -> Document {
+    let mut out = Document::new("cib");
+    let root = out.root_id();
+    for (name, value) in document.root().attributes() {
+        out.set_attribute(root, name, value);
+    }
+    if let Some(configuration) = document.root().child("configuration") {
+        out.copy_subtree(root, configuration);
     }
     out
 }

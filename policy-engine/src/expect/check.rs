@@ -2,11 +2,14 @@
 
 use super::condition::{Condition, Evidence};
 use super::scenarios::{self, Scenario};
-use super::{Checked, Expectation, Failures, Status};
+use super::{Checked, Claim, Expectation, Failures, Status};
 use crate::cluster::Cluster;
+use crate::cluster::history::matching::without_number;
 use crate::cluster::input::generate;
 use crate::explain::tie_for_promotion;
-use crate::forecast::{Error, Forecast, times};
+use crate::forecast::{Error, Forecast, attributes, times};
+use crate::model::basis::{self, LOST_NODE_IS_OFF, OPERATIONS_SUCCEED};
+use crate::related;
 use crate::simulate::read;
 use cib_model::DateTime;
 use std::cell::OnceCell;
@@ -26,6 +29,7 @@ pub fn check(
     let has_dates = times::expressions(cib).next().is_some();
     let mut checks: Vec<Check<'_>> =
         expectations.iter().map(|it| Check::new(it, &cluster, forecast, has_dates)).collect();
+    add_agents(forecast, &read(cib, &generated, now).with_constraints(), &mut checks);
     play(forecast, &cluster, &mut Vec::from_iter(&mut checks), None, progress);
     for days in BTreeSet::from_iter(expectations.iter().filter_map(|it| it.days)) {
         let mut due: Vec<_> =
@@ -37,6 +41,36 @@ pub fn check(
     checks.into_iter().map(Check::finish).collect()
 }
 
+/// Gives each check the assumptions about agents on which its resources, or those related to them, depend.
+fn add_agents(forecast: &Forecast, cluster: &Cluster<'_>, checks: &mut [Check<'_>]) {
+    let (dependencies, sets) = (attributes::dependencies(cluster), related::sets(cluster));
+    for check in checks {
+        let subjects = match &check.expectation.claim {
+            Claim::Survives { resource } | Claim::RunsOn { resource, .. } => {
+                std::slice::from_ref(resource)
+            }
+            Claim::Together { resources } | Claim::Apart { resources } => resources,
+            // Any resource that the change touches may be the one that sets an attribute.
+            Claim::RestartsOnly { .. } => {
+                let all = dependencies
+                    .iter()
+                    .filter(|_| forecast.replaced.is_some() && !forecast.changes.is_empty());
+                check.assumed.extend(all.map(|(_, condition)| condition.to_string()));
+                continue;
+            }
+        };
+        for (reader, condition) in &dependencies {
+            let set = sets.get(&*cluster.resource(*reader).base_id);
+            if subjects.iter().any(|id| sets.get(without_number(id)) == set) {
+                match condition.remedy() {
+                    Some(_) => check.conditions.insert(condition.clone()),
+                    None => check.assumed.insert(condition.to_string()),
+                };
+            }
+        }
+    }
+}
+
 fn play_later(
     start: &Forecast,
     days: u16,
@@ -45,7 +79,7 @@ fn play_later(
 ) -> Result<(), String> {
     let mut state = start.clone();
     for time in times::of(start.cib(), start.state.now, days)? {
-        state = state.at(time).map_err(|error| error.to_string())?;
+        state = state.at(time, false).map_err(|error| error.to_string())?;
         let generated = generate(state.cib());
         play(&state, &read(state.cib(), &generated, time), checks, Some(time), progress);
     }
@@ -128,6 +162,7 @@ struct Check<'e> {
     when: Option<String>,
     unknown: Option<String>,
     assumed: BTreeSet<String>,
+    conditions: BTreeSet<basis::Condition>,
 }
 
 impl<'e> Check<'e> {
@@ -141,7 +176,7 @@ impl<'e> Check<'e> {
         let dates =
             format!("date rules stay as they are at {} (`days` checks later times)", cluster.now);
         let assumptions = [
-            (true, "operations succeed, unless the scenario fails them"),
+            (true, OPERATIONS_SUCCEED),
             (
                 start.state.assumptions.has_status(),
                 "the assumed attributes, scores and tickets are set",
@@ -149,17 +184,29 @@ impl<'e> Check<'e> {
             (has_dates && expectation.days.is_none(), &dates),
             (
                 !cluster.options.fencing_enabled && expectation.failures != Failures::Nodes(0),
-                "a lost node is really off, since fencing is disabled",
+                LOST_NODE_IS_OFF,
             ),
         ];
         let made = assumptions.into_iter().filter(|(is_made, _)| *is_made && state.is_ok());
         let assumed = made.map(|(_, text)| text.to_owned()).collect();
-        Check { expectation, state, held: 0, when: None, unknown: None, assumed }
+        Check {
+            expectation,
+            state,
+            held: 0,
+            when: None,
+            unknown: None,
+            assumed,
+            conditions: BTreeSet::new(),
+        }
     }
 
     fn observe(&mut self, scenario: Option<&Scenario>, time: Option<DateTime>, state: &Forecast) {
         let Ok(condition) = &self.state else { return };
-        self.assumed.extend(state.basis.assumed.iter().cloned());
+        self.assumed.extend(state.basis.assumed.iter().map(ToString::to_string));
+        // Without quorum or fencing nothing starts, which cannot break an expectation about placement.
+        if matches!(condition, Condition::Runs(_)) {
+            self.conditions.extend(state.basis.conditions.iter().cloned());
+        }
         match condition.evaluate(state, scenario.is_none()) {
             Evidence::Holds => self.held += 1,
             Evidence::Unknown(cause) => _ = self.unknown.get_or_insert(cause),
@@ -186,7 +233,15 @@ impl<'e> Check<'e> {
     }
 
     fn finish(self) -> Checked {
-        let Check { expectation, state, held, when, unknown, assumed } = self;
+        let Check { expectation, state, held, when, unknown, mut assumed, conditions } = self;
+        let mut conditions = Vec::from_iter(conditions);
+        if state.is_err() || unknown.is_some() || held == 0 {
+            assumed.extend(conditions.drain(..).map(|condition| condition.to_string()));
+        }
+        let unknown = unknown.or_else(|| {
+            (!conditions.is_empty())
+                .then(|| format!("it holds if {}", basis::Condition::with_remedies(&conditions)))
+        });
         let is_inconclusive = state.is_ok() && unknown.is_some();
         let status = state.err().unwrap_or_else(|| match (unknown, held) {
             (Some(cause), _) => Status::Unchecked { cause },
@@ -195,7 +250,14 @@ impl<'e> Check<'e> {
             }
             (None, scenarios) => Status::Holds { scenarios },
         });
-        Checked { expectation: expectation.clone(), status, when, assumed, is_inconclusive }
+        Checked {
+            expectation: expectation.clone(),
+            status,
+            when,
+            assumed,
+            conditions,
+            is_inconclusive,
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 //! [`check`] simulates each failure scenario once for all expectations, starting with the fewest failures, so a
 //! violated expectation is reported with its smallest counterexample.
 //!
+//! A forecast of this crate estimates quorum and fencing. `cluster_policy::Simulation::check` uses the real ones.
+//!
 //! ```
 //! use cib_model::{DateTime, Document};
 //! use policy_engine::expect::{Expectation, Failures, check};
@@ -33,6 +35,7 @@ mod subject;
 pub use crate::survey::Fault;
 pub use check::check;
 
+use crate::model::basis::Condition;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -155,6 +158,10 @@ pub struct Checked {
     pub when: Option<String>,
     /// What the result assumes, as clauses.
     pub assumed: BTreeSet<String>,
+    /// If there are any, the result is *conditional*: it holds provided that these facts, which the input lacks, are
+    /// true. The status is then [`Status::Unchecked`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
     #[serde(skip)]
     is_inconclusive: bool,
 }
@@ -258,6 +265,17 @@ impl Display for Checked {
         match &self.status {
             Status::Holds { scenarios: 1 } => write!(f, "ok: {expectation}"),
             Status::Holds { scenarios } => write!(f, "ok: {expectation} ({scenarios} scenarios)"),
+            Status::Unchecked { .. } if !self.conditions.is_empty() => {
+                write!(
+                    f,
+                    "conditional: {expectation}, if {}",
+                    Condition::joined(&self.conditions)
+                )?;
+                let mut remedies =
+                    Vec::from_iter(self.conditions.iter().filter_map(Condition::remedy));
+                remedies.dedup();
+                remedies.iter().try_for_each(|remedy| write!(f, "\n  to confirm: {remedy}"))
+            }
             Status::Unchecked { cause } => write!(f, "not checked: {expectation}\n  {cause}"),
             Status::NoChange => write!(f, "skipped: {expectation} (no change to check)"),
             Status::Broken { observed, reason, .. } => {

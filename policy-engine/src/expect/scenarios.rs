@@ -40,7 +40,7 @@ impl Scenario {
         let nodes = self.faults().iter().flat_map(Fault::nodes);
         let mut state = match self {
             Scenario::Split(_) => {
-                split::forecast(start, cluster, &Vec::from_iter(nodes.map(String::as_str)))
+                split::forecast(start, cluster, &Vec::from_iter(nodes.map(String::as_str)), false)
             }
             Scenario::Recovery(Fault::Resource { shown, node, .. }, action) => start
                 .then_unexplained(&[

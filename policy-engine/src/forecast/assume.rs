@@ -3,6 +3,7 @@
 use super::{Assumptions, Error};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
+use crate::cluster::published::transient;
 use crate::cluster::situation::Situation;
 use crate::model::assumptions::Assumed;
 use crate::model::nearest::{did_you_mean, nearest};
@@ -65,29 +66,27 @@ pub(super) fn apply(
         assumed.extend(names.into_iter().map(|name| Assumed { name, ..score.clone() }));
     }
     assumed.sort_by_key(|assumed| assumed.node.is_some());
+    let transient =
+        BTreeMap::from_iter(transient(&cib).map(|pair| ((pair.node, pair.name), pair.is_presumed)));
     for node in cluster.nodes.iter().filter(|node| node.online || node.is_pacemaker_remote()) {
-        // An agent's permanent score of -INFINITY holds only until it sets a transient one.
-        let is_default = |name: &str| {
-            let states =
-                cib.root().child("status").into_iter().flat_map(|status| status.children());
-            let mut transient = states
-                .filter(|state| state.xml_id() == Some(&node.id))
-                .flat_map(|state| state.children_named("transient_attributes"))
-                .flat_map(|attributes| attributes.descendants());
-            name.starts_with("master-")
-                && node.attributes.get(name).is_some_and(|score| &score[..] == "-INFINITY")
-                && !transient.any(|pair| pair.attribute("name") == Some(name))
-        };
+        let is_open =
+            |name: &str| match (transient.get(&(&*node.name, name)), node.attributes.get(name)) {
+                (_, None) => true,
+                (Some(is_presumed), _) => *is_presumed,
+                // An agent's permanent score of -INFINITY holds only until it sets a transient one.
+                (None, Some(permanent)) => {
+                    name.starts_with("master-") && &permanent[..] == "-INFINITY"
+                }
+            };
         let applies = |assumed: &&Assumed| {
             assumed.node.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(&node.name))
-                && (!node.attributes.contains_key(assumed.name.as_str())
-                    || is_default(&assumed.name))
+                && is_open(&assumed.name)
         };
         let values: BTreeMap<&str, &str> =
             assumed.iter().filter(applies).map(|a| (a.name.as_str(), a.value.as_str())).collect();
         for (name, value) in values {
             let state = working.node_state(&node.name, Some(&node.id))?;
-            working.set_transient(state, name, value);
+            working.replace_transient(state, name, Some(value));
         }
     }
     for id in assumptions.tickets.iter().filter(|id| !cluster.ticket_index.contains_key(&***id)) {
@@ -98,7 +97,7 @@ pub(super) fn apply(
 }
 
 /// The node attributes that hold a resource's promotion score: one, or one per unique instance.
-fn score_attributes(cluster: &Cluster<'_>, id: &str) -> Vec<String> {
+pub(super) fn score_attributes(cluster: &Cluster<'_>, id: &str) -> Vec<String> {
     let Some(named) = cluster.resource_named(id) else { return Vec::new() };
     let leaves = cluster.leaves(cluster.outermost(named));
     let promotable = || {

@@ -11,8 +11,7 @@ use std::sync::Arc;
 
 /// A cluster event to simulate in a forecast. Nodes are identified by name.
 ///
-/// If cluster nodes join or leave and no [`Event::Quorum`] is given, quorum is recalculated: it needs more than half of
-/// the cluster nodes, or one of two.
+/// If cluster nodes join or leave and no [`Event::Quorum`] is given, quorum is recalculated.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Event {
@@ -67,6 +66,8 @@ pub enum Event {
     },
     /// The configuration is replaced by that of this CIB.
     Configuration(Arc<Document>),
+    /// An event in the form of [`simulate`](crate::simulate()), such as an operation result with any exit code.
+    Injected(simulate::Event),
 }
 
 pub(super) fn apply(run: &mut Run, now: DateTime, event: &Event) -> Result<(), Error> {
@@ -77,6 +78,7 @@ pub(super) fn apply(run: &mut Run, now: DateTime, event: &Event) -> Result<(), E
     let plain = match event {
         Event::NodeFails(node) if is_member(node) => simulate::Event::NodeFails(node.clone()),
         Event::NodeJoins(node) if is_member(node) => simulate::Event::NodeUp(node.clone()),
+        Event::Injected(event) => event.clone(),
         Event::Quorum(quorum) => simulate::Event::Quorum(*quorum),
         Event::Ticket { ticket, change } => {
             simulate::Event::Ticket { ticket: ticket.clone(), change: *change }
@@ -143,7 +145,9 @@ fn apply_in(run: &mut Run, cluster: &Cluster<'_>, event: &Event) -> Result<(), E
                 None => Ok(run.inject(&spec.map(simulate::Event::Fails))?),
             }
         }
-        Event::Quorum(_) | Event::Ticket { .. } | Event::Configuration(_) => Ok(()),
+        Event::Quorum(_) | Event::Ticket { .. } | Event::Configuration(_) | Event::Injected(_) => {
+            Ok(())
+        }
     }
 }
 

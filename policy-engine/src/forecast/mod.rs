@@ -2,10 +2,11 @@
 //!
 //! [`settle`] runs a cluster to its stable state, [`predict`] simulates a new configuration, and [`Forecast::then`]
 //! continues with further [`Event`]s. Every operation succeeds unless an event makes it fail, and the clock does not
-//! advance. Agents are not run, so the attributes that they would set are supplied as [`Assumptions`].
+//! advance. Agents are not run. The attributes of this project's agents are simulated, and others are supplied as
+//! [`Assumptions`].
 //!
-//! Quorum and fencing are estimated from the number of nodes and the devices' host lists. The crate `cluster-policy`
-//! decides them with the real fencer and quorum calculation.
+//! Quorum and fencing are estimated from the number of nodes and the devices' host lists. **Use
+//! `cluster_policy::Simulation`**, which decides them with the real fencer and quorum calculation, and opens any input.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
@@ -28,10 +29,12 @@
 //! ```
 
 mod assume;
+pub(crate) mod attributes;
 mod changes;
 mod events;
 mod replay;
 pub(crate) mod split;
+mod steps;
 pub(crate) mod times;
 
 #[doc(hidden)]
@@ -41,18 +44,24 @@ pub mod infrastructure {
 }
 
 pub use crate::model::assumptions::Assumptions;
+pub use crate::model::basis::{Basis, Condition, Topic};
 pub use crate::simulate::{Place, Places, TicketChange};
 pub use changes::{Change, ChangeKind, Operation};
 pub use events::Event;
 #[doc(hidden)]
 pub use replay::{Replay, replay};
+#[doc(hidden)]
+pub use {
+    attributes::{pending_dampening, recorded_attributes},
+    steps::{Assessment, Execution, Options, unsettled},
+};
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
 use crate::explain::Record;
-use crate::model::infrastructure::{Basis, Delay, Model};
-use crate::simulate::{Bounds, Ending, Run, Simulation, Working, WorkingError, read};
+use crate::model::infrastructure::{Delay, Model};
+use crate::simulate::{Ending, Run, Simulation, Working, WorkingError, read};
 use changes::Log;
 use cib_model::{DateTime, Document};
 use serde::Serialize;
@@ -84,6 +93,11 @@ pub struct Forecast {
     /// The delay after which this side of a network split first fences a node of the other.
     #[serde(skip)]
     fencing_delay: Option<Delay>,
+    /// Whether the other side could fence back at the same time.
+    #[serde(skip)]
+    may_race: bool,
+    #[serde(skip)]
+    execution: Arc<Execution>,
     #[serde(skip)]
     pub(crate) state: State,
     #[serde(skip)]
@@ -107,7 +121,7 @@ pub enum End {
         /// The operations of one iteration of the loop.
         operations: Vec<Operation>,
     },
-    /// The cluster was not yet stable when the default [`Bounds`] were reached.
+    /// The cluster was not yet stable when the [`Bounds`](crate::simulate::Bounds) were reached.
     Limit,
 }
 
@@ -134,12 +148,15 @@ pub(crate) struct State {
     rivals: Vec<String>,
     /// Whether the placement comes from a simulated start, and not from a recorded status.
     pub is_presumed: bool,
+    /// The remote nodes that have failed. The status may still show them as online.
+    lost_remote_nodes: Vec<String>,
+    options: Options,
 }
 
 /// Simulates transitions until the cluster is stable. If the status section lists no nodes, all nodes are assumed to be
 /// online.
 ///
-/// `cib` must use the current schema.
+/// `cib` must use the current schema. `cluster_policy::Simulation::settle` does the same with the real quorum and fencing.
 ///
 /// # Errors
 /// Fails if an assumption names an unknown node, resource or ticket.
@@ -152,7 +169,8 @@ pub fn settle(cib: &Document, now: DateTime, assumptions: &Assumptions) -> Resul
 /// Predicts what happens when the configuration of `proposed` replaces that of `current`.
 ///
 /// The forecast includes actions that were already due in `current`. If `current` has no status, it is first run to its
-/// stable state. The status of `proposed` is ignored.
+/// stable state. The status of `proposed` is ignored. `cluster_policy::Simulation::plan` does the same with the real
+/// quorum and fencing.
 ///
 /// # Errors
 /// Fails if an assumption names a node, resource or ticket that `proposed` does not have.
@@ -190,9 +208,9 @@ impl Forecast {
     }
 
     /// The cluster's reaction once the clock has advanced to `now`.
-    pub(crate) fn at(&self, now: DateTime) -> Result<Forecast, Error> {
+    pub(crate) fn at(&self, now: DateTime, trace: bool) -> Result<Forecast, Error> {
         let model = estimate::model(&self.state.assumptions, self.cib(), now);
-        State { now, model, ..self.state.clone() }.forecast(self.after.clone(), &[], false)
+        State { now, model, ..self.state.clone() }.forecast(self.after.clone(), &[], trace)
     }
 
     /// The number of transitions up to the last one that changes or calls anything.
@@ -212,6 +230,8 @@ impl Forecast {
         next.changes.splice(..0, self.changes);
         next.operations.splice(..0, self.operations);
         next.fenced.splice(..0, self.fenced);
+        next.basis.inherit(&self.basis);
+        Arc::make_mut(&mut next.execution).prepend(Arc::unwrap_or_clone(self.execution));
         next.state.is_presumed = self.state.is_presumed;
         Forecast { before: self.before, replaced: self.replaced.or(next.replaced), ..next }
     }
@@ -245,6 +265,7 @@ impl State {
         let is_presumed = !presumed::has_status(cib);
         let mut working = Working::live(Arc::new(presumed::running(cib)), now.epoch());
         assume::apply(&mut working, now, assumptions)?;
+        attributes::presume(&mut working, now, assumptions.presumes_agents(!is_presumed))?;
         let cib = working.into_document();
         let places = Places::of(&read(&cib, &generate(&cib), now));
         let model = estimate::model(assumptions, &cib, now);
@@ -256,6 +277,8 @@ impl State {
                 model,
                 rivals: Vec::new(),
                 is_presumed,
+                lost_remote_nodes: Vec::new(),
+                options: Options::default(),
             },
             places,
         ))
@@ -265,6 +288,7 @@ impl State {
         let mut state = self.clone();
         let working = Working::live(Arc::clone(&self.cib), self.now.epoch());
         let mut run = Run::new(working, self.now, Arc::clone(&self.model));
+        run.lost_remote_nodes.clone_from(&self.lost_remote_nodes);
         let mut replaced = None;
         for event in events {
             events::apply(&mut run, self.now, event)?;
@@ -278,11 +302,16 @@ impl State {
             }
         }
         (run.membership.rivals, run.trace) = (self.rivals.clone(), trace);
-        let mut log = Log::default();
+        run.agents.replaced.clone_from(&replaced);
+        state.lost_remote_nodes.clone_from(&run.lost_remote_nodes);
+        let (mut log, mut graphs) = (Log::default(), Vec::new());
         let (simulation, membership) =
-            run.finish(Ok(()), before, &Bounds::default(), &mut |turn| log.add(&turn));
+            run.finish(Ok(()), before, &self.options.bounds, &mut |turn| {
+                log.add(&turn);
+                graphs.extend(turn.transition.filter(|_| self.options.keeps_graphs));
+            });
         let (fenced, end) = (simulation.fenced(), End::of(&simulation.ending, &log));
-        let Simulation { before, after, cib, .. } = simulation;
+        let Simulation { before, after, cib, rounds, ending, skipped } = simulation;
         let Log { changes, operations, .. } = log;
         let (state, record) = (State { cib, ..state }, OnceLock::new());
         Ok(Forecast {
@@ -295,6 +324,8 @@ impl State {
             replaced,
             basis: membership.basis,
             fencing_delay: membership.fencing_delay,
+            may_race: membership.may_race,
+            execution: Arc::new(Execution { rounds, graphs, ending, skipped }),
             state,
             record,
         })

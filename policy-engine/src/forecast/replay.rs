@@ -39,9 +39,9 @@ pub fn replay(cib: &Arc<Document>, now: DateTime, live: bool) -> Replay {
         let (transition, _) = transition::build(&selected, 0);
         let mut working = Working::new(Arc::clone(cib), now.epoch());
         let steps = execute(&mut working, &cluster, transition, &[], None).steps;
-        log.add(&Turn { graph, places, summary: &summary, steps: Some(&steps) });
+        log.add(&Turn { graph, places, summary: &summary, steps: Some(&steps), transition: None });
         summary.resources.retain(|line| line.blocked);
-        log.add(&Turn { graph, places, summary: &summary, steps: None });
+        log.add(&Turn { graph, places, summary: &summary, steps: None, transition: None });
     }
     let Log { changes, operations, waiting, .. } = log;
     Replay { nodes: summary.nodes, changes, blocked: waiting, operations }

@@ -1,6 +1,6 @@
 //! A network split. Each side sees the other fail, and both still reach the fence devices and the quorum device.
 
-use super::{Error, Event, Forecast, Place, Places, State};
+use super::{Condition, Error, Event, Forecast, Place, Places, State, Topic};
 use crate::cluster::Cluster;
 use crate::cluster::options::NoQuorumPolicy;
 use crate::model::role::Role;
@@ -11,6 +11,7 @@ pub fn forecast(
     start: &Forecast,
     cluster: &Cluster<'_>,
     cut_off: &[&str],
+    trace: bool,
 ) -> Result<Forecast, Error> {
     let (few, rest): (Vec<_>, Vec<_>) =
         members(start.cib()).into_iter().partition(|node| cut_off.contains(&node.as_str()));
@@ -19,7 +20,7 @@ pub fn forecast(
     }
     let side_against = |rivals: Vec<String>| {
         let events: Vec<Event> = rivals.iter().cloned().map(Event::NodeFails).collect();
-        State { rivals, ..start.state.clone() }.forecast(start.after.clone(), &events, false)
+        State { rivals, ..start.state.clone() }.forecast(start.after.clone(), &events, trace)
     };
     let mut sides = [side_against(few)?, side_against(rest)?];
     sides.sort_by_key(|side| {
@@ -30,12 +31,21 @@ pub fn forecast(
     let [mut winner, loser] = sides;
 
     let basis = &mut winner.basis;
-    basis.assumed.insert("both sides of a split reach the fence devices".to_owned());
+    basis.add(Condition::assumed(Topic::Fencing, "both sides of a split reach the fence devices"));
     basis.harm = basis.harm.take().or(loser.basis.harm);
     match (winner.fencing_delay, loser.fencing_delay) {
         (Some(first), Some(second)) if first.max < second.min => {
             let lead = second.min - first.max;
-            basis.assumed.insert(format!("a fence device acts within its lead of {lead} s"));
+            basis.add(Condition::assumed(
+                Topic::Fencing,
+                format!("a fence device acts within its lead of {lead} s"),
+            ));
+        }
+        (Some(_), Some(_)) if !winner.may_race && !loser.may_race => {
+            basis.add(Condition::assumed(
+                Topic::Fencing,
+                "the storage lets only one side of a split fence, which may be either",
+            ));
         }
         (Some(first), Some(second)) if first == second && first.min == first.max => {
             basis.harm =

@@ -18,6 +18,23 @@ pub fn expressions(cib: &Document) -> impl Iterator<Item = Element<'_>> {
 
 /// The first time of each new combination of true and false date expressions, within `days` of `now`.
 pub fn of(cib: &Document, now: DateTime, days: u16) -> Result<Vec<DateTime>, String> {
+    let mut seen = BTreeSet::new();
+    select(cib, now, i64::from(days) * DAY, |results| seen.insert(results))
+}
+
+/// Every time at which a date expression changes, within `span` seconds of `now`.
+pub fn changes(cib: &Document, now: DateTime, span: i64) -> Result<Vec<DateTime>, String> {
+    let mut last = Vec::new();
+    select(cib, now, span, |results| std::mem::replace(&mut last, results) != last)
+}
+
+fn select(
+    cib: &Document,
+    now: DateTime,
+    span: i64,
+    mut is_new: impl FnMut(Vec<bool>) -> bool,
+) -> Result<Vec<DateTime>, String> {
+    let days = span / DAY;
     let mut single = Document::new("rules");
     for expression in expressions(cib) {
         let rule = single.append_element(single.root_id(), "rule");
@@ -40,16 +57,15 @@ pub fn of(cib: &Document, now: DateTime, days: u16) -> Result<Vec<DateTime>, Str
         .map_or(3600, |(_, step)| step);
     let too_often =
         || Err(format!("the date rules change too often in {days} days; use fewer days"));
-    let span = i64::from(days) * DAY;
     if span / step * rules.len() as i64 > MAX_EVALUATIONS {
         return too_often();
     }
-    let (mut seen, mut times, mut epoch) = (BTreeSet::new(), Vec::new(), now.epoch());
+    let (mut times, mut epoch) = (Vec::new(), now.epoch());
     while epoch <= now.epoch() + span && !rules.is_empty() {
         let (time, mut next) = (DateTime::from_epoch(epoch, now.offset()), NextChange::default());
         let results: Vec<bool> =
             rules.iter().map(|rule| rule.passes(&RuleInput::at(time), &mut next)).collect();
-        if seen.insert(results) && epoch > now.epoch() {
+        if is_new(results) && epoch > now.epoch() {
             times.push(time);
         }
         if times.len() > MAX_TIMES {

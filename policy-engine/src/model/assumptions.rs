@@ -51,6 +51,12 @@ impl Assumptions {
         Assumptions { infrastructure: Some(Shared(infrastructure)), ..self }
     }
 
+    /// Whether the scores and attributes of other agents get favourable values. A recorded status is complete, and
+    /// programs that use the estimate do not expect conditional results.
+    pub(crate) fn presumes_agents(&self, has_status: bool) -> bool {
+        self.infrastructure.is_some() && !has_status
+    }
+
     pub(crate) fn has_status(&self) -> bool {
         !(self.attributes.is_empty() && self.promotion_scores.is_empty() && self.tickets.is_empty())
     }

@@ -1,8 +1,7 @@
 //! The questions that a simulation asks about quorum and fencing. Other crates have the code that decides them.
 
+pub use super::basis::{Basis, Condition, Topic};
 use cib_model::{DateTime, Document};
-use serde::Serialize;
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
@@ -23,6 +22,11 @@ pub trait Model: Debug + Send + Sync + RefUnwindSafe {
     fn fence(&self, request: &FenceRequest<'_>) -> (Answer, Delay);
     /// Whether a node that can be fenced cannot be once it has lost power.
     fn needs_power(&self, _request: &FenceRequest<'_>) -> bool {
+        false
+    }
+
+    /// Whether the device lets only one node succeed if two fence each other, as a disk reservation does.
+    fn decides_race(&self, _request: &FenceRequest<'_>) -> bool {
         false
     }
 }
@@ -76,7 +80,9 @@ pub struct Answer {
 pub enum Decision {
     /// Yes.
     Yes,
-    /// It depends on something that is not known. The simulation continues as for yes.
+    /// Yes, if these facts are true. The input does not have them.
+    If(Vec<Condition>),
+    /// It depends on timing, or on a test that gave no result. The simulation continues as for yes.
     Unknown(String),
     /// No.
     No(String),
@@ -87,39 +93,6 @@ pub enum Decision {
 impl Decision {
     /// Whether the simulation continues as for yes.
     pub fn is_possible(&self) -> bool {
-        matches!(self, Decision::Yes | Decision::Unknown(_))
-    }
-}
-
-/// What the result of a simulation rests on, besides the scheduler.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Basis {
-    /// What it assumes.
-    pub assumed: BTreeSet<String>,
-    /// Why a good result is not certain.
-    pub unknown: Option<String>,
-    /// Why the result is bad wherever the resources end up.
-    pub harm: Option<String>,
-    /// Why quorum was lost.
-    pub quorum_lost: Option<String>,
-    /// A sentence on a node that could not be fenced.
-    pub unfenced: Option<String>,
-    /// A sentence on a failed resource that is left where it is.
-    pub(crate) unrecovered: Option<String>,
-}
-
-impl Basis {
-    /// Returns the reason if the answer is no.
-    pub(crate) fn record(&mut self, answer: Answer) -> Option<String> {
-        self.assumed.extend(answer.assumed);
-        match answer.decision {
-            Decision::Yes => None,
-            Decision::Unknown(reason) => {
-                self.unknown.get_or_insert(reason);
-                None
-            }
-            Decision::No(reason) => Some(reason),
-            Decision::Harmful(reason) => Some(self.harm.insert(reason).clone()),
-        }
+        matches!(self, Decision::Yes | Decision::If(_) | Decision::Unknown(_))
     }
 }

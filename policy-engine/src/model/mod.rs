@@ -3,6 +3,7 @@
 //! Nothing here depends on a stage or holds the state of a run.
 
 pub mod assumptions;
+pub mod basis;
 pub mod duration;
 pub mod ids;
 pub mod infrastructure;

@@ -1,5 +1,6 @@
 //! Executes a transition on the simulated cluster's CIB.
 
+use super::agents::Agents;
 use super::membership::Membership;
 use super::upkeep;
 use super::working::{Agent, Recorded, Working};
@@ -21,19 +22,21 @@ pub struct Executed {
 }
 
 /// Executes a transition. `op_fail` lists operations that fail if they are executed, as
-/// `RESOURCE_TASK_INTERVALMS@NODE=RC`. Without a `membership`, all fencing succeeds.
+/// `RESOURCE_TASK_INTERVALMS@NODE=RC`. Without a `forecast`, all fencing succeeds and no agent sets an attribute.
 pub fn execute(
     working: &mut Working,
     cluster: &Cluster<'_>,
     transition: Transition,
     op_fail: &[String],
-    membership: Option<&mut Membership>,
+    forecast: Option<(&mut Membership, &mut Agents)>,
 ) -> Executed {
+    let (membership, agents) = forecast.unzip();
     let mut driver = SimulatedNodes {
         working,
         cluster,
         op_fail,
         membership,
+        agents,
         steps: Vec::new(),
         errors: Vec::new(),
     };
@@ -54,6 +57,7 @@ struct SimulatedNodes<'a, 'd> {
     cluster: &'a Cluster<'d>,
     op_fail: &'a [String],
     membership: Option<&'a mut Membership>,
+    agents: Option<&'a mut Agents>,
     steps: Vec<Step>,
     errors: Vec<String>,
 }
@@ -68,6 +72,14 @@ impl Driver for SimulatedNodes<'_, '_> {
         };
         if self.working.is_live() && outcome == Outcome::Confirmed {
             upkeep::record(self.working, self.cluster, action);
+            if self
+                .agents
+                .as_mut()
+                .is_some_and(|agents| agents.follow(self.working, self.cluster, action))
+            {
+                // The result is recorded, and the actions that wait for it are left to the next transition.
+                return Outcome::Started;
+            }
         }
         outcome
     }

@@ -2,7 +2,7 @@
 
 use super::Working;
 use crate::cluster::presumed;
-use crate::model::infrastructure::{Basis, Delay, FenceRequest, Model, Partition};
+use crate::model::infrastructure::{Basis, Delay, FenceRequest, Model, Partition, Topic};
 use cib_model::Document;
 use cib_model::elements::{NodeState, Presence};
 use cib_model::scalar::is_true;
@@ -18,6 +18,8 @@ pub struct Membership {
     pub rivals: Vec<String>,
     /// The delay after which the first of them is fenced.
     pub fencing_delay: Option<Delay>,
+    /// Whether any of them is fenced by a device that would also let it fence back.
+    pub may_race: bool,
     pub basis: Basis,
     /// Those for which quorum was last calculated.
     members: Vec<String>,
@@ -48,6 +50,7 @@ impl Membership {
             model,
             has_fixed_quorum: false,
             is_reset: false,
+            may_race: false,
             rivals,
             fencing_delay,
             basis,
@@ -68,7 +71,7 @@ impl Membership {
         }
         let partition =
             Partition { before: &before, had_quorum, members: &self.members, rivals: &self.rivals };
-        match self.basis.record(self.model.quorum(&partition)) {
+        match self.basis.record(Topic::Quorum, self.model.quorum(&partition)) {
             None if !had_quorum => working.set_quorum("1"),
             Some(reason) if had_quorum => {
                 self.lose_quorum(working, reason);
@@ -107,12 +110,13 @@ impl Membership {
         let request =
             FenceRequest { target, action, members: &self.members, has_quorum: has_quorum(cib) };
         let (answer, Delay { min, max }) = self.model.fence(&request);
-        if let Some(reason) = self.basis.record(answer) {
+        if let Some(reason) = self.basis.record(Topic::Fencing, answer) {
             self.basis.unfenced =
                 Some(format!("Recovery waits for the fencing of {target}, but {reason}."));
             return false;
         }
         if self.rivals.iter().any(|rival| rival == target) {
+            self.may_race |= !self.model.decides_race(&request);
             let delay = Delay { min: min + priority_delay, max: max + priority_delay };
             self.fencing_delay = Some(self.fencing_delay.map_or(delay, |first| first.min(delay)));
         }

@@ -1,6 +1,7 @@
 //! Offline simulation, as in `crm_simulate`: injects events, runs the scheduler, and executes the transition on a copy
 //! of the CIB.
 
+mod agents;
 mod execute;
 pub(crate) mod faults;
 mod inject;

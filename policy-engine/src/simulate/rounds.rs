@@ -1,5 +1,6 @@
 //! The loop of a simulation: schedule, execute, and schedule again.
 
+use super::agents::Agents;
 use super::inject::{self, Injections};
 use super::membership::Membership;
 use super::places::Places;
@@ -34,12 +35,15 @@ pub struct Turn<'t, 'd> {
     /// The actions executed for this scheduler run; `None` for the simulation's final run, whose transition is not
     /// executed.
     pub steps: Option<&'t [Step]>,
+    /// The transition that was executed, if one was.
+    pub transition: Option<Transition>,
 }
 
 /// A simulation in progress.
 pub struct Run {
     pub working: Working,
     pub membership: Membership,
+    pub agents: Agents,
     /// Keep the traces that explanations need.
     pub trace: bool,
     rounds: Vec<Round>,
@@ -61,6 +65,7 @@ impl Run {
         Run {
             membership: Membership::new(working.document(), model),
             working,
+            agents: Agents::default(),
             trace: false,
             rounds: Vec::new(),
             skipped: Vec::new(),
@@ -181,13 +186,32 @@ impl Run {
         let (graph, actions) = (selected.graph(), real_actions(&transition));
         let summary = Summary::of(graph);
         if let Some(ending) = self.ending(&snapshot, actions, bounds) {
-            observe(Turn { graph, places: &places, summary: &summary, steps: None });
+            observe(Turn {
+                graph,
+                places: &places,
+                summary: &summary,
+                steps: None,
+                transition: None,
+            });
             return Some((ending, places));
         }
         self.actions += actions;
-        let Run { working, fails, membership, .. } = self;
-        let executed = execute::execute(working, &cluster, transition, fails, Some(membership));
-        observe(Turn { graph, places: &places, summary: &summary, steps: Some(&executed.steps) });
+        let Run { working, fails, membership, agents, .. } = self;
+        let executed = execute::execute(
+            working,
+            &cluster,
+            transition,
+            fails,
+            Some((membership, &mut *agents)),
+        );
+        agents.end_transition(working);
+        observe(Turn {
+            graph,
+            places: &places,
+            summary: &summary,
+            steps: Some(&executed.steps),
+            transition: Some(executed.transition),
+        });
         if cluster.resources.iter().any(|resource| resource.flags.start_pending) {
             self.working.remove_overtaken();
         }

@@ -132,7 +132,7 @@ impl Simulation {
 ///
 /// The clock stays at `now`, so no failure expires and no rule changes. If nodes join or leave and no [`Event::Quorum`]
 /// is given, quorum needs more than half of the cluster nodes, or one of two. `document` must be a CIB of the current
-/// schema, with or without `status`. [`forecast`](crate::forecast) offers more kinds of events, and typed results.
+/// schema, with or without `status`. `cluster_policy::Simulation` has the real quorum and fencing, and typed results.
 ///
 /// ```
 /// use cib_model::{DateTime, Document};

@@ -1,5 +1,6 @@
 //! Resources that do not run even without a failure.
 
+use super::services::Services;
 use crate::cluster::Cluster;
 use crate::cluster::resource::Resource;
 use crate::cluster::situation::Situation;
@@ -42,7 +43,7 @@ impl fmt::Display for Idle {
     }
 }
 
-pub(super) fn all(cluster: &Cluster<'_>, places: &Places) -> Vec<Idle> {
+pub(crate) fn all(cluster: &Cluster<'_>, services: &Services, places: &Places) -> Vec<Idle> {
     let mut instances: BTreeMap<&str, Vec<ResourceId>> = BTreeMap::new();
     for leaf in cluster.order.iter().flat_map(|top| cluster.leaves(*top)) {
         if is_meant_to_run(cluster, leaf) {
@@ -56,9 +57,14 @@ pub(super) fn all(cluster: &Cluster<'_>, places: &Places) -> Vec<Idle> {
         if !idle.is_so_in(places) {
             idle.unpromoted = is_meant_to_be_promoted(cluster, leaves[0]);
         }
-        idle.is_so_in(places).then_some(idle)
+        let is_excused = services.is_served(places, id, idle.unpromoted)
+            || services.absent_node(id, places).is_some();
+        (idle.is_so_in(places) && !is_excused).then_some(idle)
     });
-    let mut out: Vec<Idle> = missing.collect();
+    missing.collect()
+}
+
+pub(super) fn with_reasons(cluster: &Cluster<'_>, mut out: Vec<Idle>) -> Vec<Idle> {
     if !out.is_empty() {
         let record = Record::of_document(cluster.document, cluster.now);
         for idle in &mut out {

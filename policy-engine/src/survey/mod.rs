@@ -4,6 +4,8 @@
 //! A [`Survey`] selects the failures, and [`survey()`] simulates them. To run scenarios in parallel or to show
 //! progress, prepare a [`Surveyor`] and call [`Surveyor::run`] for each of its scenarios, from any number of threads.
 //!
+//! Both estimate quorum and fencing. `cluster_policy::Simulation::survey` prepares a [`Surveyor`] with the real ones.
+//!
 //! ```
 //! use cib_model::{DateTime, Document};
 //! use policy_engine::simulate::Ending;
@@ -34,9 +36,10 @@
 //! ```
 
 pub(crate) mod faults;
-mod idle;
+pub(crate) mod idle;
 mod outcome;
 pub(crate) mod scenario;
+pub(crate) mod services;
 
 pub use idle::Idle;
 pub use outcome::{Fewer, Move, Outcome};
@@ -45,12 +48,18 @@ pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
+use crate::explain::Record;
+use crate::forecast::attributes;
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Basis, Model};
 use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, play, read};
 use cib_model::{DateTime, Document};
 use serde::Serialize;
+use services::{Losses, Services};
 use std::sync::Arc;
+
+/// Of one outcome.
+const MAX_REASONS: usize = 4;
 
 /// The results of a survey: the baseline state, and the outcome of each failure scenario.
 #[derive(Debug, Clone, Serialize)]
@@ -79,8 +88,9 @@ pub struct Surveyor {
     /// The baseline's end, indexed: every scenario starts from a copy.
     working: Working,
     model: Arc<dyn Model>,
-    /// A fence device can be used while its resource is stopped.
-    fence_devices: Vec<String>,
+    services: Services,
+    /// What every outcome rests on.
+    common: Basis,
     scenarios: Vec<Scenario>,
     idle: Vec<Idle>,
     unknown_domains: Vec<UnknownDomain>,
@@ -103,20 +113,31 @@ impl Surveyor {
         survey: &Survey,
         assumptions: &Assumptions,
     ) -> Surveyor {
-        let running = presumed::running(document);
+        let mut start = Working::live(Arc::new(presumed::running(document)), now.epoch());
+        // The simulation reports an inconsistent status itself.
+        let _ = attributes::presume(
+            &mut start,
+            now,
+            assumptions.presumes_agents(presumed::has_status(document)),
+        );
+        let running = Arc::unwrap_or_clone(start.into_document());
         let model = estimate::model(assumptions, &running, now);
         let (baseline, _) = play(running, &[], now, &survey.bounds, Arc::clone(&model));
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
         let cluster = read(&cib, &generated, now).with_constraints();
         let up = Vec::from_iter(faults::nodes_up(&cluster));
-        let devices = cluster.resources.iter().filter(|resource| resource.flags.fence_device);
+        let (services, mut common) = (Services::of(&cluster), Basis::default());
+        attributes::dependencies(&cluster)
+            .into_iter()
+            .for_each(|(_, condition)| common.add(condition));
         let domains = survey.domains.iter().map(|name| faults::domains(&cluster, &up, name));
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
             scenarios: scenario::all(&cluster, survey, &*model),
             model,
-            fence_devices: devices.map(|device| device.printable_id().to_owned()).collect(),
-            idle: idle::all(&cluster, &baseline.after),
+            idle: idle::with_reasons(&cluster, idle::all(&cluster, &services, &baseline.after)),
+            services,
+            common,
             working: Working::live(Arc::clone(&cib), now.epoch()),
             baseline,
             survey: survey.clone(),
@@ -148,25 +169,59 @@ impl Surveyor {
         &self.scenarios
     }
 
-    /// Simulates one scenario, starting from the stable baseline state.
+    /// Simulates one scenario, starting from the stable baseline state. The outcome does not show whether it is
+    /// conditional, and has pinned resources among the lost ones; [`Surveyor::run_with_basis`] distinguishes both.
     pub fn run(&self, scenario: &Scenario) -> Outcome {
-        self.run_with_basis(scenario).0
+        let (mut outcome, basis, _) = self.outcome(scenario);
+        outcome.lost.extend(basis.pinned.into_keys());
+        outcome.lost.sort();
+        outcome
     }
 
-    /// The same, with what the outcome rests on.
-    #[doc(hidden)]
+    /// Simulates one scenario, and also returns its assumptions, its conditions and the causes of its losses.
     pub fn run_with_basis(&self, scenario: &Scenario) -> (Outcome, Basis) {
-        let (simulation, basis) = self.simulate(scenario);
+        let (outcome, mut basis, cib) = self.outcome(scenario);
+        basis.inherit(&self.common);
+        let down = [&outcome.unpromoted[..], &outcome.lost].concat();
+        if !down.is_empty()
+            && scenario.faults.len() == 1
+            && !outcome.scenario.quorum_lost
+            && basis.unfenced.is_none()
+        {
+            let record = Record::of_document(&cib, self.now);
+            // In the order of placement, a resource precedes those that depend on it, whose reasons repeat its own.
+            let placed = record.placements.iter().filter_map(|placement| {
+                [&placement.resource, &placement.base_id].into_iter().find(|id| down.contains(id))
+            });
+            for reason in placed.filter_map(|id| record.reason(id)) {
+                if basis.reasons.len() < MAX_REASONS
+                    && !basis.reasons.iter().any(|known| reason.ends_with(known))
+                {
+                    basis.reasons.push(reason.to_owned());
+                }
+            }
+        }
+        (outcome, basis)
+    }
+
+    /// Makes every outcome rest on the steps that led to the surveyed state.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn after(mut self, earlier: &Basis) -> Surveyor {
+        self.common.inherit(earlier);
+        self
+    }
+
+    fn outcome(&self, scenario: &Scenario) -> (Outcome, Basis, Arc<Document>) {
+        let (simulation, mut basis) = self.simulate(scenario);
         let mut outcome = Outcome::of(scenario.clone(), &simulation);
-        // The connection to a remote node has that node's name.
-        let failed = scenario.nodes();
-        outcome
-            .lost
-            .retain(|id| !self.fence_devices.contains(id) && !failed.contains(&id.as_str()));
+        Losses { lost: outcome.lost, unpromoted: outcome.unpromoted, pinned: basis.pinned } =
+            self.services.losses(&simulation.before, &simulation.after, &scenario.nodes());
+        outcome.fewer.extend(self.services.fewer(&simulation.before, &simulation.after));
         outcome.scenario.quorum_lost |= basis.quorum_lost.is_some();
         let idle = self.idle.iter().filter(|idle| idle.is_so_in(&simulation.after));
         outcome.skipped.extend(idle.map(Idle::to_string));
-        (outcome, basis)
+        (outcome, basis, simulation.cib)
     }
 
     fn simulate(&self, scenario: &Scenario) -> (Simulation, Basis) {

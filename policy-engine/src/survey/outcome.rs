@@ -18,6 +18,7 @@ pub struct Outcome {
     /// Nodes fenced, in order.
     pub fenced: Vec<String>,
     /// Resources that ran before and run nowhere at the end, except fence devices and the connections to failed nodes.
+    /// One replica of a bundle or a unique clone is not listed while another runs.
     pub lost: Vec<String>,
     /// Resources with fewer active instances than before.
     pub fewer: Vec<Fewer>,
@@ -91,15 +92,9 @@ impl Outcome {
             if was.as_slice() == is {
                 continue;
             }
-            if is.is_empty() {
-                self.lost.push(resource.clone());
-            } else if is.len() < was.len() {
+            if !is.is_empty() && is.len() < was.len() {
                 let (before, after) = (was.len(), is.len());
                 self.fewer.push(Fewer { resource: resource.clone(), before, after });
-            }
-            let promoted = |places: &[Place]| places.iter().any(|p| p.role == "Promoted");
-            if promoted(was) && !promoted(is) {
-                self.unpromoted.push(resource.clone());
             }
             let left =
                 |p: &Place| after.up.contains(&p.node) && is.iter().all(|now| now.node != p.node);

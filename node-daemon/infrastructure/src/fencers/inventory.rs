@@ -4,7 +4,7 @@ use fencing::device::Device;
 use fencing::name::NodeName;
 use fencing::topology::Topology;
 
-use super::{Fencers, is_watchdog, may_know};
+use super::{Fencers, is_watchdog};
 
 impl Fencers {
     /// The devices with an agent that may fence `target`, once for each other node that may use them.
@@ -14,7 +14,7 @@ impl Fencers {
         let levels = topology.levels(target, &self.common.attributes);
         let devices = self.devices.iter().filter(|(it, _)| {
             let is_in_level = levels.iter().flatten().any(|(_, ids)| ids.contains(it.id()));
-            !is_watchdog(it) && may_know(it, target) && (levels.is_none() || is_in_level)
+            !is_watchdog(it) && self.may_know(it, target) && (levels.is_none() || is_in_level)
         });
         let all = devices.flat_map(|(it, users)| users.iter().map(move |node| (node.as_str(), it)));
         all.filter(|(node, _)| *node != target.as_str()).collect()

@@ -23,6 +23,8 @@ pub struct ExportArguments {
     #[arg(long)]
     pub(super) show_secrets: bool,
     #[command(flatten)]
+    pub(super) votes: crate::votes::VotesArguments,
+    #[command(flatten)]
     pub agents: crate::agents::AgentsArguments,
 }
 
@@ -59,7 +61,7 @@ pub struct VerifyArguments {
     /// Print the result as JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Exit with 1 on warnings, on any expectation that is not checked, and if saved metadata is incomplete, too
+    /// Exit with 1 on warnings, on any expectation that is conditional or not checked, and if saved metadata is incomplete, too
     #[arg(long)]
     pub(super) strict: bool,
 }

@@ -17,7 +17,6 @@ use cib_model::configuration::{Configuration, ExportOptions, KeyPath, OnConflict
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
 use cluster_input::cause;
-use cluster_policy::target::Target;
 use cluster_policy::{Context, Error, Plan, Policy};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
@@ -206,7 +205,7 @@ pub fn show(plan: &Plan) {
 /// Prints a configuration as TOML.
 pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
-        let cib = match &arguments.file {
+        let (votes, cib) = match &arguments.file {
             Some(path) => {
                 let file = open(path)?;
                 let cib = parse_saved(&file)
@@ -219,9 +218,10 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
                 } else if let Some(ids) = masked(&cib) {
                     eprintln!("note: secrets of {ids} are masked, so their values are unknown");
                 }
-                cib
+                (arguments.votes.or_report(file.corosync_conf.as_deref()).given()?, cib)
             }
-            None => connect(host)?.1,
+            None if host.cib_file().is_some() => (arguments.votes.given()?, connect(host)?.1),
+            None => (arguments.votes.of_cluster(host)?, connect(host)?.1),
         };
         let mut options = ExportOptions::default();
         options.hide_secrets = !arguments.show_secrets;
@@ -235,12 +235,13 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
                 .for_each(|note| eprintln!("note: {note}"));
         }
         let mut export = Configuration::export_with(&cib, options, &secrets)?;
-        let target = Target::of(&cib);
-        if let Some(version) = target.pacemaker() {
-            export.configuration.assume.get_or_insert_default().pacemaker =
-                Some(version.to_owned());
-            export.notes.extend(target.findings(&cib).into_iter().map(|it| it.message));
-        }
+        cluster_policy::assume_as_recorded(
+            &mut export,
+            options,
+            &cib,
+            time_of(&cib),
+            votes.as_ref(),
+        )?;
         export.notes.iter().for_each(|note| eprintln!("note: {note}"));
         io::Write::write_all(&mut io::stdout(), export.configuration.to_toml().as_bytes())
             .or_else(

@@ -54,6 +54,8 @@ pub fn verification(result: &Verification) -> String {
     if !checked.is_empty() {
         let holding = checked.iter().filter(|checked| checked.holds()).count();
         summary.push(format!("{holding} of {} met", counted(checked.len(), "expectation")));
+        let conditional = checked.iter().filter(|checked| !checked.conditions.is_empty()).count();
+        summary.extend((conditional > 0).then(|| format!("{conditional} conditional")));
     }
     findings
         .chain(notes)

@@ -6,7 +6,6 @@ use crate::file::{File, whole_cib};
 use crate::host::{Failure, Host};
 use cib_model::Document;
 use cib_model::acl::with_schema;
-use cib_model::document::ParseLimits;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
 use cluster_infrastructure::Environment;
@@ -14,14 +13,6 @@ pub use cluster_input::cause;
 use cluster_input::{Error, Input};
 use std::io::ErrorKind;
 use std::path::Path;
-
-/// Bounds on the input.
-const LIMITS: ParseLimits = ParseLimits {
-    bytes: cluster_input::LARGEST,
-    depth: 1000,
-    nodes: 8_000_000,
-    attributes_per_element: 4096,
-};
 
 /// Findings that are printed at most.
 const SHOWN_FINDINGS: usize = 10;
@@ -156,8 +147,7 @@ pub fn prepare(
     warn: &mut dyn FnMut(&str),
 ) -> Result<Document, InputError> {
     let unnamed = Path::new("-");
-    let mut document =
-        Document::from_bytes_within(bytes, &LIMITS).map_err(unreadable(voice, unnamed))?;
+    let mut document = cluster_input::cib::parse(bytes).map_err(unreadable(voice, unnamed))?;
     if !voice.classic {
         document = whole_cib(document).map_err(unreadable(voice, unnamed))?;
     }

@@ -38,7 +38,7 @@ pub struct Arguments {
     /// Abort a scenario after this many actions
     #[arg(long, value_name = "N", default_value_t = Bounds::default().actions, help_heading = "Bounds")]
     pub max_actions: usize,
-    /// Threads to use; 0 for one per core
+    /// Threads to use; 0 for one per core, or fewer for a very large CIB
     #[arg(long, value_name = "N", default_value_t = 0, help_heading = "Bounds")]
     pub threads: usize,
 

@@ -1,6 +1,6 @@
 //! The report of a survey, with the causes that it does not carry itself.
 
-use policy_engine::forecast::infrastructure::Basis;
+use policy_engine::forecast::{Basis, Condition};
 use policy_engine::simulate::{Ending, Round, Step};
 use policy_engine::survey::{Idle, Outcome, Report, Scenario, Surveyor};
 use serde::Serialize;
@@ -18,6 +18,12 @@ pub struct Findings {
     pub assumed: BTreeSet<String>,
     /// Why a harmless outcome is not certain, by the name of its scenario.
     pub not_checked: BTreeMap<String, String>,
+    /// Those of them that only lack these facts.
+    pub conditions: BTreeMap<String, BTreeSet<Condition>>,
+    /// By the name of the scenario, the resources that stop with their own node, each with that node.
+    pub pinned: BTreeMap<String, BTreeMap<String, String>>,
+    /// Why resources are lost or unpromoted, by the name of the scenario.
+    pub reasons: BTreeMap<String, Vec<String>>,
     /// Why a node is not fenced, by the name of the scenario.
     pub unfenced: BTreeMap<String, String>,
 }
@@ -32,32 +38,53 @@ struct Loop {
 
 impl Findings {
     pub fn of(surveyor: &Surveyor, outcomes: Vec<(Outcome, Basis)>) -> Findings {
-        let (mut assumed, mut not_checked, mut unfenced) =
-            (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-        let outcomes = outcomes.into_iter().map(|(outcome, basis)| {
-            let named = |text| (outcome.scenario.to_string(), text);
-            assumed.extend(basis.assumed);
-            not_checked.extend(basis.unknown.filter(|_| outcome.is_harmless()).map(named));
-            unfenced.extend(basis.unfenced.map(named));
-            outcome
-        });
-        let report = surveyor.report(outcomes.collect());
-        let endings = report.outcomes.iter().map(|o| (Some(&o.scenario), &o.ending));
-        let looping = std::iter::once((None, &report.baseline_ending))
+        let (loops, assumed, not_checked, conditions, pinned, reasons, unfenced) =
+            Default::default();
+        let (report, idle) = (surveyor.report(Vec::new()), surveyor.idle().to_vec());
+        let mut findings = Findings {
+            report,
+            idle,
+            loops,
+            assumed,
+            not_checked,
+            conditions,
+            pinned,
+            reasons,
+            unfenced,
+        };
+        outcomes.into_iter().for_each(|(outcome, basis)| findings.add(outcome, basis));
+        let endings = findings.report.outcomes.iter().map(|o| (Some(&o.scenario), &o.ending));
+        let looping = std::iter::once((None, &findings.report.baseline_ending))
             .chain(endings)
             .filter(|(_, ending)| matches!(ending, Ending::Loop { .. }));
         let loops = looping.map(|(scenario, _)| Loop {
             scenario: scenario.cloned(),
             actions: actions(&surveyor.repeating(scenario)),
         });
-        Findings {
-            loops: loops.collect(),
-            idle: surveyor.idle().to_vec(),
-            report,
-            assumed,
-            not_checked,
-            unfenced,
+        Findings { loops: loops.collect(), ..findings }
+    }
+
+    fn add(&mut self, outcome: Outcome, basis: Basis) {
+        let name = || outcome.scenario.to_string();
+        self.assumed.extend(basis.assumed.iter().map(Condition::to_string));
+        self.unfenced.extend(basis.unfenced.map(|text| (name(), text)));
+        self.pinned.extend((!basis.pinned.is_empty()).then(|| (name(), basis.pinned)));
+        self.reasons.extend((!basis.reasons.is_empty()).then(|| (name(), basis.reasons)));
+        if let Some(cause) = basis.unknown.filter(|_| outcome.is_harmless()) {
+            self.not_checked.insert(name(), cause);
+        } else if outcome.is_harmless() && !basis.conditions.is_empty() {
+            self.not_checked
+                .insert(name(), format!("survives, if {}", Condition::joined(&basis.conditions)));
+            self.conditions.insert(name(), basis.conditions);
+        } else if outcome.lost.is_empty() && outcome.unpromoted.is_empty() {
+            self.assumed.extend(basis.conditions.iter().map(Condition::to_string));
         }
+        self.report.outcomes.push(outcome);
+    }
+
+    /// The missing facts of all conditional outcomes.
+    pub fn missing_facts(&self) -> BTreeSet<&Condition> {
+        self.conditions.values().flatten().collect()
     }
 
     /// The actions that repeat after a scenario, or without any, as a list.

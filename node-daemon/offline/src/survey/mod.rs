@@ -13,9 +13,10 @@ use crate::progress::with_progress;
 use crate::simulate::{Voice, input};
 use crate::time::now;
 use cluster_infrastructure::Environment;
+use cluster_policy::Simulation;
 use cluster_policy::target::Target;
 use findings::Findings;
-use policy_engine::forecast::infrastructure::Basis;
+use policy_engine::forecast::{self, Basis};
 use policy_engine::simulate::Request;
 use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
 use rayon::prelude::*;
@@ -29,6 +30,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 enum SurveyError {
     #[error(transparent)]
     Input(#[from] input::InputError),
+    #[error(transparent)]
+    Forecast(#[from] forecast::Error),
     #[error("--threads: {0}")]
     Threads(#[from] rayon::ThreadPoolBuildError),
     #[error("--domain: {0}")]
@@ -77,9 +80,11 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     let ignored = target.findings(&document).into_iter().map(|it| it.message);
     ignored.chain(target.caveat()).for_each(|note| eprintln!("note: {note}"));
     target.restrict(&mut document);
-    let assumptions = environment.map_err(SurveyError::Votes)?.assumptions();
+    let environment = environment.map_err(SurveyError::Votes)?;
+    let threads = threads(arguments.threads, &document);
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
-    let surveyor = Surveyor::prepare_with(&document, time, &arguments.survey(), &assumptions);
+    let surveyor =
+        Simulation::of_current(document, time, environment).survey(&arguments.survey())?;
     if let Some(unknown) = surveyor.unknown_domains().first() {
         return Err(unknown.clone().into());
     }
@@ -87,12 +92,19 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
         let wanted = if arguments.resources_only { "resource" } else { "node" };
         return Err(SurveyError::Nothing(wanted));
     }
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(arguments.threads).build()?;
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build()?;
     let outcomes = pool.install(|| all(&surveyor));
     let title =
         if invocation.live_check { "the running cluster".into() } else { arguments.title() };
     let findings = Findings::of(&surveyor, outcomes);
     write(arguments, &title, &findings)
+}
+
+/// Each thread has its own copies of the CIB, so a very large one gets fewer by default.
+fn threads(wanted: usize, cib: &cib_model::Document) -> usize {
+    const XML_NODES_IN_ALL_THREADS: usize = 1_000_000;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    if wanted > 0 { wanted } else { (XML_NODES_IN_ALL_THREADS / cib.id_bound()).clamp(1, cores) }
 }
 
 /// Runs all scenarios on all threads; their order stays.

@@ -50,13 +50,27 @@ pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
     let repeating = repeating.map(|actions| format!("repeats: {actions}"));
     let skipped = findings.skipped(outcome).map(|text| format!("could not happen: {text}"));
     let name = outcome.scenario.to_string();
-    let unknown = findings.not_checked.get(&name).map(|cause| format!("not checked: {cause}"));
+    let unknown = findings.not_checked.get(&name).map(|cause| {
+        if findings.conditions.contains_key(&name) {
+            cause.clone()
+        } else {
+            format!("not checked: {cause}")
+        }
+    });
+    let pinned = findings.pinned.get(&name).map(|pinned| {
+        format!(
+            "pinned, and stopped with the node: {}",
+            some(&Vec::from_iter(pinned.keys().cloned()))
+        )
+    });
     findings
         .unfenced
         .get(&name)
         .cloned()
         .into_iter()
+        .chain(findings.reasons.get(&name).into_iter().flatten().cloned())
         .chain(unknown)
+        .chain(pinned)
         .chain(repeating)
         .chain(skipped)
         .collect()
@@ -131,11 +145,24 @@ pub fn summary(findings: &Findings) -> String {
          need not move.\n",
         report.outcomes.len()
     );
-    if !findings.unfenced.is_empty() {
-        let _ = writeln!(out, "{} leave a node unfenced.", findings.unfenced.len());
-    }
-    if !findings.not_checked.is_empty() {
-        let _ = writeln!(out, "{} not checked.", findings.not_checked.len());
+    let further = [
+        (
+            count(&|outcome| !outcome.unpromoted.is_empty()),
+            "leave a resource without a promoted instance",
+        ),
+        (findings.unfenced.len(), "leave a node unfenced"),
+        (findings.pinned.len(), "stop resources that are pinned to a failed node"),
+        (findings.not_checked.len() - findings.conditions.len(), "not checked"),
+        (findings.conditions.len(), "conditional"),
+    ];
+    out.extend(
+        further
+            .iter()
+            .filter(|(number, _)| *number > 0)
+            .map(|(number, text)| format!("{number} {text}.\n")),
+    );
+    for fact in findings.missing_facts() {
+        let _ = writeln!(out, "To confirm that {fact}: {}.", fact.remedy().unwrap_or_default());
     }
     let loops = count(&|o| matches!(o.ending, Ending::Loop { .. }));
     let bounds =

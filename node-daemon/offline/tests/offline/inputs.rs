@@ -8,10 +8,10 @@ use std::process::Command;
 const SHOP: &str = include_str!("../../../examples/shop.xml");
 const POLICY: &str = "# pcs resource create web Dummy\nnodes = ['a', 'b']\n[resource.web]\nagent = 'ocf:heartbeat:Dummy'\n";
 
-struct Folder(tempfile::TempDir);
+pub struct Folder(tempfile::TempDir);
 
 impl Folder {
-    fn with(files: &[(&str, &str)]) -> Folder {
+    pub fn with(files: &[(&str, &str)]) -> Folder {
         let folder = tempfile::tempdir().unwrap();
         for (name, content) in files {
             let path = folder.path().join(name);
@@ -23,7 +23,7 @@ impl Folder {
 
     /// Runs a shell line in which `u` is the binary, and returns standard output and standard error.
     #[track_caller]
-    fn run(&self, code: i32, line: &str) -> (String, String) {
+    pub fn run(&self, code: i32, line: &str) -> (String, String) {
         let script = format!("set -e; u() {{ \"$0\" \"$@\"; }}; {line}");
         let arguments = ["-c", &script, env!("CARGO_BIN_EXE_understudy-policy")];
         let output = Command::new("sh").args(arguments).current_dir(&self.0).output().unwrap();
@@ -249,4 +249,49 @@ fn no_output_replaces_a_policy_or_a_report() {
         folder.run(0, &format!("u {command} output"));
     }
     folder.run(0, "cat policy report | cmp - before");
+}
+
+#[test]
+fn a_supportconfig_with_multicast_gives_the_cib_and_the_votes() {
+    let section = |title: &str, text: &str| format!("\n#==[ Command ]=====#\n# {title}\n{text}\n");
+    let sections = |votes: u32| {
+        let multicast = format!(
+            "totem {{\nversion: 2\ninterface {{\nringnumber: 0\nbindnetaddr: 192.0.2.0\nmcastaddr: 233.252.0.1\n}}\n}}\n\
+             quorum {{\nprovider: corosync_votequorum\nexpected_votes: {votes}\n}}"
+        );
+        [
+            section("/usr/sbin/crm_mon -1", "Current DC: anna"),
+            section("/etc/corosync/corosync.conf", &multicast),
+            section("/usr/sbin/cibadmin -Q", SHOP),
+            section("/var/lib/pacemaker/cib/cib.xml", &without_status()),
+        ]
+        .concat()
+    };
+    let stopped = section("/usr/sbin/cibadmin -Q", "Could not connect to the CIB");
+    let folder = Folder::with(&[
+        ("scc/ha.txt", &sections(3)),
+        ("five.txt", &sections(5).replace('\n', "\r\n")),
+        ("stopped.txt", &stopped),
+    ]);
+    folder.run(0, "tar -cf scc.tar scc");
+    for (input, harmless) in [("scc", 3), ("scc/ha.txt", 3), ("scc.tar", 3), ("five.txt", 0)] {
+        let (table, notes) = folder.run(0, &format!("u survey --single {input}"));
+        assert!(table.contains(&format!("{harmless} without harm")), "{input}: {table}");
+        assert!(
+            notes.contains("ha.txt/cib.xml.live") && notes.contains("using the votes"),
+            "{notes}"
+        );
+    }
+    folder.reports(65, "u survey stopped.txt", "no supportconfig with a CIB");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "slow"]
+fn a_padded_cib_is_surveyed_within_two_gigabytes() {
+    let padded =
+        SHOP.replace("<resources>", &format!("<resources><!--{}-->", "x".repeat(250 << 20)));
+    let (table, _) = Folder::with(&[("cib.xml", &padded)])
+        .run(0, "ulimit -v 2000000; u survey --threads 4 cib.xml");
+    assert!(table.contains("3 without harm"), "{table}");
 }

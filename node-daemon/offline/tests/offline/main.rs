@@ -5,4 +5,5 @@ mod commands;
 mod dependencies;
 mod history;
 mod inputs;
+mod layouts;
 mod target;

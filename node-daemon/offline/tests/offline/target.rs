@@ -183,3 +183,37 @@ fn health_checks_are_refused_where_they_cannot_work() {
         has(&directory.run(1, "verify new.toml --no-agents").concat(), problem);
     }
 }
+
+#[test]
+fn a_feature_set_names_the_oldest_release_that_has_it() {
+    let directory = Directory::new(&[], "");
+    let cib = fs::read_to_string(directory.0.path().join("cib.xml")).unwrap();
+    for (release, features, schema) in [
+        ("2.0.0", "3.1.0", "3.0"),
+        ("2.0.1", "3.1.0", "3.2"),
+        ("2.0.4", "3.3.0", "3.3"),
+        ("2.1.0", "3.10.0", "3.7"),
+        ("2.1.8", "3.19.5", "3.10"),
+        ("2.1.9", "3.19.6", "3.10"),
+    ] {
+        directory.write(
+            "cib.xml",
+            &cib.replace("3.16.1", features).replace("-3.2", &format!("-{schema}")),
+        );
+        let [policy, _] = directory.run(0, "export cib.xml");
+        assert!(policy.contains(&format!("pacemaker = \"{release}\"")), "{release}: {policy}");
+    }
+}
+
+#[test]
+fn delays_for_each_node_and_remote_fencing_depend_on_the_release() {
+    let lines = "options.fence-remote-without-quorum = false
+        resource.power = { agent = 'stonith:fence_apc', params.pcmk_delay_base = 'a:10s' }";
+    for (release, status, is_ignored) in
+        [("2.1.1", 1, true), ("2.1.2", 0, true), ("2.1.10", 0, false), ("3.0.0", 0, true)]
+    {
+        let directory = Directory::new(&[], &format!("{lines}\nassume.pacemaker = '{release}'"));
+        let [text, _] = directory.run(status, "verify --no-agents new.toml");
+        assert_eq!(text.contains("ignores fence-remote"), is_ignored, "{release}: {text}");
+    }
+}

@@ -1,7 +1,8 @@
 //! Predicts what a scheduler would do at each step of a migration, so that no step starts, stops or moves a resource.
 
 use cib_model::{DateTime, Document, Element, ElementId};
-use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, settle};
+use cluster_policy::Simulation;
+use policy_engine::forecast::{ChangeKind, Forecast};
 
 use super::snapshot::Snapshot;
 use super::{Error, MAINTENANCE, holds};
@@ -57,7 +58,8 @@ fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, Err
 
 fn run(mut cib: Document, now: DateTime) -> Result<Forecast, Error> {
     cib_model::schema::upgrade(&mut cib).map_err(|error| Error::InvalidCib(error.into()))?;
-    settle(&cib, now, &Assumptions::default()).map_err(Error::Forecast)
+    // An attempt to fence is a disturbance even if it would fail.
+    Ok(Simulation::of_current(cib, now, Default::default()).with_perfect_fencing().settle()?.into())
 }
 
 /// Everything but starting the fence devices and connections that ran before.

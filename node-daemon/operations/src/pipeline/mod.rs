@@ -18,7 +18,8 @@ use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
 use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_number};
 use cluster_infrastructure::Environment;
-use policy_engine::forecast::{self, Forecast, settle};
+use cluster_policy::Simulation;
+use policy_engine::forecast::{self, Forecast};
 use policy_engine::nearest;
 use policy_engine::status::{self, Node, Resource};
 
@@ -180,7 +181,7 @@ impl Pipeline<'_> {
     pub fn settle(&self, cib: Document) -> Result<Forecast, Error> {
         let mut cib = upgraded(cib)?;
         complete_pending(&mut cib);
-        Ok(settle(&cib, now(), &self.options.environment.clone().assumptions())?)
+        Ok(Simulation::of_current(cib, now(), self.options.environment.clone()).settle()?.into())
     }
 
     /// What the cluster would do after these edits.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cib_model::settings::Settings;
 use cluster_client::{Change, Pending, Status, in_flight, now, scheduled, summary, without_number};
-use policy_engine::forecast::Forecast;
+use policy_engine::forecast::{Forecast, pending_dampening};
 use policy_engine::status::{Instance, NodeState};
 
 use super::goal::{Goal, final_status, instances, is_promotable};
@@ -108,7 +108,8 @@ impl Pipeline<'_> {
         let intervals = scoring
             .flat_map(|instance| settings.operations(&instance.primitive))
             .map(|(_, interval)| interval);
-        ATTRIBUTE_LAG + intervals.max().unwrap_or_default() * SCORING_MONITORS
+        let dampening = pending_dampening(self.status.cib(), now()).unwrap_or_default();
+        ATTRIBUTE_LAG + dampening + intervals.max().unwrap_or_default() * SCORING_MONITORS
     }
 
     /// Waits until the goal holds, and the actions that the operation may have caused are complete.

@@ -16,7 +16,8 @@ use cluster_client::controller::{Controller, Request};
 use cluster_client::{ClientError, Cluster, NodeState, Place, Status, edit};
 use cluster_configuration::edit::{Edit, Node};
 use cluster_configuration::program;
-use policy_engine::forecast::{self, Assumptions, End, Places, settle};
+use cluster_policy::Simulation;
+use policy_engine::forecast::{self, End, Places};
 
 use super::files::Retire;
 use super::{CALL_TIMEOUT, Cause, Error, Outcome, Ring, refused};
@@ -252,9 +253,9 @@ fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, Er
     let mut events: Vec<_> = leaves.collect();
     // The votes have been checked, and the forecast knows neither two_node nor the device.
     events.push(forecast::Event::Quorum(true));
-    let now = settle(&cib, cluster_client::now(), &Assumptions::default());
-    let forecast =
-        now.and_then(|now| now.then(&events)).map_err(|error| Cause::Forecast(error.into()))?;
+    let cluster = Simulation::of_current(cib, cluster_client::now(), Default::default());
+    let prediction = cluster.inject(&events).map_err(|error| Cause::Forecast(error.into()))?;
+    let forecast = prediction.forecast();
     let roles = |places: &Places| -> BTreeSet<(String, bool)> {
         let instances =
             places.running.iter().flat_map(|(id, at)| at.iter().map(move |at| (id, at)));

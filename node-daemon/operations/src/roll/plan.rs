@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
 use cluster_health::Membership;
-use policy_engine::forecast::{Assumptions, Change, End, Event, Forecast, Places, settle};
+use cluster_policy::Simulation;
+use policy_engine::forecast::{Change, End, Event, Forecast, Places};
 use policy_engine::status::{Instance, InstanceKind, Status};
 
 use super::Refusal;
@@ -44,8 +45,16 @@ pub struct Planner<'v> {
 
 impl<'v> Planner<'v> {
     pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, Refusal> {
-        let settled = settle(&view.cib, view.now, &Assumptions::default());
-        Ok(Planner { view, options, status: Status::of(&view.cib, view.now), settled: settled? })
+        // An attempt to fence refuses a step even if it would fail.
+        let settled = Simulation::of_current(view.cib.clone(), view.now, Default::default())
+            .with_perfect_fencing()
+            .settle();
+        Ok(Planner {
+            view,
+            options,
+            status: Status::of(&view.cib, view.now),
+            settled: settled?.into(),
+        })
     }
 
     /// The steps for `nodes`, in the order that interrupts resources least. Nodes with promoted instances come last.
@@ -144,7 +153,7 @@ impl<'v> Planner<'v> {
         let standby = |on| [Event::Standby { node: node.to_owned(), on }];
         let drained = then(from, &standby(true))?;
         self.check_empty(&drained.after, node)?;
-        // The simulation's own count of votes knows neither weights nor a quorum device.
+        // `check_quorum` counts the live votes.
         let gone = then(&drained, &[Event::NodeLeaves(node.to_owned()), Event::Quorum(true)])?;
         let before = self.instances(&from.after);
         for forecast in [&drained, &gone] {

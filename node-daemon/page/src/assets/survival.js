@@ -20,6 +20,7 @@ import { capital, count, listed } from "./words.js";
  * @property {number} moved
  * @property {Names} lost
  * @property {Names} unpromoted
+ * @property {Names} pinned
  * @property {Names} uncertain
  * @property {Names} overloaded
  * @property {string | null} unsettled
@@ -69,6 +70,7 @@ function inWords(failure) {
     !failure.quorum_lost && clause(failure.unpromoted, "Not promoted"),
     !failure.quorum_lost && clause(failure.uncertain, "Blocked without fencing"),
     clause(failure.overloaded, "Over capacity"),
+    !failure.quorum_lost && clause(failure.pinned, "Pinned, and stopped with the node"),
     !failure.quorum_lost && failure.unsettled && `${capital(failure.unsettled)}.`,
   ]
     .filter(Boolean)

@@ -2,11 +2,13 @@
 
 mod agent_state;
 mod apply;
+mod attributes;
 mod cluster;
 mod history;
 mod installed;
 mod recorded;
 mod secrets;
+mod simulation;
 mod stages;
 mod verdicts;
 mod verify;

@@ -1,8 +1,8 @@
 //! Verdicts that depend on fencing, votes and time.
 
 use cib_model::DateTime;
-use cluster_policy::{Context, Policy, verify};
-use policy_engine::survey::{Depth, Survey, Surveyor};
+use cluster_policy::{Context, Policy, Simulation, Verdict, verify};
+use policy_engine::survey::{Depth, Survey};
 
 const TWO: &str = "nodes = ['a', 'b']";
 const THREE: &str = "nodes = ['a', 'b', 'c']";
@@ -35,14 +35,25 @@ fn check(expectation: &str, lines: &[&str], wanted: &str) {
     let shown = format!("{result} {:?}", result.assumed);
     let (verdict, part) = wanted.split_once(": ").unwrap_or((wanted, ""));
     assert!(shown.starts_with(verdict) && shown.contains(part), "{text}\n{shown}");
-    assert!(verdict != "not checked" || verification.passes(), "{verification:?}");
+    assert!(
+        !["not checked", "conditional"].contains(&verdict) || verification.passes(),
+        "{verification:?}"
+    );
     if expectation.is_empty() {
-        let cib = policy.at_rest(&context).unwrap();
-        let single = Survey { nodes: Depth::Single, ..Survey::default() };
-        let assumptions = policy.environment(&cib).unwrap().assumptions();
-        let surveyor = Surveyor::prepare_with(&cib, now(), &single, &assumptions);
+        let cluster = Simulation::from_policy(&policy).unwrap().at(now());
+        let surveyor =
+            cluster.survey(&Survey { nodes: Depth::Single, ..Survey::default() }).unwrap();
+        let mut predictions = surveyor
+            .scenarios()
+            .iter()
+            .map(|scenario| cluster.fail_nodes(scenario.nodes()).unwrap());
+        assert_eq!(
+            predictions.all(|prediction| prediction.verdict() == Verdict::Survives),
+            result.holds(),
+            "the predictions differ: {text}"
+        );
         let mut outcomes = surveyor.scenarios().iter().map(|it| surveyor.run_with_basis(it));
-        let is_harmless = outcomes.all(|(it, basis)| it.is_harmless() && basis.unknown.is_none());
+        let is_harmless = outcomes.all(|(it, basis)| it.is_harmless() && basis.is_certain());
         assert_eq!(is_harmless, result.holds(), "the survey differs: {text}");
     }
 }
@@ -60,13 +71,13 @@ fn board(node: &str, address: &str) -> String {
 #[test]
 fn the_fencer_decides_who_is_fenced() {
     check("", &[THREE, POWER, ALL], "ok: the fence devices work");
-    check("", &[THREE, POWER], "not checked: pcmk_host_list");
+    check("", &[THREE, POWER], "conditional: pcmk_host_list");
     check("", &[THREE, POWER, NOT_B], "broken: no enabled fence device");
     check("", &[THREE, POWER, "resource.power.meta.target-role = 'Stopped'"], "broken");
     check("", &[THREE, POWER, ALL, "resource.power.avoids = ['a', 'c']"], "broken: may use power");
     check("", &[THREE, POWER, ALL, &level(1, "'powre'")], "broken: level 1 needs powre");
     let action = |name| format!("resource.power.params.pcmk_reboot_action = '{name}'");
-    check("", &[THREE, POWER, ALL, &action("of")], "not checked: not a standard action");
+    check("", &[THREE, POWER, ALL, &action("of")], "conditional: custom action");
     check("", &[THREE, POWER, ALL, &action("off")], "ok");
     let ping = &KDUMP.replace("fence_kdump", "fence_heuristics_ping").replace("kdump", "ping");
     check("", &[THREE, ping], "broken: leaves a running");
@@ -103,7 +114,7 @@ fn a_watchdog_needs_its_timeout_and_exclusive_quorum() {
 
 #[test]
 fn the_votes_decide_quorum() {
-    check("", &[TWO, POWER, ALL], "not checked: two_node");
+    check("", &[TWO, POWER, ALL], "conditional: two_node");
     check("", &[TWO, POWER, ALL, TWO_NODE], "ok: [assume]");
     check("", &[TWO, POWER, ALL, "assume.two-node = false"], "broken: 1 of the 2 votes");
     check("", &[TWO, POWER, ALL, "assume.tie-breaker = 'b'"], "broken: when b fails");
@@ -203,4 +214,44 @@ fn settings_that_cannot_apply_are_refused() {
         let error = policy.and_then(|it| verify(&it, &Context::at(now()))).unwrap_err().to_string();
         assert!(error.contains(wanted) && error.contains("line"), "{error}");
     }
+}
+
+#[test]
+fn parameters_are_read_as_the_agents_read_them() {
+    let with = |parameter: &str, wanted| {
+        check("", &[THREE, POWER, ALL, &format!("resource.power.params.{parameter}")], wanted)
+    };
+    with("delay = '15s'", "broken: rejects the delay of power");
+    with("power-wait = '0.5'", "broken: rejects the power_wait");
+    with("delay = '\"15\"'", "ok");
+    with("pcmk_host_map = 'a:1,2;b:3,4;c:5,6'", "ok");
+    with("pcmk_host_map = 'a:1,2;b:2,3;c:5,6'", "broken: same plug");
+    check("", &[THREE, &POWER.replace("apc", "drac"), ALL], "broken: same management board");
+    let second = |parameters, wanted| {
+        let device = format!(
+            "resource.other = {{ agent = 'stonith:fence_apc_snmp', params = {{ pcmk_host_list = 'b', {parameters} }} }}"
+        );
+        check(
+            "",
+            &[THREE, POWER, "resource.power.params.pcmk_host_map = 'a:1;c:3'", &device],
+            wanted,
+        );
+    };
+    second("ipaddr = 'PDU', ipport = 161, port = 1, power_wait = 4", "broken: same plug");
+    second("ip = 'pdu', switch = 2, plug = 1", "ok");
+}
+
+#[test]
+fn a_disk_reservation_decides_a_race() {
+    check(
+        "failure = 'split'",
+        &[TWO, TWO_NODE, &POWER.replace("apc", "scsi"), ALL],
+        "ok: only one side",
+    );
+}
+
+#[test]
+fn a_watchdog_does_not_stand_in_for_a_device_if_two_node_may_be_set() {
+    check("", &[TWO, POWER, WATCHDOG], "conditional: power knows the node");
+    check("", &[TWO, WATCHDOG], "conditional: there is a quorum device");
 }

@@ -1,5 +1,6 @@
 //! `apply` without an operator: beside real databases, for random edits, and when it is interrupted.
 
+mod attributes;
 mod databases;
 mod edits;
 mod generate;

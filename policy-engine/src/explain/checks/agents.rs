@@ -76,6 +76,9 @@ impl Parameter {
     pub fn expected(&self, value: &str) -> Option<String> {
         let misfit = |text: &str| match &*self.kind {
             "integer" if text.trim().parse::<i64>().is_err() => Some("a whole number".to_owned()),
+            "second" if text.trim().parse::<i64>().is_err() => {
+                Some("a whole number of seconds, without a unit".to_owned())
+            }
             "boolean" if parse_boolean(text).is_none() && !THIRD_STATES.contains(&text) => {
                 Some("true or false".to_owned())
             }

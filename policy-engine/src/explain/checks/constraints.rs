@@ -3,6 +3,8 @@
 use super::promotion::is_promotable;
 use super::{Code, Finding};
 use crate::cluster::Cluster;
+use crate::cluster::published::{Published, read_by};
+use crate::cluster::restrictions::Restrictions;
 use crate::model::ids::ResourceId;
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
@@ -86,12 +88,15 @@ pub(super) fn leftovers(cluster: &Cluster<'_>) -> Vec<Finding> {
 /// Rules over an attribute that no node has, though nodes have one with a similar name.
 pub(super) fn misspelt_attributes(cluster: &Cluster<'_>, assumed: &[&str]) -> Vec<Finding> {
     let attributes = cluster.nodes.iter().flat_map(|node| node.attributes.keys());
-    let known: BTreeSet<&str> = attributes.map(|name| &**name).chain(assumed.to_vec()).collect();
+    let published = Vec::from_iter(Published::all(cluster).map(|(_, published)| published.name));
+    let mut known: BTreeSet<&str> =
+        attributes.map(|name| &**name).chain(assumed.to_vec()).collect();
+    known.extend(published.iter().map(String::as_str));
     let letters = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
     let section =
         cluster.document.root().child("configuration").and_then(|c| c.child("constraints"));
     let misspelt = section.into_iter().flat_map(Element::children).filter_map(|constraint| {
-        let (name, meant) = node_attributes(constraint).find_map(|name| {
+        let (name, meant) = read_by(constraint).find_map(|name| {
             let meant = nearest(name, known.iter().copied()).filter(|_| !known.contains(name))?;
             // Attributes of different resources often differ in a number only.
             (letters(name) != letters(meant)).then_some((name, meant))
@@ -101,15 +106,6 @@ pub(super) fn misspelt_attributes(cluster: &Cluster<'_>, assumed: &[&str]) -> Ve
         Some(Finding::on(Code::UnknownAttribute, id, text))
     });
     misspelt.collect()
-}
-
-/// The node attributes that a constraint reads.
-pub(super) fn node_attributes<'d>(constraint: Element<'d>) -> impl Iterator<Item = &'d str> {
-    let elements = std::iter::once(constraint).chain(constraint.descendants());
-    elements.flat_map(|element| {
-        let names = ["attribute", "score-attribute", "node-attribute"].into_iter();
-        names.filter_map(move |name| element.attribute(name))
-    })
 }
 
 /// Constraints on the promotion of a resource that is never promoted.
@@ -151,6 +147,12 @@ pub(super) fn orders_without_colocation(
     configuration: Element<'_>,
 ) -> Vec<Finding> {
     let mut related = Related::new(cluster);
+    let restrictions = Restrictions::of(cluster);
+    // Location constraints alone keep them together, or apart.
+    let is_decided = |first, then| {
+        let [first, then] = [first, then].map(|id| restrictions.allowed(id));
+        first.is_disjoint(&then) || first.len() == 1 && first == then && cluster.nodes.len() > 1
+    };
     let lone = named(configuration, "rsc_order").filter_map(|order| {
         let is_mandatory = order.attribute("kind").is_none_or(|kind| kind == "Mandatory")
             && order.attribute("score").is_none_or(|score| Score::parse(score) != Ok(Score::ZERO));
@@ -167,6 +169,7 @@ pub(super) fn orders_without_colocation(
             && brings_up("first-action")
             && brings_up("then-action")
             && !(is_everywhere(b) || is_global(a) || is_global(b))
+            && !is_decided(a, b)
             && related.root(cluster.outermost(a)) != related.root(cluster.outermost(b));
         let text = format!(
             "{id} starts {then} after {first}, but no colocation keeps them together: {then} may run on a node without {first}"

@@ -33,7 +33,7 @@ pub(super) fn check(cluster: &Cluster<'_>, assumptions: &Assumptions) -> Vec<Fin
             &Vec::from_iter(all.iter().filter(|it| *it != target || all.len() == 1).cloned());
         let request = FenceRequest { target, action, members, has_quorum: true };
         let (code, reason) = match model.fence(&request).0.decision {
-            Decision::Yes | Decision::Unknown(_) => {
+            Decision::Yes | Decision::If(_) | Decision::Unknown(_) => {
                 need_power.extend((all.len() > 1 && model.needs_power(&request)).then_some(target));
                 return None;
             }
@@ -70,7 +70,7 @@ fn race(cluster: &Cluster<'_>, model: &dyn Model, all: &[String]) -> Option<Find
         };
         let (answer, delay) = model.fence(&request);
         let acts = has_quorum || options.no_quorum_policy == NoQuorumPolicy::Ignore;
-        (acts && answer.decision.is_possible()).then_some(delay)
+        (acts && answer.decision.is_possible() && !model.decides_race(&request)).then_some(delay)
     };
     let (one, other) = (delay(&all[..1], &all[1..])?, delay(&all[1..], &all[..1])?);
     let has_priorities = options.priority_fencing_delay_ms > 0

@@ -3,9 +3,9 @@
 //! A resource is reported only if it gets no node under both the most favourable run-time state and the state recorded
 //! in the CIB.
 
-use super::constraints::node_attributes;
 use super::{Code, Finding};
 use crate::actions::Graph;
+use crate::cluster::restrictions::{fixed_attributes, is_volatile};
 use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, presumed};
 use crate::explain::{Decision, Loss, Outcome, Placement, Record, Source, remarks, with_graph};
@@ -15,8 +15,6 @@ use std::collections::BTreeSet;
 
 /// Bans that are wanted, or a state of the cluster: no mistake of the configuration.
 const WANTED: [&str; 4] = ["target-role", "ticket", "instances", "removed"];
-/// Node attributes that follow from the configuration.
-const BUILT_IN: [&str; 5] = ["#uname", "#id", "#kind", "#cluster-name", "#site-name"];
 /// Settings by which an administrator holds resources back.
 const SWITCHES: [&str; 6] = [
     "target-role",
@@ -75,21 +73,6 @@ fn ineffective_rules(cluster: &Cluster<'_>, fixed: &BTreeSet<&str>) -> Vec<Findi
     idle.filter_map(|location| remarks::without_effect(cluster, location))
         .filter_map(finding)
         .collect()
-}
-
-/// The names of the node attributes that the configuration sets.
-fn fixed_attributes(document: &Document) -> BTreeSet<&str> {
-    let nodes = document.root().child("configuration").and_then(|c| c.child("nodes"));
-    let pairs = nodes.into_iter().flat_map(Element::descendants);
-    pairs.filter_map(|pair| pair.attribute("name")).chain(BUILT_IN).collect()
-}
-
-/// May the constraint depend on the time, or on attributes that agents set?
-fn is_volatile(constraint: Element<'_>, fixed: &BTreeSet<&str>) -> bool {
-    let is_opaque =
-        |e: Element<'_>| e.name() == "date_expression" || e.attribute("id-ref").is_some();
-    node_attributes(constraint).any(|name| !fixed.contains(name))
-        || constraint.descendants().any(is_opaque)
 }
 
 fn findings(record: &Record, mut stranded: BTreeSet<String>) -> Vec<Finding> {

@@ -122,6 +122,15 @@ impl<'c, 'd> Primitive<'c, 'd> {
         blocks.flat_map(|block| pairs(self.cluster, block)).collect()
     }
 
+    /// The name under which the agent reads a parameter. Fence agents take a hyphen for an underscore.
+    fn as_read<'n>(&self, agent: &'n Agent, name: &'n str) -> &'n str {
+        let is_lenient =
+            self.resource.flags.fence_device && self.resource.agent.starts_with("fence_");
+        let own =
+            agent.parameter(&name.replace('-', "_")).filter(|own| is_lenient && !own.deprecated);
+        own.map_or(name, |own| &own.name)
+    }
+
     fn is_promotable(&self) -> bool {
         self.cluster.resource(self.cluster.top(self.id)).flags.promotable
     }
@@ -149,7 +158,10 @@ impl<'c, 'd> Primitive<'c, 'd> {
                 Some((code, problem)) => (code, problem.to_owned()),
                 None => (
                     Code::ParameterType,
-                    format!("should be {}", agent?.parameter(name)?.expected(value)?),
+                    format!(
+                        "should be {}",
+                        agent?.parameter(self.as_read(agent?, name))?.expected(value)?
+                    ),
                 ),
             };
             let text = format!("{name} of {} {problem}", self.name());
@@ -165,9 +177,11 @@ impl<'c, 'd> Primitive<'c, 'd> {
         let own = agent.parameters.iter().map(|parameter| parameter.name.as_str());
         let known: Vec<&str> =
             own.chain(fencer.iter().map(|o| &*o.name)).chain(implied.to_vec()).collect();
+        let unknown = self
+            .parameters_of(self.id)
+            .into_iter()
+            .filter(|(name, _)| !known.contains(&self.as_read(agent, name)));
         let (id, agent) = (self.name(), &self.agent);
-        let unknown =
-            self.parameters_of(self.id).into_iter().filter(|(name, _)| !known.contains(name));
         let finding = |(name, pair): (&str, Element<'_>)| {
             let text = format!("{id} sets the parameter {name}, which {agent} does not have");
             let mut finding = Finding::new(Code::UnknownParameter, id, text).at(pair.xml_id());
@@ -183,7 +197,7 @@ impl<'c, 'd> Primitive<'c, 'd> {
     fn missing_parameters(&self, agent: &Agent) -> Option<Finding> {
         let lineage = std::iter::successors(Some(self.id), |r| self.cluster.resource(*r).parent);
         let pairs = Vec::from_iter(lineage.flat_map(|r| self.parameters_of(r)));
-        let mut set = Vec::from_iter(pairs.iter().map(|(name, _)| *name));
+        let mut set = Vec::from_iter(pairs.iter().map(|(name, _)| self.as_read(agent, name)));
         if self.resource.flags.fence_device {
             let arguments = pairs.iter().filter(|(name, _)| *name == "pcmk_host_argument");
             set.extend(arguments.filter_map(|(_, pair)| pair.attribute("value")));

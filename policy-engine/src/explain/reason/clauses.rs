@@ -7,6 +7,7 @@ use crate::explain::source;
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::score_trace::Cause;
+use crate::model::table::ProbeMode;
 use cib_model::Score;
 
 /// Why a resource is not on a node. Nodes with equal objections share a clause.
@@ -92,7 +93,9 @@ impl Decider<'_, '_> {
                 Objection::Total("shutdown-lock holds it for a node that is down".to_owned())
             }
             Cause::Utilization => Objection::Plain(source().text),
-            Cause::Discovery => Objection::Structural("resource-discovery=exclusive excludes"),
+            Cause::Discovery => self
+                .excluded(r, node)
+                .unwrap_or(Objection::Structural("resource-discovery=exclusive excludes")),
             Cause::Nesting => Objection::Structural("this kind of resource cannot run on"),
             Cause::InstanceLimit | Cause::Bundle => {
                 Objection::Structural("no further instance is allowed on")
@@ -179,6 +182,20 @@ impl Decider<'_, '_> {
             false => leaves.iter().any(serves),
         };
         colocation.score >= Score::INFINITY && !is_there
+    }
+
+    /// The constraint with exclusive discovery that leaves a node out, if the administrator has written one.
+    fn excluded(&self, r: ResourceId, node: NodeId) -> Option<Objection> {
+        let cluster = self.graph.cluster;
+        let lineage = std::iter::successors(Some(r), |id| cluster.resource(*id).parent);
+        let id = lineage.flat_map(|id| &cluster.resource(id).locations).find(|id| {
+            cluster.location(**id).probe == ProbeMode::Exclusive
+                && !cluster.is_guest(node)
+                && origin::constraint(cluster, **id).is_some()
+        })?;
+        let (by, _, inputs) = self.location(*id, node);
+        let inputs = inputs.map(|inputs| format!(", where {inputs}")).unwrap_or_default();
+        Some(Objection::Around(format!("{by} with resource-discovery=exclusive excludes "), inputs))
     }
 
     /// What a location is called, its score on a node, and the attributes that it read there.

@@ -5,6 +5,7 @@ mod results;
 pub use results::Recorded;
 
 use crate::cluster::history::entry::Entry;
+use crate::cluster::published::PRESUMED;
 use cib_model::scalar::{parse_integer, sanitize_id};
 use cib_model::{Document, Element, ElementId};
 use foldhash::{HashMap, HashSet};
@@ -375,11 +376,31 @@ impl Working {
 
     /// Sets a transient attribute of a node.
     pub fn set_transient(&mut self, state: ElementId, name: &str, value: &str) {
+        self.transient_pair(state, name, value, "");
+    }
+
+    /// Sets or deletes a transient attribute, whatever the id of its element.
+    pub fn replace_transient(&mut self, state: ElementId, name: &str, value: Option<&str>) {
+        if let Some(all) = self.document.element(state).child("transient_attributes") {
+            self.remove_below(all.id(), |pair| pair.attribute("name") == Some(name));
+        }
+        if let Some(value) = value {
+            self.set_transient(state, name, value);
+        }
+    }
+
+    /// Sets a transient attribute to a value that the input does not have.
+    pub fn presume_transient(&mut self, state: ElementId, name: &str, value: &str) {
+        self.replace_transient(state, name, None);
+        self.transient_pair(state, name, value, PRESUMED);
+    }
+
+    fn transient_pair(&mut self, state: ElementId, name: &str, value: &str, id_suffix: &str) {
         let node_id = self.document.element(state).xml_id().unwrap_or_default().to_owned();
         let transient = self.child(state, "transient_attributes", Some(&node_id));
         let block = self.child(transient, "instance_attributes", Some(&node_id));
         let block_id = self.document.element(block).xml_id().unwrap_or_default();
-        let pair_id = sanitize_id(&format!("{block_id}-{name}")).replace(':', ".");
+        let pair_id = sanitize_id(&format!("{block_id}-{name}{id_suffix}")).replace(':', ".");
         let existing = self
             .document
             .element(block)
@@ -395,7 +416,7 @@ impl Working {
         self.set(pair, "value", value);
     }
 
-    fn transient(&self, state: ElementId, name: &str) -> Option<&str> {
+    pub fn transient(&self, state: ElementId, name: &str) -> Option<&str> {
         let block = self.document.element(state).child("transient_attributes")?;
         block
             .descendants()

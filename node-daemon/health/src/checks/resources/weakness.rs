@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cib_model::Element;
 use cib_model::settings::Settings;
-use policy_engine::forecast::{Event, settle};
-use policy_engine::status::{Instance, Resource, Role, Status};
+use cluster_policy::{Event, Simulation};
+use policy_engine::status::{Instance, Resource, Role};
 
 use crate::Severity::Warning;
 use crate::checks::Cluster;
@@ -72,15 +72,17 @@ pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
             suspects.entry(node).or_default().push(resource);
         }
     }
-    let start = (!suspects.is_empty() && cluster.typed.has_quorum())
-        .then(|| settle(cluster.cib, facts.now, &facts.environment.clone().assumptions()));
-    let Some(Ok(start)) = start else { return Vec::new() };
+    let start = (!suspects.is_empty() && cluster.typed.has_quorum()).then(|| {
+        Simulation::of_current(cluster.cib.clone(), facts.now, facts.environment.clone())
+            .without_reasons()
+    });
+    let Some(start) = start else { return Vec::new() };
     let mut findings = Vec::new();
     for (node, resources) in suspects {
-        let Ok(forecast) = start.then(&[Event::Standby { node: node.clone(), on: true }]) else {
+        let Ok(forecast) = start.inject(&[Event::Standby { node: node.clone(), on: true }]) else {
             continue;
         };
-        let after = Status::of_current(forecast.cib(), facts.now);
+        let after = forecast.status();
         for Resource { id, .. } in resources
             .into_iter()
             .filter(|resource| !after.resource(&resource.id).is_some_and(Resource::has_primary))
