@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::agent::Action;
+use crate::agent::{Action, HARMLESS_ACTIONS};
 use crate::clock::Seconds;
 use crate::device::DeviceDefinition;
 use crate::driver::Standalone;
@@ -68,6 +68,9 @@ pub enum FenceDeviceError {
     /// The agent lacks this action, or can run it only on the target itself.
     #[error("the fence agent does not support '{0}' for another host")]
     Unsupported(Action),
+    /// This parameter replaces fencing with an action such as `status`.
+    #[error("{0} names an action that leaves the target running")]
+    Ineffective(&'static str),
     /// The agent did not finish in time, and was killed.
     #[error("the fence agent timed out{}", suffix(.stderr))]
     #[non_exhaustive]
@@ -150,6 +153,14 @@ impl FenceDevice {
 
     fn fence(&self, target: &str, action: Action) -> Result<(), FenceDeviceError> {
         let target = NodeName::new(target)?;
+        // An agent without `reboot` runs `off`.
+        for name in
+            ["pcmk_off_action", "pcmk_reboot_action"].into_iter().filter(|_| action != Action::On)
+        {
+            if self.parameters.get(name).is_some_and(|other| HARMLESS_ACTIONS.contains(&other)) {
+                return Err(FenceDeviceError::Ineffective(name));
+            }
+        }
         let order = FenceOrder {
             allow_self: false,
             ..FenceOrder::new(target.clone(), action, self.timeout)

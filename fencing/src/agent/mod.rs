@@ -11,6 +11,11 @@ pub use metadata::{
 
 use std::fmt;
 
+/// The standard actions that leave a node running.
+#[doc(hidden)]
+pub const HARMLESS_ACTIONS: [&str; 6] =
+    ["list", "metadata", "monitor", "on", "status", "validate-all"];
+
 /// A fence device action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Action {

@@ -64,6 +64,10 @@ fn a_hanging_agent_times_out() {
 fn a_missing_agent_or_action_and_the_watchdog_are_refused() {
     let (mut device, directory) = scripted("exit 0");
     assert!(matches!(device.on("bert"), Err(FenceDeviceError::Unsupported(_))));
+    assert!(matches!(
+        device.parameter("pcmk_off_action", "status").off("bert"),
+        Err(FenceDeviceError::Ineffective(_))
+    ));
     let off = |agent| FenceDevice::new(agent)?.agent_directory(directory.path()).off("bert");
     assert!(matches!(off("fence_missing"), Err(FenceDeviceError::AgentMissing(_))));
     assert!(matches!(off("fence_watchdog"), Err(FenceDeviceError::Failed { .. })));

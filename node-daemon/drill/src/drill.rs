@@ -8,7 +8,7 @@ use cib_model::model::CibVersion;
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::{Environment, Votes};
-use cluster_policy::Simulation;
+use cluster_policy::{Simulation, Topic};
 use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
@@ -342,6 +342,7 @@ impl Drill {
             .basis
             .conditions
             .iter()
+            .filter(|condition| condition.topic() == Topic::Quorum)
             .map(|condition| format!("it is not known whether {condition}"));
         let unknown = conditions.chain(scenario.basis.unknown.clone());
         out.extend(unknown.map(|reason| Finding::new(Verdict::Unknown, Check::Quorum, reason)));

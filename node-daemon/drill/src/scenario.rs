@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_policy::{Edit, Event, Prediction, Simulation};
-use policy_engine::forecast::{self, Basis};
+use cluster_policy::{Edit, Error, Event, Prediction, Simulation};
+use policy_engine::forecast::Basis;
 use policy_engine::report::snapshot::ResourceStatus;
 use policy_engine::simulate::{Ending, Places};
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
@@ -102,15 +102,12 @@ pub(crate) struct Baseline<'p> {
 
 impl<'p> Baseline<'p> {
     /// All fencing succeeds, so that the takeovers behind an unfenceable node are checked too.
-    pub fn new(
-        cluster: Simulation,
-        primitives: &'p Primitives,
-    ) -> Result<Baseline<'p>, forecast::Error> {
+    pub fn new(cluster: Simulation, primitives: &'p Primitives) -> Result<Baseline<'p>, Error> {
         let stable = cluster.with_perfect_fencing().without_reasons().with_graphs().settle()?;
         Ok(Baseline { stable, primitives })
     }
 
-    pub fn simulate(&self, node: &str, is_remote: bool) -> Result<Scenario, forecast::Error> {
+    pub fn simulate(&self, node: &str, is_remote: bool) -> Result<Scenario, Error> {
         let failure = [Event::NodeFails(node.to_owned())];
         let end = self.stable.then().inject(&failure)?;
         let mut moves = self.moves(&end);

@@ -1,6 +1,6 @@
 //! What fence agents do, as far as the configuration tells.
 
-use fencing::agent::Metadata;
+use fencing::agent::{HARMLESS_ACTIONS, Metadata};
 use fencing::device::{Device, HostCheck};
 use fencing::executor::AgentRun;
 use fencing::name::NodeName;
@@ -28,8 +28,6 @@ const BOARDS: [&str; 13] = [
 const CHASSIS: [&str; 2] = ["fence_drac5", "fence_ilo_moonshot"];
 /// They log in to the target, or run on it.
 const ON_TARGET: [&str; 4] = ["external/ssh", "fence_ssh", "ssh", "suicide"];
-/// The standard actions that leave a node running.
-const HARMLESS: [&str; 6] = ["list", "metadata", "monitor", "on", "status", "validate-all"];
 
 /// Whether a device fences a target.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -107,7 +105,7 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
 fn has_custom_action(device: &Device) -> bool {
     let names = ["pcmk_reboot_action", "pcmk_off_action"].iter();
     let mut actions = names.filter_map(|name| device.definition.parameters.get(name));
-    actions.any(|action| !matches!(action, "off" | "reboot") && !HARMLESS.contains(&action))
+    actions.any(|action| !matches!(action, "off" | "reboot") && !HARMLESS_ACTIONS.contains(&action))
 }
 
 /// Only a few agents for several hosts find the target by `nodename`.
@@ -129,7 +127,7 @@ pub(crate) fn timed_out(device: &Device, run: &AgentRun) -> Option<Reach> {
 /// `pcmk_reboot_action` and `pcmk_off_action` can name any action. A heuristic only guards the other devices of its level.
 pub(crate) fn has_effect(device: &Device, run: &AgentRun) -> bool {
     !device.definition.agent.as_str().starts_with("fence_heuristics_")
-        && run.parameters.get("action").is_none_or(|action| !HARMLESS.contains(&action))
+        && run.parameters.get("action").is_none_or(|action| !HARMLESS_ACTIONS.contains(&action))
 }
 
 fn own_delay(device: &Device) -> Option<u32> {
@@ -139,8 +137,8 @@ fn own_delay(device: &Device) -> Option<u32> {
 /// What a device switches for a target. Not `Debug`, because parameters may be secret.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Outlet {
-    Board(Vec<String>),
-    Plug { plug: String, device: Vec<String> },
+    Board(u64),
+    Plug { plug: String, device: u64 },
 }
 
 /// A node with several power supplies has several plugs.
@@ -152,7 +150,8 @@ pub(crate) fn outlets(device: &Device, target: &NodeName) -> Vec<Outlet> {
         fixed_plug(device).or(device.options.host_map.port(target)).unwrap_or(target.as_str());
     let separator = parameters::get(device, "plug_separator").filter(|text| !text.is_empty());
     let plugs = plugs.split(separator.unwrap_or(",")).map(|plug| plug.trim().to_owned());
-    plugs.map(|plug| Outlet::Plug { plug, device: parameters::identity(device) }).collect()
+    let device = parameters::identity(device);
+    plugs.map(|plug| Outlet::Plug { plug, device }).collect()
 }
 
 /// The plug that the device switches, whatever the target. The `port` of a Linux-HA plugin is a TCP port.
@@ -178,7 +177,7 @@ pub(crate) fn shares_power(device: &Device) -> bool {
     is_board(device) || ON_TARGET.contains(&device.definition.agent.as_str())
 }
 
-fn board(device: &Device) -> Option<Vec<String>> {
+fn board(device: &Device) -> Option<u64> {
     (is_board(device) && parameters::get(device, "ip").is_some())
         .then(|| parameters::identity(device))
 }

@@ -358,7 +358,7 @@ impl Fencers {
                 ", and watchdog fencing is off (it needs have-watchdog and stonith-watchdog-timeout)".to_owned()
             }
             _ if (1..=3).contains(&usable.len()) => {
-                format!(" (see pcmk_host_list and pcmk_host_map of {})", Vec::from_iter(usable).join(", "))
+                format!(" (see pcmk_host_list, pcmk_host_map and plug of {})", Vec::from_iter(usable).join(", "))
             }
             _ => String::new(),
         }

@@ -85,11 +85,7 @@ impl Model for Stack {
     }
 
     fn decides_race(&self, request: &FenceRequest<'_>) -> bool {
-        self.fencers
-            .fence(request)
-            .used
-            .first()
-            .is_some_and(|device| agents::is_reservation(device))
+        self.fencers.fence(request).used.first().is_none_or(|device| agents::is_reservation(device))
     }
 }
 

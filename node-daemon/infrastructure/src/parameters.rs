@@ -1,5 +1,7 @@
 //! Reads the parameters of a fence device as the agents of the fence-agents package do.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use cib_text::secret::{STORED_ELSEWHERE, has_placeholder};
 use fencing::device::{Device, DeviceOptions};
 
@@ -12,8 +14,13 @@ const RENAMED: [(&str, &str); 6] = [
     ("passwd_script", "password_script"),
     ("port", "plug"),
 ];
-/// An agent exits with an error unless these are whole numbers.
-const NUMBERS: [&str; 9] = [
+/// The agents that share the package's parser, by the start of their names after `fence_`. A site's own may accept more.
+const FAMILIES: &str = "aliyun alom amt apc aws azure bladecenter brocade cdu cisco compute crosslink cyberpower docker drac \
+    dummy eaton ecloud emerson eps evacuate gce hds heuristics hpblade ibm idrac ifmib ilo imm intelmodular ipdu ipmilan \
+    ironic kubevirt ldom lindypdu lpar mpath netio openstack ovh powerman pve raritan rcd redfish rhevm rsa rsb sanbox2 sbd \
+    scsi skalar tripplite vbox virsh vmware wti xenapi zvmip";
+/// Such an agent exits with an error unless these are whole numbers.
+const NUMBERS: [&str; 8] = [
     "delay",
     "ipport",
     "login_timeout",
@@ -22,7 +29,6 @@ const NUMBERS: [&str; 9] = [
     "retry_on",
     "shell_timeout",
     "stonith_status_sleep",
-    "verbose_level",
 ];
 /// With these, one address serves several boards or switches.
 const SELECTORS: [&str; 8] =
@@ -30,7 +36,7 @@ const SELECTORS: [&str; 8] =
 /// The standard ports of SSH, Telnet, HTTP, SNMP, HTTPS and IPMI, which all lead to the same device.
 const STANDARD_PORTS: [&str; 6] = ["22", "23", "80", "161", "443", "623"];
 /// Besides the numbers, these do not distinguish two devices.
-const INCIDENTAL: [&str; 10] = [
+const INCIDENTAL: [&str; 11] = [
     "action",
     "debug_file",
     "disable_timeout",
@@ -41,6 +47,7 @@ const INCIDENTAL: [&str; 10] = [
     "quiet",
     "username",
     "verbose",
+    "verbose_level",
 ];
 
 /// The parameters that reach the agent, under their present names.
@@ -73,16 +80,20 @@ fn is_masked(value: &str) -> bool {
 
 /// The name of a parameter whose value makes every call of the agent fail.
 pub(crate) fn rejected(device: &Device) -> Option<String> {
+    let agent = device.definition.agent.as_str().strip_prefix("fence_")?;
+    FAMILIES.split(' ').find(|family| agent.starts_with(family))?;
     let is_invalid =
         |value: &str| !value.is_empty() && !is_masked(value) && value.parse::<i64>().is_err();
     let mut numbers = all(device).filter(|(name, _)| NUMBERS.contains(&name.as_str()));
-    numbers
-        .find(|(_, value)| !device.definition.agent.is_plugin() && is_invalid(value))
-        .map(|(name, _)| name)
+    numbers.find(|(_, value)| is_invalid(value)).map(|(name, _)| name)
 }
 
-/// Equal for two resources that control the same hardware. It may contain secrets.
-pub(crate) fn identity(device: &Device) -> Vec<String> {
+/// A hash that is equal for two resources that control the same hardware.
+pub(crate) fn identity(device: &Device) -> u64 {
+    // A secret or redacted address is only a placeholder.
+    let is_address = |text: &str| {
+        text.chars().all(|letter| letter.is_alphanumeric() || ".:-_[]%".contains(letter))
+    };
     let has_address = get(device, "ip").is_some();
     let relevant = all(device).filter(|(name, value)| match name.as_str() {
         "ipport" => !STANDARD_PORTS.contains(value),
@@ -90,11 +101,11 @@ pub(crate) fn identity(device: &Device) -> Vec<String> {
         name => !NUMBERS.contains(&name) && !INCIDENTAL.contains(&name),
     });
     let mut parts =
-        Vec::from_iter(relevant.map(|(name, value)| match name == "ip" && is_masked(value) {
+        Vec::from_iter(relevant.map(|(name, value)| match name == "ip" && !is_address(value) {
             true => device.id().to_string(),
             false => format!("{name}={value}").to_lowercase(),
         }));
     parts.extend((!has_address).then(|| device.definition.agent.to_string()));
     parts.sort();
-    parts
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(parts)
 }

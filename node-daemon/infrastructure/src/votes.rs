@@ -242,16 +242,18 @@ impl Votes {
     /// Whether a partition has quorum.
     pub fn quorum(&self, partition: &Partition<'_>) -> Answer {
         let (mut roll, before) = (self.roll(partition.members), self.roll(partition.before));
+        let present = before.votes.iter().copied().fold(0, u32::saturating_add);
         roll.device_casts = self.gets_device(&roll.ids, &self.roll(partition.rivals).ids);
         let last =
             LastQuorate { ring: None, members: before.ids.into_iter().zip(before.votes).collect() };
         let memory =
             Memory { confirmed: partition.had_quorum.then_some(last), attempts: Vec::new() };
         let mandate = if partition.had_quorum { Mandate::Held } else { Mandate::Sought };
+        // The expected votes rise to those that were present.
         let verdict = judge(
             &Rules::of(&self.settings),
             &roll,
-            self.settings.expected_votes,
+            self.settings.expected_votes.max(present),
             &memory,
             mandate,
         );
@@ -264,7 +266,12 @@ impl Votes {
                 "{} of the {} votes needed would remain{}",
                 verdict.total,
                 verdict.quorum,
-                if is_down { "; the quorum device does not vote" } else { "" }
+                match (is_down, self.voters.len(), roll.ids.len()) {
+                    (true, ..) => "; the quorum device does not vote",
+                    (_, 2, 1) if !self.settings.two_node && self.arbiter.is_none() =>
+                        "; there is neither two_node nor a quorum device",
+                    _ => "",
+                }
             )),
             (None, _) if self.are_shared() && roll.ids.len() == 1 => {
                 Decision::If(vec![Condition::missing(

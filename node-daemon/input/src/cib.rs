@@ -7,24 +7,54 @@ use crate::LARGEST;
 
 const LIMITS: ParseLimits =
     ParseLimits { bytes: LARGEST, depth: 1000, nodes: 8_000_000, attributes_per_element: 4096 };
-/// Bytes. The scheduler copies ids and parameters into its actions, so they cost several times their size.
-const MAX_SETTINGS: usize = 64 << 20;
+/// Bytes of one id.
+const MAX_ID: usize = 64 << 10;
+/// Bytes of all resources' ids and settings, times the nodes. The scheduler copies them into each probe.
+const MAX_PROBES: usize = 256 << 20;
+/// The sum of `clone-max` and `replicas`.
+const MAX_INSTANCES: usize = 100_000;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Xml(#[from] ParseError),
-    #[error("the ids, names and values in the configuration exceed {} MiB", MAX_SETTINGS >> 20)]
-    Settings,
+    #[error("line {0}: an id is longer than {limit} KiB", limit = MAX_ID >> 10)]
+    Id(u32),
+    #[error("the resources' settings, times the number of nodes, exceed {} MiB", MAX_PROBES >> 20)]
+    Probes,
+    #[error("the clones and bundles have more than {MAX_INSTANCES} instances")]
+    Instances,
 }
 
 pub fn parse(bytes: Vec<u8>) -> Result<Document, Error> {
-    let is_large = bytes.len() > MAX_SETTINGS;
     let cib = Document::from_bytes_within(bytes, &LIMITS)?;
-    let sections = cib.root().children().filter(|section| is_large && section.name() != "status");
-    let attributes =
-        sections.flat_map(|section| section.descendants()).flat_map(|element| element.attributes());
-    let size: usize =
-        attributes.filter(|(name, _)| *name != "description").map(|(_, value)| value.len()).sum();
-    if size > MAX_SETTINGS { Err(Error::Settings) } else { Ok(cib) }
+    let configuration = cib.root().child("configuration").unwrap_or(cib.root());
+    // A simulation keeps a few copies, however few nodes there are.
+    let copies = configuration.child("nodes").map_or(0, |nodes| nodes.children().count()).max(8);
+    let (mut size, mut instances) = (0, 0);
+    for element in
+        configuration.child("resources").into_iter().flat_map(|section| section.descendants())
+    {
+        if element.xml_id().is_some_and(|id| id.len() > MAX_ID) {
+            return Err(Error::Id(element.line()));
+        }
+        let is_copied =
+            |name: &str| name != "description" && (name != "id" || element.name() == "primitive");
+        size += element
+            .attributes()
+            .filter(|(name, _)| is_copied(name))
+            .map(|(_, value)| value.len())
+            .sum::<usize>();
+        let count = element.attribute(if element.attribute("name") == Some("clone-max") {
+            "value"
+        } else {
+            "replicas"
+        });
+        // The scheduler caps each clone at 2000.
+        instances += count.and_then(|count| count.parse().ok()).unwrap_or(0_usize).min(2000);
+    }
+    if size.saturating_mul(copies) > MAX_PROBES {
+        return Err(Error::Probes);
+    }
+    if instances > MAX_INSTANCES { Err(Error::Instances) } else { Ok(cib) }
 }

@@ -20,8 +20,16 @@ pub(crate) fn export(
         .map_err(|error| error.to_string())?;
     let mut options = ExportOptions::default();
     options.hide_secrets = true;
-    let export = Configuration::export_with(&changed, options, secrets)
+    let mut export = Configuration::export_with(&changed, options, secrets)
         .map_err(|error| error.to_string())?;
+    cluster_policy::assume_as_recorded(
+        &mut export,
+        options,
+        &changed,
+        seen.now,
+        seen.environment.votes.as_ref(),
+    )
+    .map_err(|error| error.to_string())?;
     let toml = export.configuration.to_toml();
     let mut notes = introduction(changes, &commands, program);
     notes.extend(export.notes);

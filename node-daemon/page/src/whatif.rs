@@ -80,8 +80,14 @@ pub enum WhatIfError {
     )]
     TooManyFailures(usize),
     /// The cluster cannot be simulated.
-    #[error(transparent)]
-    Forecast(#[from] forecast::Error),
+    #[error("{0}")]
+    Simulation(String),
+}
+
+impl From<cluster_policy::Error> for WhatIfError {
+    fn from(error: cluster_policy::Error) -> WhatIfError {
+        WhatIfError::Simulation(error.to_string())
+    }
 }
 
 /// Returns a copy of the CIB with the configuration changes applied, and the changes that are events to simulate, such
@@ -191,7 +197,7 @@ pub(crate) fn predict(
     (mut cib, events): (Document, Vec<Event>),
     now: DateTime,
     environment: &Environment,
-) -> Result<Prediction, forecast::Error> {
+) -> Result<Prediction, cluster_policy::Error> {
     Target::of(&cib).restrict(&mut cib);
     let cluster = Simulation::of_current(cib, now, environment.clone())
         .with_bounds(BOUNDS)
@@ -269,7 +275,7 @@ pub(crate) fn surveyor(
     now: DateTime,
     nodes: Depth,
     environment: &Environment,
-) -> Result<Surveyor, forecast::Error> {
+) -> Result<Surveyor, cluster_policy::Error> {
     predict(changed, now, environment)?.then().survey(&Survey {
         nodes,
         bounds: BOUNDS,

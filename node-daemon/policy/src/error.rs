@@ -66,4 +66,18 @@ pub enum Error {
     /// An [`Edit`](crate::Edit) does not fit the cluster.
     #[error(transparent)]
     Edit(#[from] cib_model::settings::EditError),
+    /// An [`Edit`](crate::Edit) sets something that the cluster would ignore, as the text explains.
+    #[error("{0}")]
+    Ineffective(String),
+}
+
+/// For callers that report the errors of forecasts.
+#[doc(hidden)]
+impl From<Error> for policy_engine::forecast::Error {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Forecast(error) => error,
+            other => Self::Inapplicable(other.to_string()),
+        }
+    }
 }

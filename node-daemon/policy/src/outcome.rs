@@ -129,8 +129,9 @@ impl Applied {
             idle_since = is_idle.then(|| idle_since.unwrap_or_else(Instant::now));
             // The rest of the plan may wait for an attribute that is not written yet.
             let is_final = idle_since.is_some_and(|since| {
-                let dampening = pending_dampening(&upgraded, self.now())
-                    .filter(|_| store_is_live && self.later_transitions > 0);
+                let dampening = pending_dampening(&upgraded, self.now()).filter(|_| {
+                    store_is_live && (self.later_transitions > 0 || outcome != Outcome::Running)
+                });
                 dampening.is_none_or(|delay| since.elapsed() > delay + ATTRIBUTE_LAG)
             });
             Ok::<_, Error>(((outcome, is_idle, upgraded), is_final || is_cancelled()))

@@ -9,7 +9,7 @@ use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, 
 use cib_model::settings::Settings;
 use cluster_census::census;
 use policy_engine::expect::check;
-use policy_engine::forecast::{Change, Forecast};
+use policy_engine::forecast::{Change, Condition, Forecast};
 use policy_engine::lint::{self, Code, lint_all};
 use policy_engine::status::Status;
 use serde::Serialize;
@@ -101,8 +101,8 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
     let before = plan.proposal.target.for_scheduler(current)?;
     let after = plan.proposal.target.for_scheduler(&plan.rendered.cib)?;
     plan.lint(policy, &before, &after, context)?;
-    policy.assumptions(&after, context)?.validate(&after, context.now)?;
     let assumed = Assumed::new(&plan.proposal, &before, &plan.rendered.renames, context.now);
+    plan.check_assumptions(policy, &before, &after, &assumed)?;
     if plan.has_changes() {
         let mut forecast = plan.examine(&before, &after, &assumed)?;
         let immediate = forecast.changes.len();
@@ -121,7 +121,11 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
             .notes
             .extend((!down.is_empty()).then(|| format!("enabled, but not running: {down}")));
     }
-    if plan.has_changes() && !assumed.is_real {
+    if let Some(forecast) = plan.forecast.as_ref().filter(|_| !assumed.is_real) {
+        let conditions = forecast.assess().basis.conditions.into_iter();
+        plan.verification.notes.extend(conditions.map(|condition| {
+            format!("this plan assumes that {}", Condition::with_remedies([&condition]))
+        }));
         plan.verification.notes.extend(assumed.unpromoted(&before)?.iter().map(|id| {
             format!("{id} has no primary in this model, so effects on one are not shown; set assume.promotion")
         }));
@@ -207,6 +211,28 @@ impl Plan {
         }
         let findings = self.verification.findings.iter_mut().chain(&mut self.existing_findings);
         mask(findings, after, &Secrets { names: self.rendered.secret_names.clone() });
+        Ok(())
+    }
+
+    /// An export assumes tickets and attributes, which must not block the removal of their constraint or node.
+    fn check_assumptions(
+        &mut self,
+        policy: &Policy,
+        before: &Document,
+        after: &Document,
+        assumed: &Assumed,
+    ) -> Result<(), Error> {
+        let mut table = policy.configuration.assume.clone().unwrap_or_default();
+        let validate = |table: &_, cib| {
+            checks::assumptions(Some(table), assumed.facts()).validate(cib, assumed.now)
+        };
+        let Err(outdated) = validate(&table, after) else { return Ok(()) };
+        if !assumed.is_real && validate(&table, before).is_err() {
+            return Err(outdated.into());
+        }
+        (table.tickets, table.attributes) = Default::default();
+        validate(&table, after)?;
+        self.verification.notes.push(format!("{outdated}; remove it from [assume]"));
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 use cib_model::configuration::{
     self, Configuration, ExportOptions, KeyPath, OnConflict, Positions, Rendered, SecretLookup,
 };
+use cib_model::settings::{Editor, Scope};
 use cib_model::{Document, schema};
 use cluster_infrastructure::{Environment, Votes};
 use policy_engine::forecast::Assumptions;
@@ -152,7 +153,13 @@ impl Policy {
     pub fn before(mut self, next: &Policy, context: &Context<'_>) -> Result<Document, Error> {
         let version = next.target()?.pacemaker().map(str::to_owned);
         self.configuration.assume.get_or_insert_default().pacemaker = version.clone();
-        let mut cib = self.at_rest(context)?;
+        // Presumed scores might choose another primary than the new file's, and the plan would show a switchover.
+        let mut scored = self.clone();
+        let scores = &mut scored.configuration.assume.get_or_insert_default().promotion;
+        if let Some(assume) = next.configuration.assume.as_ref().filter(|_| scores.is_empty()) {
+            scores.clone_from(&assume.promotion);
+        }
+        let mut cib = scored.at_rest(context).or_else(|_| self.at_rest(context))?;
         if version.is_some()
             && let (_, Some(rendered)) = self.offline(&|it| context.secret(it))?
         {
@@ -250,6 +257,13 @@ impl Policy {
             == Some(true)
         {
             configuration::watchdog::assume(&mut cib);
+        }
+        let lacks_watchdog =
+            self.configuration.assume.as_ref().is_some_and(|assume| assume.watchdog == Some(false));
+        if lacks_watchdog && configuration::watchdog::wait(&cib).is_some() {
+            let mut editor = Editor::unconditional(&cib);
+            editor.set(Scope::Cluster, "have-watchdog", "false")?;
+            cib = editor.into_cib();
         }
         Ok((target.for_scheduler(&cib)?, Some(rendered)))
     }

@@ -60,7 +60,12 @@ const ROWS: &[(&str, &[Constant])] = &[
     ]),
     ("CIB file for `simulate`, `survey` and `page`", &[
         ("node-daemon/input/src/file.rs", "LARGEST:"),
-        ("node-daemon/offline/src/simulate/input.rs", " nodes: "),
+        ("node-daemon/input/src/cib.rs", " nodes: "),
+    ]),
+    ("resources in such a file", &[
+        ("node-daemon/input/src/cib.rs", "MAX_ID:"),
+        ("node-daemon/input/src/cib.rs", "MAX_INSTANCES:"),
+        ("node-daemon/input/src/cib.rs", "MAX_PROBES:"),
     ]),
     ("scheduler inputs, CIBs and records in a report", &[(MEMBERS, "MAX_INPUTS:"), (MEMBERS, "MAX_BYTES:")]),
     ("all files of a report, unpacked", &[(MEMBERS, "MAX_MEMBERS:"), (MEMBERS, "MAX_UNPACKED:")]),

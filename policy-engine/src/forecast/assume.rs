@@ -4,9 +4,9 @@ use super::{Assumptions, Error};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
 use crate::cluster::published::transient;
-use crate::cluster::situation::Situation;
 use crate::model::assumptions::Assumed;
 use crate::model::nearest::{did_you_mean, nearest};
+use crate::simulate::attributes::score_attributes;
 use crate::simulate::{Working, read};
 use cib_model::{DateTime, Document};
 use std::collections::BTreeMap;
@@ -94,21 +94,4 @@ pub(super) fn apply(
     }
     working.commit();
     Ok(())
-}
-
-/// The node attributes that hold a resource's promotion score: one, or one per unique instance.
-pub(super) fn score_attributes(cluster: &Cluster<'_>, id: &str) -> Vec<String> {
-    let Some(named) = cluster.resource_named(id) else { return Vec::new() };
-    let leaves = cluster.leaves(cluster.outermost(named));
-    let promotable = || {
-        let is_promotable = |r: &&_| cluster.resource(cluster.top(**r)).flags.promotable;
-        leaves.iter().filter(is_promotable).map(|r| cluster.resource(*r))
-    };
-    // The scores of a group's members add up, so only one member gets it.
-    let member = promotable().find(|r| r.base_id == id).or_else(|| promotable().next());
-    let instances = promotable().filter(|r| member.is_some_and(|m| m.base_id == r.base_id));
-    let mut names: Vec<String> =
-        instances.map(|r| format!("master-{}", r.printable_id())).collect();
-    names.dedup();
-    names
 }

@@ -29,7 +29,6 @@
 //! ```
 
 mod assume;
-pub(crate) mod attributes;
 mod changes;
 mod events;
 mod replay;
@@ -52,7 +51,7 @@ pub use events::Event;
 pub use replay::{Replay, replay};
 #[doc(hidden)]
 pub use {
-    attributes::{pending_dampening, recorded_attributes},
+    crate::simulate::attributes::{pending_dampening, recorded_attributes},
     steps::{Assessment, Execution, Options, unsettled},
 };
 
@@ -62,6 +61,7 @@ use crate::estimate;
 use crate::explain::Record;
 use crate::model::infrastructure::{Delay, Model};
 use crate::simulate::{Ending, Run, Simulation, Working, WorkingError, read};
+use crate::simulate::{attributes, faults};
 use changes::Log;
 use cib_model::{DateTime, Document};
 use serde::Serialize;
@@ -289,6 +289,9 @@ impl State {
         let working = Working::live(Arc::clone(&self.cib), self.now.epoch());
         let mut run = Run::new(working, self.now, Arc::clone(&self.model));
         run.lost_remote_nodes.clone_from(&self.lost_remote_nodes);
+        for remote in &self.lost_remote_nodes {
+            faults::refuse_connections(&mut run, remote)?;
+        }
         let mut replaced = None;
         for event in events {
             events::apply(&mut run, self.now, event)?;

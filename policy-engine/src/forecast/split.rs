@@ -44,7 +44,7 @@ pub fn forecast(
         (Some(_), Some(_)) if !winner.may_race && !loser.may_race => {
             basis.add(Condition::assumed(
                 Topic::Fencing,
-                "the storage lets only one side of a split fence, which may be either",
+                "only one side of a split can fence, which may be either",
             ));
         }
         (Some(first), Some(second)) if first == second && first.min == first.max => {
@@ -99,7 +99,7 @@ fn acts_until_reset(cluster: &Cluster<'_>, side: &Forecast) -> bool {
         .filter(|r| r.is_primitive() && !(r.flags.fence_device || r.flags.remote_connection));
     members(side.cib()).is_empty()
         && (cluster.options.no_quorum_policy == NoQuorumPolicy::Ignore
-            || services.any(|r| !r.requires.quorum))
+            || services.any(|r| !r.requires.quorum && !r.requires.fencing))
 }
 
 /// A resource that a side takes over from its rivals without waiting for their fencing.

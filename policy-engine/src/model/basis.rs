@@ -121,7 +121,15 @@ impl Basis {
         self.assumed.extend(answer.assumed.into_iter().map(|text| Condition::assumed(topic, text)));
         match answer.decision {
             Decision::Yes => {}
-            Decision::If(conditions) => self.conditions.extend(conditions),
+            Decision::If(conditions) => {
+                // What fencing needs of the votes includes what quorum needs.
+                if topic == Topic::Fencing
+                    && conditions.iter().any(|new| new.topic == Topic::Quorum)
+                {
+                    self.conditions.retain(|old| old.topic != Topic::Quorum);
+                }
+                self.conditions.extend(conditions);
+            }
             Decision::Unknown(reason) => _ = self.unknown.get_or_insert(reason),
             Decision::No(reason) => return Some(reason),
             Decision::Harmful(reason) => return Some(self.harm.insert(reason).clone()),

@@ -25,7 +25,7 @@ pub trait Model: Debug + Send + Sync + RefUnwindSafe {
         false
     }
 
-    /// Whether the device lets only one node succeed if two fence each other, as a disk reservation does.
+    /// Whether the device lets only one node succeed if two fence each other, as a disk reservation or a watchdog does.
     fn decides_race(&self, _request: &FenceRequest<'_>) -> bool {
         false
     }

@@ -58,6 +58,14 @@ pub fn lose_remote_node(run: &mut Run, name: &str, now: DateTime) -> Result<bool
     Ok(true)
 }
 
+/// Keeps a remote node down after the failures of its connection have expired.
+pub fn refuse_connections(run: &mut Run, remote: &str) -> Result<(), WorkingError> {
+    let members = super::membership::members(run.working.document()).into_iter();
+    run.inject(&Vec::from_iter(
+        members.map(|node| Event::Fails(format!("{remote}_start_0@{node}={GENERIC_ERROR}"))),
+    ))
+}
+
 /// The interval of the monitor that watches a resource in its role.
 pub fn monitor_interval(cluster: &Cluster<'_>, r: ResourceId) -> u64 {
     let res = cluster.resource(r);

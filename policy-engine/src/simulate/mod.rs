@@ -2,6 +2,7 @@
 //! of the CIB.
 
 mod agents;
+pub(crate) mod attributes;
 mod execute;
 pub(crate) mod faults;
 mod inject;

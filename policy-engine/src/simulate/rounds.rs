@@ -197,6 +197,7 @@ impl Run {
         }
         self.actions += actions;
         let Run { working, fails, membership, agents, .. } = self;
+        agents.begin_transition(&cluster, &transition);
         let executed = execute::execute(
             working,
             &cluster,

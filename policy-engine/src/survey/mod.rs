@@ -49,10 +49,11 @@ use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
 use crate::explain::Record;
-use crate::forecast::attributes;
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Basis, Model};
+use crate::simulate::attributes;
 use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, play, read};
+use crate::status::Status;
 use cib_model::{DateTime, Document};
 use serde::Serialize;
 use services::{Losses, Services};
@@ -183,23 +184,12 @@ impl Surveyor {
         let (outcome, mut basis, cib) = self.outcome(scenario);
         basis.inherit(&self.common);
         let down = [&outcome.unpromoted[..], &outcome.lost].concat();
-        if !down.is_empty()
-            && scenario.faults.len() == 1
-            && !outcome.scenario.quorum_lost
-            && basis.unfenced.is_none()
-        {
-            let record = Record::of_document(&cib, self.now);
-            // In the order of placement, a resource precedes those that depend on it, whose reasons repeat its own.
-            let placed = record.placements.iter().filter_map(|placement| {
-                [&placement.resource, &placement.base_id].into_iter().find(|id| down.contains(id))
-            });
-            for reason in placed.filter_map(|id| record.reason(id)) {
-                if basis.reasons.len() < MAX_REASONS
-                    && !basis.reasons.iter().any(|known| reason.ends_with(known))
-                {
-                    basis.reasons.push(reason.to_owned());
-                }
-            }
+        if !down.is_empty() && scenario.faults.len() == 1 {
+            basis.reasons = match (&basis.quorum_lost, &basis.unfenced) {
+                (Some(reason), _) => vec![format!("There is no quorum: {reason}.")],
+                (None, None) => reasons(&cib, self.now, &down),
+                (None, Some(_)) => Vec::new(),
+            };
         }
         (outcome, basis)
     }
@@ -246,4 +236,31 @@ impl Surveyor {
             outcomes,
         }
     }
+}
+
+/// Why the scheduler leaves these resources stopped or unpromoted.
+fn reasons(cib: &Document, now: DateTime, down: &[String]) -> Vec<String> {
+    let (record, status) = (Record::of_document(cib, now), Status::of_current(cib, now));
+    let is_paused = |id| {
+        status
+            .resource(id)
+            .is_some_and(|whole| whole.instances().any(|part| !part.managed && !part.blocked))
+    };
+    // In the order of placement, a resource precedes those that depend on it, whose reasons repeat its own.
+    let placed = record.placements.iter().filter_map(|placement| {
+        [&placement.resource, &placement.base_id].into_iter().find(|id| down.contains(id))
+    });
+    let mut reasons: Vec<String> = Vec::new();
+    for id in placed {
+        let reason = match is_paused(id) {
+            true => {
+                Some(format!("{id} is not recovered because it is unmanaged or in maintenance."))
+            }
+            false => record.reason(id).map(str::to_owned),
+        };
+        reasons.extend(reason.filter(|new| {
+            reasons.len() < MAX_REASONS && !reasons.iter().any(|old| new.ends_with(old))
+        }));
+    }
+    reasons
 }

@@ -6,6 +6,7 @@ use crate::cluster::restrictions::Restrictions;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
+use crate::model::table::ProbeMode;
 use crate::simulate::Places;
 use cib_model::Score;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,6 +59,8 @@ impl Services {
                     resource.agent,
                     bundle.inner.is_none() && resource.agent == bundle.agent.name(),
                 ),
+                // Each instance may have an address of its own.
+                _ if is_address(resource.agent) => continue,
                 _ if resource.printable_id() != resource.base_id => (&resource.base_id, "", true),
                 _ => continue,
             };
@@ -184,17 +187,32 @@ fn pinned<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = (ResourceId, Nod
         nodes_of_kind.entry(kind(*leaf, &restrictions)).or_default().insert(*node);
     }
     candidates.into_iter().filter(move |(leaf, _)| {
-        let is_address = |member: &ResourceId| {
-            matches!(cluster.resource(*member).agent, "IPaddr" | "IPaddr2" | "IPv6addr")
-        };
         let members = cluster.leaves(cluster.outermost(*leaf));
         let has_counterpart = nodes_of_kind[&kind(*leaf, &restrictions)].len() > 1;
-        match members.iter().any(is_address) {
-            true => has_counterpart && members.len() == 1,
-            false => {
-                has_counterpart
-                    || cluster.nodes.len() > 1 && restrictions.not_banned(*leaf).len() == 1
-            }
+        let is_exclusive = restrictions
+            .on(*leaf)
+            .any(|location| location.probe == ProbeMode::Exclusive && location.nodes.len() == 1);
+        let is_explicit =
+            cluster.nodes.len() > 1 && (is_exclusive || restrictions.not_banned(*leaf).len() == 1);
+        match members.iter().any(|member| is_address(cluster.resource(*member).agent)) {
+            true => has_counterpart && is_explicit && members.len() == 1,
+            false => has_counterpart || is_explicit,
         }
     })
+}
+
+/// Whether an agent brings clients to its node, on a LAN or in a cloud.
+fn is_address(agent: &str) -> bool {
+    const PARTS: [&str; 9] = [
+        "IPaddr",
+        "IPv6addr",
+        "-ip",
+        "vip",
+        "awseip",
+        "move-route",
+        "route53",
+        "azure-lb",
+        "gcp-ilb",
+    ];
+    PARTS.iter().any(|part| agent.contains(part))
 }

@@ -16,7 +16,7 @@ use cluster_infrastructure::Environment;
 use cluster_policy::Simulation;
 use cluster_policy::target::Target;
 use findings::Findings;
-use policy_engine::forecast::{self, Basis};
+use policy_engine::forecast::Basis;
 use policy_engine::simulate::Request;
 use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
 use rayon::prelude::*;
@@ -31,7 +31,7 @@ enum SurveyError {
     #[error(transparent)]
     Input(#[from] input::InputError),
     #[error(transparent)]
-    Forecast(#[from] forecast::Error),
+    Simulation(#[from] cluster_policy::Error),
     #[error("--threads: {0}")]
     Threads(#[from] rayon::ThreadPoolBuildError),
     #[error("--domain: {0}")]

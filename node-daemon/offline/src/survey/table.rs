@@ -196,7 +196,7 @@ pub fn summary(findings: &Findings) -> String {
 mod tests {
     use super::*;
     use cib_model::DateTime;
-    use policy_engine::survey::{Survey, Surveyor};
+    use policy_engine::survey::Survey;
 
     #[test]
     fn a_table_names_what_is_lost() {
@@ -205,23 +205,31 @@ mod tests {
             <nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes>
             <resources><primitive id="fence" class="stonith" type="fence_dummy"/>
             <primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/></resources>
-            <constraints><rsc_location id="l" rsc="web" node="b" score="-INFINITY"/></constraints>
+            <constraints><rsc_location id="cli-ban" rsc="web" node="b" score="-INFINITY"/></constraints>
             </configuration><status>
             <node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member"/>
             <node_state id="2" uname="b" in_ccm="true" crmd="online" join="member" expected="member"/>
             </status></cib>"#;
         let document = cib_model::Document::parse_bytes(cib).expect("a valid CIB");
         let now = DateTime::from_epoch(1_700_000_000, 0);
-        let surveyor = Surveyor::prepare(&document, now, &Survey::default());
+        let surveyor = cluster_policy::Simulation::from_cib(document)
+            .unwrap()
+            .at(now)
+            .survey(&Survey::default())
+            .unwrap();
         let outcomes =
             surveyor.scenarios().iter().map(|scenario| surveyor.run_with_basis(scenario)).collect();
         let text = table(&Findings::of(&surveyor, outcomes));
-        let lines: Vec<&str> = text.lines().collect();
+        let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("  -")).collect();
+        assert!(
+            text.contains("cli-ban bans it from b") && text.contains("1 conditional"),
+            "{text}"
+        );
         assert!(lines[0].starts_with("Failure  End     Actions"), "{text}");
         assert!(lines[1].starts_with("a        stable") && lines[1].ends_with("web"), "{text}");
         assert!(lines[2].starts_with("b        stable") && lines[2].ends_with(" -"), "{text}");
         assert!(lines[3].starts_with("a + b"), "{text}");
-        assert!(text.contains("3 scenarios: 1 without harm, 2 lose resources"), "{text}");
+        assert!(text.contains("3 scenarios: 0 without harm, 2 lose resources"), "{text}");
         assert!(text.contains("brought to rest first"), "{text}");
     }
 }

@@ -190,7 +190,7 @@ fn a_plan_between_two_files_states_what_it_assumes() {
     files.edit("policy.toml", r#""cleo"]"#, r#""cleo", "dora"]"#);
     files.edit("policy.toml", "bert cleo", "bert cleo dora");
     let plan = "plan --no-agents policy.toml --against old.toml";
-    assert!(files.expect(plan, 0, "dora is a new node").contains("db has no primary"));
+    assert!(files.expect(plan, 0, "dora is a new node").contains("assume.promotion"));
     files.edit("policy.toml", "[[expect]]", "[assume.promotion.db]\nanna = 5\n[[expect]]");
-    assert!(!files.expect(plan, 0, "dora is a new node").contains("no primary"));
+    assert!(!files.expect(plan, 0, "dora is a new node").contains("assume.promotion"));
 }

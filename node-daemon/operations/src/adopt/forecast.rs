@@ -59,7 +59,11 @@ fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, Err
 fn run(mut cib: Document, now: DateTime) -> Result<Forecast, Error> {
     cib_model::schema::upgrade(&mut cib).map_err(|error| Error::InvalidCib(error.into()))?;
     // An attempt to fence is a disturbance even if it would fail.
-    Ok(Simulation::of_current(cib, now, Default::default()).with_perfect_fencing().settle()?.into())
+    Ok(Simulation::of_current(cib, now, Default::default())
+        .with_perfect_fencing()
+        .settle()
+        .map_err(|error| Error::Forecast(error.into()))?
+        .into())
 }
 
 /// Everything but starting the fence devices and connections that ran before.

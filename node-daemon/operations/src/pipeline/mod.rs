@@ -181,7 +181,10 @@ impl Pipeline<'_> {
     pub fn settle(&self, cib: Document) -> Result<Forecast, Error> {
         let mut cib = upgraded(cib)?;
         complete_pending(&mut cib);
-        Ok(Simulation::of_current(cib, now(), self.options.environment.clone()).settle()?.into())
+        Ok(Simulation::of_current(cib, now(), self.options.environment.clone())
+            .settle()
+            .map_err(forecast::Error::from)?
+            .into())
     }
 
     /// What the cluster would do after these edits.

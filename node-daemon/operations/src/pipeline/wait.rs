@@ -170,7 +170,21 @@ impl Pipeline<'_> {
             .iter()
             .cloned()
             .partition(|id| instances(&predicted, id).any(Instance::is_fence_device));
-        self.reach(&Goal::All(vec![goal.clone(), Goal::as_in(&predicted, &services)]))?;
+        let goal = Goal::All(vec![goal.clone(), Goal::as_in(&predicted, &services)]);
+        self.reach(&goal)?;
+        // The later transitions may wait for an attribute that is not written yet.
+        let dampening = |pipeline: &Self| pending_dampening(pipeline.status.cib(), now());
+        if let Some(delay) = dampening(self).filter(|delay| {
+            forecast.transitions() > 1 && *delay + 2 * ATTRIBUTE_LAG < self.time_left()
+        }) {
+            let deadline = Instant::now() + delay + ATTRIBUTE_LAG;
+            self.until(|pipeline| {
+                Ok(dampening(pipeline)
+                    .filter(|_| Instant::now() < deadline)
+                    .map(|_| "a dampened node attribute".to_owned()))
+            })?;
+            self.reach(&goal)?;
+        }
         if let Some(unmet) = Goal::as_in(&predicted, &devices).unmet(self.status.typed()) {
             self.note(format!("the fence device {} is not {}", unmet.subject, unmet.wanted));
         }

@@ -48,7 +48,8 @@ impl<'v> Planner<'v> {
         // An attempt to fence refuses a step even if it would fail.
         let settled = Simulation::of_current(view.cib.clone(), view.now, Default::default())
             .with_perfect_fencing()
-            .settle();
+            .settle()
+            .map_err(|error| Refusal::Forecast(error.into()));
         Ok(Planner {
             view,
             options,

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use cib_model::settings::{EditError, Editor, Scope, Settings};
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::Event;
+use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::status::Status;
+
+use crate::Error;
 
 /// A change to the configuration, for [`Simulation::edit`](crate::Simulation::edit).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,7 +76,7 @@ pub(super) fn events(
     cib: &Document,
     now: DateTime,
     edits: impl IntoIterator<Item = Edit>,
-) -> Result<Vec<Event>, EditError> {
+) -> Result<Vec<Event>, Error> {
     let (mut editor, mut events, mut bans) = (Editor::at(cib, now), Vec::new(), Vec::new());
     for Edit(kind) in edits {
         match kind {
@@ -88,7 +91,14 @@ pub(super) fn events(
             Kind::Ban { resource, node } => bans.push((resource, node)),
         }
     }
+    let has_settings = !editor.requests().is_empty();
     let mut edited = editor.into_cib();
+    if has_settings {
+        let [old, new] = [cib, &edited].map(|cib| ignored_settings(cib, now));
+        if let Some(message) = new.into_iter().find(|message| !old.contains(message)) {
+            return Err(Error::Ineffective(message));
+        }
+    }
     if !bans.is_empty() {
         let (status, settings) = (Status::of_current(cib, now), Settings::at(cib, now));
         for (resource, node) in bans {
@@ -105,6 +115,17 @@ pub(super) fn events(
     }
     events.push(Event::Configuration(Arc::new(edited)));
     Ok(events)
+}
+
+fn ignored_settings(cib: &Document, now: DateTime) -> Vec<String> {
+    let mut findings = lint(cib, now, &Default::default(), &NoAgents);
+    findings.retain(|finding| {
+        matches!(
+            finding.code,
+            Code::UnknownOption | Code::UnknownMetaAttribute | Code::InvalidValue
+        )
+    });
+    findings.into_iter().map(|finding| finding.message).collect()
 }
 
 fn add_ban(cib: &mut Document, resource: &str, node: &str) -> Option<()> {

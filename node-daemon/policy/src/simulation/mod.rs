@@ -71,7 +71,7 @@ impl Simulation {
     ///
     /// # Errors
     /// Like every question, if the policy's assumptions name something that it does not have.
-    pub fn settle(&self) -> Result<Prediction, forecast::Error> {
+    pub fn settle(&self) -> Result<Prediction, Error> {
         self.settle_with(&[])
     }
 
@@ -79,7 +79,7 @@ impl Simulation {
     ///
     /// # Errors
     /// If an event names an unknown node, resource or operation.
-    pub fn settle_with(&self, events: &[Event]) -> Result<Prediction, forecast::Error> {
+    pub fn settle_with(&self, events: &[Event]) -> Result<Prediction, Error> {
         Ok(self.prediction(self.recorded(self.options)?.step(events)?))
     }
 
@@ -87,7 +87,7 @@ impl Simulation {
     ///
     /// # Errors
     /// If there is no such node, or it is not up.
-    pub fn fail_node(&self, node: &str) -> Result<Prediction, forecast::Error> {
+    pub fn fail_node(&self, node: &str) -> Result<Prediction, Error> {
         self.fail_nodes([node])
     }
 
@@ -98,12 +98,12 @@ impl Simulation {
     pub fn fail_nodes(
         &self,
         nodes: impl IntoIterator<Item = impl AsRef<str>>,
-    ) -> Result<Prediction, forecast::Error> {
+    ) -> Result<Prediction, Error> {
         let nodes = Vec::from_iter(nodes.into_iter().map(|node| node.as_ref().to_owned()));
         let prediction =
             self.inject(&Vec::from_iter(nodes.iter().cloned().map(Event::NodeFails)))?;
         match nodes.iter().find(|node| !prediction.forecast().before.up.contains(node)) {
-            Some(node) => Err(forecast::Error::Inapplicable(format!("{node} is not up"))),
+            Some(node) => Err(forecast::Error::Inapplicable(format!("{node} is not up")).into()),
             None => Ok(prediction),
         }
     }
@@ -116,42 +116,50 @@ impl Simulation {
     pub fn split(
         &self,
         cut_off: impl IntoIterator<Item = impl AsRef<str>>,
-    ) -> Result<Prediction, forecast::Error> {
+    ) -> Result<Prediction, Error> {
         let nodes = Vec::from_iter(cut_off);
         Ok(self
             .prediction(self.at_rest()?.split(&Vec::from_iter(nodes.iter().map(AsRef::as_ref)))?))
     }
 
     /// These events happen at the same time: a resource or an operation fails, a node joins or leaves, an attribute or
-    /// a ticket changes.
+    /// a ticket changes. A node that joins has only the promotion scores that the policy assumes or an event sets.
     ///
     /// # Errors
     /// If an event names an unknown node, resource or operation.
-    pub fn inject(&self, events: &[Event]) -> Result<Prediction, forecast::Error> {
+    pub fn inject(&self, events: &[Event]) -> Result<Prediction, Error> {
         Ok(self.prediction(self.at_rest()?.step(events)?))
     }
 
     /// An administrator makes these changes in one commit. [`Simulation::plan`] predicts any other change.
     ///
     /// # Errors
-    /// If an edit names something that is not configured, or another setting overrides it.
+    /// If an edit names something that is not configured, has an unknown name or an invalid value, or is overridden.
     pub fn edit(&self, edits: impl IntoIterator<Item = Edit>) -> Result<Prediction, Error> {
-        Ok(self.inject(&edit::events(self.at_rest()?.cib(), self.now, edits)?)?)
+        self.inject(&edit::events(self.at_rest()?.cib(), self.now, edits)?)
     }
 
     /// Time passes: the cluster reacts to each change of a date rule, and failures expire. The UTC offset stays.
     ///
     /// # Errors
     /// If the date rules change more than 500 times.
-    pub fn advance(&self, time: Duration) -> Result<Prediction, forecast::Error> {
+    pub fn advance(&self, time: Duration) -> Result<Prediction, Error> {
         Ok(self.prediction(self.at_rest()?.advance(time)?))
     }
 
     /// Checks expectations as `verify` does, and returns one result for each.
     ///
+    /// ```no_run
+    /// use cluster_policy::policy_engine::expect::{Expectation, Failures};
+    ///
+    /// let cluster = cluster_policy::Simulation::open("cib.xml")?;
+    /// assert!(cluster.check(&[Expectation::survives("web", Failures::Nodes(1))])?[0].holds());
+    /// # Ok::<(), cluster_policy::Error>(())
+    /// ```
+    ///
     /// # Errors
     /// As [`Simulation::settle`].
-    pub fn check(&self, expectations: &[Expectation]) -> Result<Vec<Checked>, forecast::Error> {
+    pub fn check(&self, expectations: &[Expectation]) -> Result<Vec<Checked>, Error> {
         self.check_with(expectations, &|_, _| {})
     }
 
@@ -159,16 +167,25 @@ impl Simulation {
         &self,
         expectations: &[Expectation],
         progress: &dyn Fn(usize, usize),
-    ) -> Result<Vec<Checked>, forecast::Error> {
+    ) -> Result<Vec<Checked>, Error> {
         Ok(expect::check(self.at_rest()?, expectations, progress))
     }
 
     /// Prepares every failure that `survey` selects, as the command of that name does. Run each of its
     /// [`scenarios`](Surveyor::scenarios) with [`Surveyor::run_with_basis`], from any number of threads.
     ///
+    /// ```no_run
+    /// let surveyor = cluster_policy::Simulation::open("cib.xml")?.survey(&Default::default())?;
+    /// for scenario in surveyor.scenarios() {
+    ///     let (outcome, basis) = surveyor.run_with_basis(scenario);
+    ///     println!("{scenario}: survives: {}", outcome.is_harmless() && basis.is_certain());
+    /// }
+    /// # Ok::<(), cluster_policy::Error>(())
+    /// ```
+    ///
     /// # Errors
     /// As [`Simulation::settle`].
-    pub fn survey(&self, survey: &Survey) -> Result<Surveyor, forecast::Error> {
+    pub fn survey(&self, survey: &Survey) -> Result<Surveyor, Error> {
         let cib = if self.table.is_some() { self.at_rest()?.cib() } else { &self.cib };
         Ok(Surveyor::prepare_with(cib, self.now, survey, &self.assumptions()).after(&self.basis))
     }

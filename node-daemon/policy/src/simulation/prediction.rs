@@ -56,7 +56,7 @@ impl Prediction {
         Prediction { forecast, end, assessment: OnceLock::new(), status: OnceLock::new() }
     }
 
-    /// Whether every service that ran before, or should run, does so at the end.
+    /// Whether every service that ran before, or should run, does so at the end. A deliberate stop counts as a loss.
     pub fn verdict(&self) -> Verdict {
         let (basis, Forecast { before, after, .. }) = (self.basis(), self.forecast());
         let is_overloaded = after.overloaded.iter().any(|new| {
@@ -96,9 +96,14 @@ impl Prediction {
     }
 
     /// The primitives that ran before and run nowhere at the end. That leaves out fence devices, one replica of several,
-    /// and resources that are [pinned](Basis::pinned) to a lost node.
+    /// and resources that are [pinned](Prediction::pinned) to a lost node.
     pub fn lost(&self) -> &[String] {
         &self.assessment().lost
+    }
+
+    /// The primitives that have stopped with the only node that they are configured for.
+    pub fn pinned(&self) -> impl Iterator<Item = &str> {
+        self.basis().pinned.keys().map(String::as_str)
     }
 
     /// The primitives that had a promoted instance before, and have none at the end.
@@ -106,7 +111,8 @@ impl Prediction {
         &self.assessment().unpromoted
     }
 
-    /// The nodes on which a primitive, group, clone or bundle runs at the end, sorted; none for an unknown id.
+    /// The nodes on which a primitive, group, clone or bundle runs at the end, sorted; none for an unknown id. For a bundle
+    /// these are the hosts, while changes and events name its own nodes, such as `web-bundle-0`.
     pub fn nodes_of(&self, resource: &str) -> Vec<&str> {
         self.nodes_where(resource, |_| true)
     }
@@ -221,10 +227,14 @@ impl From<Prediction> for Forecast {
 impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let basis = self.basis();
+        let survives = &match Vec::from_iter(self.pinned()).join(", ") {
+            pinned if pinned.is_empty() => "survives".to_owned(),
+            pinned => format!("survives without the pinned {pinned}"),
+        }[..];
         let (verdict, detail) = match self.verdict() {
-            Verdict::Survives => ("survives", None),
+            Verdict::Survives => (survives, None),
             Verdict::Conditional => {
-                return write!(f, "survives, if {}", Condition::joined(&basis.conditions));
+                return write!(f, "{survives}, if {}", Condition::joined(&basis.conditions));
             }
             Verdict::Unknown => ("not checked", basis.unknown.clone()),
             Verdict::Fails(Cause::Unsafe) => ("unsafe", basis.harm.clone()),

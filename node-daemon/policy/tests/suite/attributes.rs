@@ -43,6 +43,13 @@ fn the_dampening_of_ping_hides_a_restart_but_not_a_stop() {
     assert_eq!(planned(&ping("5s"), "'old'", "'new'"), [""; 0]);
     assert_eq!(planned(&ping("0"), "'old'", "'new'"), ["stop", "start"]);
     assert_eq!(planned(&ping("5s"), "'old'", "''"), ["stop"]);
+    let ordered = ping("5s").replace("'old'", "'gateway'")
+        + "resource.sensors.after = 'net'\nresource.net = { agent = 'ocf:x:net', params.mode = 'old' }";
+    assert_eq!(planned(&ordered, "'old'", "'new'"), ["stop", "start"]);
+    assert_eq!(
+        planned(&(ping("5s") + "assume.attributes.b.ready = 0"), "'old'", "'old', multiplier = 9"),
+        [""; 0]
+    );
     let banned = cluster(&ping("5s")).edit([Edit::ban("sensor", "b")]).unwrap();
     assert_eq!(changes(&banned), ["stop sensor on b", "move web from b to a"]);
     let cut_off = cluster(&(ping("5s") + "assume.attributes.a.ready = 0"));
@@ -62,7 +69,14 @@ fn a_verdict_names_the_values_of_other_agents_that_it_depends_on() {
         (foreign.clone(), "dbs", "conditional", "assume.promotion"),
         (foreign.clone(), "web", "ok", ""),
         (foreign + "assume.promotion.db.'*' = 1", "dbs", "ok", "dbs keeps its promotion scores"),
-        (database("understudy:postgresql"), "dbs", "ok", ""),
+        (database("understudy:postgresql"), "dbs", "ok", "enough copies of db"),
+        (database("understudy:postgresql") + "assume.promotion.db.a = 1000", "dbs", "broken", ""),
+        (
+            database("understudy:postgresql").replace("true", "true, meta.clone-max = 1"),
+            "dbs",
+            "broken",
+            "",
+        ),
         (link, "web", "conditional", "sensor reports a healthy ready"),
         (
             format!("{NEEDS}assume.attributes.'*'.ready = 1"),

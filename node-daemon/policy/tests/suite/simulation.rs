@@ -37,7 +37,7 @@ fn a_report_supplies_the_votes_that_a_cib_lacks() {
         Verdict::Conditional
     );
     for (two_node, verdict) in [(1, Verdict::Survives), (0, Verdict::Fails(Cause::NoQuorum))] {
-        std::fs::write(&votes, format!("quorum {{\nexpected_votes: 2\ntwo_node: {two_node}\n}}\n"))
+        std::fs::write(&votes, format!("quorum {{\nexpected_votes: 1\ntwo_node: {two_node}\n}}\n"))
             .unwrap();
         for cluster in [Simulation::open(&report), pair.clone().with_corosync_conf(&votes)] {
             assert_eq!(cluster.unwrap().fail_node("b").unwrap().verdict(), verdict);
@@ -87,7 +87,7 @@ fn edits_build_on_each_other() {
 #[test]
 fn the_clock_passes_through_rules_and_expires_failures() {
     let hours = |count: u64| Duration::from_secs(3600 * count);
-    let window = "location = [{ resource = 'web', score = -inf, rule = '#uname == b and date > 2026-09-21 and date < 2026-09-22' }]";
+    let window = "location = [{ resource = 'web', score = -inf, rule = '#uname == b and date > 2026-09-21 and date < 2026-09-23' }]";
     assert_eq!(
         changes(&cluster(window).advance(hours(72)).unwrap()),
         ["move web from b to a", "move web from a to b"]
@@ -110,9 +110,15 @@ fn a_wrong_name_or_input_is_an_error() {
     );
     assert!(cluster.split(["d"]).is_err() && cluster.split(["a", "b", "c"]).is_err());
     assert!(cluster.advance(Duration::MAX).is_err());
-    for edit in
-        [Edit::disable("wbe"), Edit::standby("d"), Edit::ban("web", "d"), Edit::ban("wbe", "a")]
-    {
+    for edit in [
+        Edit::disable("wbe"),
+        Edit::option("maintenance-mod", "true"),
+        Edit::meta("web", "target-rol", "Stopped"),
+        Edit::meta("web", "target-role", "Stoped"),
+        Edit::standby("d"),
+        Edit::ban("web", "d"),
+        Edit::ban("wbe", "a"),
+    ] {
         assert!(cluster.edit([edit.clone()]).is_err(), "{edit:?}");
     }
     let invalid = cluster.cib().to_xml().replace("<resources>", "<resources><primitiv/>");
@@ -144,6 +150,7 @@ fn replicas_and_pinned_resources_are_no_loss_but_their_dependents_are() {
         (&format!("{on_a}{on_b}resource.web.with = 'mount-b'"), &["web"]),
         (&format!("{on_b}resource.web.after = 'mount-b'"), &["web"]),
         (address, &["ip"]),
+        (&address.replace("IPaddr2", "aws-vpc-move-ip"), &["ip"]),
     ] {
         let failure = cluster(lines).fail_node("b").unwrap();
         assert_eq!(failure.lost(), lost, "{lines}");
@@ -151,4 +158,36 @@ fn replicas_and_pinned_resources_are_no_loss_but_their_dependents_are() {
     }
     let banned = cluster("").edit([Edit::ban("web", "a"), Edit::ban("web", "c")]).unwrap().then();
     assert_eq!(banned.fail_node("b").unwrap().lost(), ["web"]);
+}
+
+#[test]
+fn a_failed_remote_node_stays_down() {
+    let remote = "resource.r = { agent = 'ocf:pacemaker:remote', params.reconnect_interval = 60, monitor = 30 }";
+    let cluster =
+        Simulation::parse(BASE.replace("a b c", "a b c r").replace("b = 50", "r = 50") + remote)
+            .unwrap();
+    let later = cluster.fail_node("r").unwrap().then().advance(Duration::from_secs(1000)).unwrap();
+    assert_eq!(
+        (later.verdict(), later.nodes_of("web")),
+        (Verdict::Survives, vec!["a"]),
+        "{later:?}"
+    );
+}
+
+#[test]
+fn a_policy_in_maintenance_does_not_survive_by_running_nothing() {
+    assert_eq!(
+        cluster("options.maintenance-mode = true").fail_node("b").unwrap().verdict(),
+        Verdict::Conditional
+    );
+}
+
+#[test]
+fn an_assumed_ticket_does_not_block_the_removal_of_its_constraint() {
+    let assumed = "assume.tickets = ['site']\n";
+    let before = cluster(&format!("{assumed}ticket = [{{ resource = 'web', ticket = 'site' }}]"));
+    let plan = before
+        .plan(&cluster_policy::Policy::parse(format!("{BASE}{assumed}").as_bytes()).unwrap())
+        .unwrap();
+    assert!(plan.verification.notes.concat().contains("remove it from [assume]"));
 }

@@ -143,6 +143,7 @@ fn a_split_needs_a_winner() {
     );
     check(split, &[TWO, POWER, ALL, "assume.quorum-device = 'ffsplit'"], "ok");
     check(split, &[THREE, POWER, ALL], "ok");
+    check(split, &[THREE, WATCHDOG], "ok");
     check(split, &[THREE, POWER, NOT_B], "broken: when b is cut off");
 }
 
@@ -227,6 +228,11 @@ fn parameters_are_read_as_the_agents_read_them() {
     with("pcmk_host_map = 'a:1,2;b:3,4;c:5,6'", "ok");
     with("pcmk_host_map = 'a:1,2;b:2,3;c:5,6'", "broken: same plug");
     check("", &[THREE, &POWER.replace("apc", "drac"), ALL], "broken: same management board");
+    check(
+        "",
+        &[THREE, &POWER.replace("apc", "mine"), ALL, "resource.power.params.delay = '5s'"],
+        "ok",
+    );
     let second = |parameters, wanted| {
         let device = format!(
             "resource.other = {{ agent = 'stonith:fence_apc_snmp', params = {{ pcmk_host_list = 'b', {parameters} }} }}"

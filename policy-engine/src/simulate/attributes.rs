@@ -1,11 +1,11 @@
 //! The attributes and promotion scores of agents: those that an input lacks, and those that a result depends on.
 
-use super::assume::score_attributes;
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
 use crate::cluster::options::HealthStrategy;
 use crate::cluster::published::{Kind, Published, is_read, read_by, transient};
-use crate::cluster::restrictions::fixed_attributes;
+use crate::cluster::resource::Resource;
+use crate::cluster::restrictions::{Restrictions, fixed_attributes};
 use crate::cluster::situation::Situation;
 use crate::model::basis::{Condition, Topic};
 use crate::model::ids::{NodeId, ResourceId};
@@ -31,13 +31,15 @@ pub(crate) fn presume(
     let cib = working.snapshot();
     let generated = generate(&cib);
     let cluster = read(&cib, &generated, now).with_constraints();
-    let mut missing = BTreeMap::new();
+    let (restrictions, mut missing) = (Restrictions::of(&cluster), BTreeMap::new());
     for (id, Published { name, value, kind }) in Published::all(&cluster) {
         let nodes = match kind {
             _ if is_set(&cluster, &name) => continue,
-            Kind::Foreign if all_agents && !cluster.is_disabled(id) => &cluster.node_order,
+            Kind::Foreign if all_agents && !cluster.is_disabled(id) => {
+                Vec::from_iter(restrictions.allowed(id))
+            }
             Kind::Foreign | Kind::Score => continue,
-            _ => &cluster.resource(id).active_on,
+            _ => cluster.resource(id).active_on.clone(),
         };
         missing.extend(nodes.iter().map(|node| ((*node, name.clone()), value.clone())));
     }
@@ -61,6 +63,23 @@ pub(crate) fn presume(
     }
     working.commit();
     Ok(())
+}
+
+/// The node attributes that hold a resource's promotion score: one, or one per unique instance.
+pub(crate) fn score_attributes(cluster: &Cluster<'_>, id: &str) -> Vec<String> {
+    let Some(named) = cluster.resource_named(id) else { return Vec::new() };
+    let leaves = cluster.leaves(cluster.outermost(named));
+    let promotable = || {
+        let is_promotable = |r: &&_| cluster.resource(cluster.top(**r)).flags.promotable;
+        leaves.iter().filter(is_promotable).map(|r| cluster.resource(*r))
+    };
+    // The scores of a group's members add up, so only one member gets it.
+    let member = promotable().find(|r| r.base_id == id).or_else(|| promotable().next());
+    let instances = promotable().filter(|r| member.is_some_and(|m| m.base_id == r.base_id));
+    let mut names: Vec<String> =
+        instances.map(|r| format!("master-{}", r.printable_id())).collect();
+    names.dedup();
+    names
 }
 
 fn is_set(cluster: &Cluster<'_>, name: &str) -> bool {
@@ -134,7 +153,7 @@ pub(crate) fn dependencies(cluster: &Cluster<'_>) -> Vec<(ResourceId, Condition)
         let condition = match (owners.get(name), known.get(name)) {
             (Some((_, Kind::Attribute(_) | Kind::Score)), _) => return None,
             (Some((id, Kind::Foreign)), Some(true)) => {
-                missing(format!("{id} reports a healthy {name} on every node"), "attributes")
+                missing(format!("{id} reports a healthy {name} wherever it may run"), "attributes")
             }
             (Some((id, _)), Some(true)) => assumed(format!("{id} reports a healthy {name} wherever it runs")),
             (Some((id, _)), Some(false)) => assumed(format!("{id} keeps reporting the same {name}")),
@@ -145,7 +164,36 @@ pub(crate) fn dependencies(cluster: &Cluster<'_>) -> Vec<(ResourceId, Condition)
         };
         Some((reader, condition))
     });
-    scores.chain(attributes).collect()
+    let elections = Published::all(cluster)
+        .filter(|(_, published)| published.kind == Kind::Score)
+        .map(|(id, _)| {
+            (
+                id,
+                assumed(format!(
+                    "enough copies of {} remain to elect a primary",
+                    cluster.resource(id).base_id
+                )),
+            )
+        });
+    // A simulation cannot start it, so no failure would seem to harm it.
+    let is_paused = |top: &&ResourceId| {
+        let leaves = cluster.leaves(**top);
+        !leaves.is_empty()
+            && leaves.iter().all(|leaf| {
+                let Resource { flags, active_on, .. } = cluster.resource(*leaf);
+                active_on.is_empty()
+                    && !(flags.managed
+                        || flags.blocked
+                        || flags.removed
+                        || flags.fence_device
+                        || cluster.is_disabled(*leaf))
+            })
+    };
+    let paused = cluster.order.iter().filter(is_paused).map(|top| {
+        let text = "the stopped resources that are unmanaged or in maintenance need not run";
+        (*top, Condition::missing(Topic::Agent, text, "disable them, or end their maintenance"))
+    });
+    scores.chain(attributes).chain(elections).chain(paused).collect()
 }
 
 /// Each resource with the node attributes that its constraints and rules read.
@@ -182,13 +230,18 @@ pub fn recorded_attributes(cib: &Document, now: DateTime) -> Vec<[&str; 3]> {
     let cluster = read(cib, &generated, now);
     let mut names = BTreeSet::from_iter(transient(cib).map(|pair| pair.name));
     names.retain(|name| is_read(cib, name));
-    for (_, published) in Published::all(&cluster)
-        .filter(|(_, published)| matches!(published.kind, Kind::Attribute(_)))
-    {
-        names.remove(&*published.name);
-    }
+    // A value that our own agent's start yields would outlive the deletion of that resource from the policy.
+    let own = BTreeMap::from_iter(
+        Published::all(&cluster).map(|(_, own)| (own.name, (own.kind, own.value))),
+    );
+    let is_simulated = |name, value| match own.get(name) {
+        Some((Kind::Attribute(_), _)) => true,
+        Some((Kind::Ping { .. } | Kind::Health, healthy)) => healthy == value,
+        _ => false,
+    };
     let relevant = transient(cib).filter(|pair| {
         !pair.is_presumed
+            && !is_simulated(pair.name, pair.value)
             && names.contains(pair.name)
             && cluster.find_node(None, Some(pair.node)).is_some()
     });
