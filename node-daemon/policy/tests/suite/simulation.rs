@@ -87,7 +87,7 @@ fn edits_build_on_each_other() {
 #[test]
 fn the_clock_passes_through_rules_and_expires_failures() {
     let hours = |count: u64| Duration::from_secs(3600 * count);
-    let window = "location = [{ resource = 'web', score = -inf, rule = '#uname == b and date > 2026-09-21 and date < 2026-09-23' }]";
+    let window = "location = [{ resource = 'web', score = -inf, rule = { all = ['#uname == b', { date = { start = 2026-09-21, end = 2026-09-22 } }] } }]";
     assert_eq!(
         changes(&cluster(window).advance(hours(72)).unwrap()),
         ["move web from b to a", "move web from a to b"]
