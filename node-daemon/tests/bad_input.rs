@@ -192,7 +192,10 @@ fn files_that_cannot_be_read_are_named() {
     std::fs::create_dir_all(&empty).unwrap();
     let mut cases = vec![
         (missing, "No such file or directory"),
-        (empty, "it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml"),
+        (
+            empty,
+            "it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml, and no supportconfig with a CIB",
+        ),
     ];
     // Permissions bind nobody who may do anything.
     if std::fs::read(&secret).is_err() {
