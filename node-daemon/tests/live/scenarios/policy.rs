@@ -36,8 +36,10 @@ fn started(mut command: Command, line: &str) -> Child {
     child
 }
 
+/// Without the last table, `[assume]`, whose promotion scores change in a failover.
 fn export(cluster: &Cluster) -> String {
-    cluster.run("node-daemon export -L")
+    let policy = cluster.run("node-daemon export -L");
+    policy.split("\n[assume").next().unwrap().to_owned()
 }
 
 /// The policy with `d` preferring node3, and a new resource `e`.
