@@ -1,4 +1,4 @@
-//! Plays scenarios and random histories. See `docs/design/lab.md`.
+//! Plays scenarios and random histories. See `lab/README.md`.
 
 mod sweep_command;
 

@@ -1,4 +1,4 @@
-//! Scenarios: short texts that run unchanged on either stack. `docs/design/lab.md` describes the language.
+//! Scenarios: short texts that run unchanged on either stack. `lab/README.md` describes the language.
 
 mod parse;
 

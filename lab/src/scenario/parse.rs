@@ -184,7 +184,7 @@ fn edit(words: &[&str], shape: &Shape) -> Result<Edit, String> {
         _ => {
             let text = words.join(" ");
             return Err(format!(
-                "`{text}`: unknown action or wrong arguments; see docs/design/lab.md"
+                "`{text}`: unknown action or wrong arguments; see lab/README.md"
             ));
         }
     })

@@ -1,4 +1,4 @@
-//! Random faults and administration on the `postgresql` recipe under writes. See `docs/design/testing.md`.
+//! Random faults and administration on the `postgresql` recipe under writes. See `TESTING.md`.
 
 mod administration;
 mod faults;

@@ -1,7 +1,7 @@
 //! The resource agent `ocf:understudy:postgresql`. It has no supported Rust API.
 //!
 //! `rules` decides, without I/O. `host` reaches the server, its files and the cluster's CLI tools. `agent` joins them
-//! into the OCF actions. `docs/design/rules/postgresql.md` explains why no acknowledged commit is lost.
+//! into the OCF actions. `node-daemon/postgresql/DESIGN.md` explains why no acknowledged commit is lost.
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]

@@ -90,7 +90,7 @@ fn fencing() -> Page {
         "Fence device parameters",
         "A fence device is a [resource](resources.md) with an agent such as `stonith:fence_ipmilan`. It takes these \
          parameters besides\nthose of its agent, which `stonith_admin --metadata --agent NAME` lists. See also\n\
-         [the default of `pcmk_host_check`](../design/rules/fencing.md#which-device-can-fence-whom).",
+         [the default of `pcmk_host_check`](../../fencing/DESIGN.md#which-device-can-fence-whom).",
     );
     tables(&mut page, &options::fencing());
     page

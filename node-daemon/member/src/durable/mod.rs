@@ -4,7 +4,7 @@
 //! to a thread of its own and returns an async `Handle`. [`TestCluster`] runs the same code on a simulated network.
 //!
 //! The [crate's page](crate) has an example.
-//! `docs/tutorial/own-daemon.md` states each guarantee and its limit, and `docs/design/rules/member.md` the protocol
+//! `docs/tutorial/own-daemon.md` states each guarantee and its limit, and `node-daemon/member/DESIGN.md` the protocol
 //! and the formats.
 
 mod background;
