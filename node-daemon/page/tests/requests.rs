@@ -161,7 +161,7 @@ fn questions_that_make_no_sense_are_refused_with_the_reason() {
 
 #[test]
 fn the_request_in_the_manual_is_accepted() {
-    let manual = include_str!("../../../docs/how-to/page.md");
+    let manual = include_str!("../../../docs/reference/http-api.md");
     let body = manual.split_once(" -d '").and_then(|(_, rest)| rest.split('\'').next());
     let question = serde_json::from_str(body.expect("a curl command")).expect("JSON");
     let (status, answer) = ask(serve(board(), Access::default()), "/api/what-if", &question);
