@@ -22,19 +22,11 @@ use pages::{Command, Listing};
 use terminal::Terminal;
 
 /// Each has a test of its own that runs it.
-const WHOLE_EXAMPLES: [&str; 4] = [
-    "node-daemon/member/examples/kv.rs",
-    "node-daemon/member/examples/faults.rs",
-    "node-daemon/member/examples/lease.rs",
-    "node-daemon/failover/examples/listener.rs",
-];
+const WHOLE_EXAMPLES: [&str; 2] =
+    ["node-daemon/member/examples/kv.rs", "node-daemon/failover/examples/listener.rs"];
 
-const EXCERPTED: [&str; 4] = [
-    "node-daemon/client/examples/drain.rs",
-    "node-daemon/client/examples/watch.rs",
-    "node-daemon/policy/examples/what-if.rs",
-    "policy-engine/src/plan/mod.rs",
-];
+const EXCERPTED: [&str; 2] =
+    ["node-daemon/policy/examples/what-if.rs", "policy-engine/src/plan/mod.rs"];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
 const PARSED_ONLY: &[&str] = &[
@@ -69,12 +61,13 @@ const PARSED_ONLY: &[&str] = &[
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.
-const NOT_RUN: [&str; 12] = [
+const NOT_RUN: [&str; 13] = [
     ".ci/",
     "apt",
     "benches/",
     "cargo",
     "curl",
+    "dnf",
     "firewall-cmd",
     "git",
     "node-daemon/",

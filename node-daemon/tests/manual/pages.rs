@@ -18,18 +18,25 @@ pub fn root() -> PathBuf {
 /// Paths relative to [`root`].
 pub fn all() -> Vec<String> {
     let mut pages = Vec::new();
-    let mut folders = vec![String::new(), "docs/".to_owned(), "node-daemon/".to_owned()];
+    let mut folders = vec![String::new()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(root().join(&folder)).unwrap() {
             let name = entry.unwrap().file_name().into_string().unwrap();
             let path = format!("{folder}{name}");
             if path.ends_with(".md") {
                 pages.push(path);
-            } else if path.starts_with("docs/") && root().join(&path).is_dir() {
+            } else if !name.starts_with('.') && name != "target" && root().join(&path).is_dir() {
                 folders.push(format!("{path}/"));
             }
         }
     }
+    // A library's README is its rustdoc page, so rustdoc checks it.
+    let is_rustdoc = |page: &str| {
+        let library = root().join(page).with_file_name("src/lib.rs");
+        page.ends_with("README.md")
+            && fs::read_to_string(library).is_ok_and(|text| text.contains("../README.md"))
+    };
+    pages.retain(|page| !is_rustdoc(page));
     pages.sort();
     pages
 }

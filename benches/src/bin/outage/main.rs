@@ -1,4 +1,4 @@
-//! The outage that a client sees, under Understudy and its peers. `docs/reference/performance.md` has the method.
+//! The outage that a client sees, under Understudy and its peers. `benches/README.md` has the method.
 
 mod cluster;
 mod database;
@@ -16,7 +16,7 @@ use crate::table::{ADDRESS, EQUAL_TOLERANCE, SLOW_START, Table};
 
 /// Measures the outage that a client sees under Understudy, Patroni, keepalived and Pacemaker
 ///
-/// Each stack runs on three lab machines with instant fencing; docs/reference/performance.md has the method. Needs
+/// Each stack runs on three lab machines with instant fencing; benches/README.md has the method. Needs
 /// root, the packages of the machine tests, and benches/outage/fetch.sh. Exits with 1 if a measurement failed.
 #[derive(Parser)]
 #[command(name = "outage")]
