@@ -47,7 +47,7 @@ END
 build_disk() {
     rm -rf root
     cp -a base root
-    cp "$package" root/
+    cp "$package" "${package/understudy_/understudy-compat_}" root/
     chroot root sh -ec 'dpkg --install /*.deb >/dev/null; rm /*.deb; mkdir /share; systemd-sysusers'
     # As on a host without these packages, no service starts before a guide installs it.
     rm -rf root/etc/systemd/system/*.{wants,requires} root/etc/rc?.d/* root/etc/hostname

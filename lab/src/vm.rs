@@ -17,6 +17,7 @@ pub struct Image(PathBuf);
 
 impl Image {
     /// Builds it in `cache`, unless that has it already. The first one needs Debian's mirror.
+    /// The file of `understudy-compat` must be beside `package`.
     pub fn build(package: &Path, cache: &Path) -> Image {
         let mut build = Command::new("bash");
         build

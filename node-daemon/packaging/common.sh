@@ -28,6 +28,8 @@ select_architecture() {
     sysroot=$toolchain/$machine-conda-linux-gnu/sysroot
     deb=understudy_${version}_$debian.deb
     rpm=understudy-$version-1.$machine.rpm
+    compat_deb=understudy-compat_${version}_$debian.deb
+    compat_rpm=understudy-compat-$version-1.noarch.rpm
     archive=understudy-$version-$machine-linux
 }
 

@@ -16,9 +16,18 @@ const UNITS: &str = "systemctl show -p ActiveState,InvocationID understudy under
      find /etc/systemd/system -path '*.wants/*'";
 /// What an installation changes outside its own files.
 const HOST: &str = "dpkg-divert --list | sort; md5sum /usr/bin/deb-systemd-*
+     find /etc/{alternatives,dpkg,logrotate.d} -name '*understudy*' -o -name policy-rc.d
      find /etc/systemd /usr/sbin /usr/lib/{ocf,pacemaker} -xtype l | sort
      find /var/lib/{pacemaker,systemd/deb-*,dpkg/info} /var/log -name '*understudy*'
      grep -l Understudy /var/lib/dpkg/info/{corosync,pacemaker}* || true";
+
+/// What 0.2.0 and 0.3.0 changed in other packages.
+const FORMER_EDITS: &str =
+    "dpkg-divert --list understudy; dpkg --verify init-system-helpers | sed /share/d
+     find /etc/dpkg /var/lib -maxdepth 2 -name understudy-dpkg -o -path '*/dpkg.cfg.d/understudy*'
+     grep -l Understudy /var/lib/dpkg/info/{corosync,pacemaker}* || true";
+const UNTIL_COPIED: &str =
+    "sleep 1; while systemctl is-active -q understudy-coexistence.service; do sleep 0.2; done";
 
 /// A stopped Pacemaker node.
 fn host() -> (Lab, Machine) {
@@ -53,18 +62,16 @@ fn no_package_operation_harms_a_node_and_a_purge_leaves_nothing() {
          systemctl start pacemaker; systemctl is-active understudy"
     ));
     let install_classic =
-        format!("dpkg -i --force-confnew {UNPACKED}/{{corosync,pacemaker,pacemaker-common}}.deb");
+        format!("dpkg -i --force-confold {UNPACKED}/{{corosync,pacemaker,pacemaker-common}}.deb");
     is_harmless(&node, &install_classic);
     node.exits(2, "dpkg -i /missing.deb", "cannot access");
     node.run("systemctl restart understudy");
 
-    // Other units are controlled as before, subject to the host's policy.
-    node.run(
-        "systemd-run -u other sleep infinity
-         install <(printf '#!/bin/sh\nexit 101') /usr/sbin/policy-rc.d
-         deb-systemd-invoke stop other.service; systemctl is-active other; rm /usr/sbin/policy-rc.d",
+    node.run("systemd-run -u other sleep infinity");
+    is_harmless(
+        &node,
+        "for unit in corosync other; do deb-systemd-invoke stop $unit.service; done",
     );
-    is_harmless(&node, "deb-systemd-invoke stop corosync.service other.service");
     node.exits(0, "systemctl show -p ActiveState other", "inactive");
 
     // Once the purge has run its `rm`s: a second dpkg, a stop, SIGKILL and a power loss.
@@ -80,8 +87,8 @@ fn no_package_operation_harms_a_node_and_a_purge_leaves_nothing() {
     node.power_off();
     node.power_on();
     node.wait_for_boot();
+    node.run(": >/root/interrupt; systemctl start understudy");
     assert_eq!(node.run(FILES), files);
-    node.run(": >/root/interrupt; test ! -e /usr/sbin/crm_mon; systemctl start understudy");
     node.exits(0, "readlink /usr/sbin/crm_mon", "node-daemon");
     is_harmless(&node, &format!("{PURGE} {CLASSIC}; {install_classic}"));
 
@@ -103,10 +110,34 @@ fn no_package_operation_harms_a_node_and_a_purge_leaves_nothing() {
         "'{BINARY}' install; understudy install --only names
          systemctl enable --now understudy understudy-health"
     ));
-    is_harmless(&node, &format!("{PURGE} {CLASSIC}; test -L /usr/sbin/corosync-cfgtool"));
+    is_harmless(
+        &node,
+        &format!("{PURGE} {CLASSIC}; {UNTIL_COPIED}; test -L /usr/sbin/corosync-cfgtool"),
+    );
     node.run("systemctl stop understudy; understudy install --remove");
     assert_eq!(node.run("systemctl list-units --no-legend 'understudy*'"), "");
     assert_eq!(node.run(HOST), pristine);
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_purge_keeps_the_latest_configuration_and_brings_back_no_deleted_key() {
+    let (_lab, node) = host();
+    node.run(&format!("{INSTALL}; understudy install --only names; systemctl start understudy"));
+    node.until_online("n1");
+    let units = node.run(UNITS);
+    node.run(&format!(
+        "sed -i '$a # edited' /etc/corosync/corosync.conf; rm /etc/pacemaker/authkey; {UNTIL_COPIED}
+         (count=0; until [ -e purged ]; do crm_attribute -n count -v $((++count)) && echo $count >count; done) &
+         dpkg --remove --force-depends {CLASSIC}; {PURGE} {CLASSIC}; sleep 1; touch purged; wait"
+    ));
+    assert_eq!(node.run(UNITS), units);
+    node.power_off();
+    node.power_on();
+    node.wait_for_boot();
+    node.run("grep edited /etc/corosync/corosync.conf; test ! -e /etc/pacemaker/authkey; systemctl start understudy");
+    node.until_online("n1");
+    assert_eq!(node.run("crm_attribute -n count -Gq"), node.run("cat count"));
 }
 
 /// Returns the command that installs it.
@@ -127,6 +158,7 @@ fn the_package_replaces_the_last_one_and_back() {
     node.run(&format!("{old}; understudy install --only names; systemctl start understudy"));
     let before = node.run(HOST);
     is_harmless(&node, INSTALL);
+    assert_eq!(node.run(FORMER_EDITS), "");
     is_harmless(&node, old);
     assert_eq!(node.run(HOST), before);
 }
@@ -142,7 +174,8 @@ fn the_package_replaces_that_of_0_2_and_back() {
     node.exits(2, "dpkg --purge", "at least one package");
     let can_stop = "systemctl show --value -p RefuseManualStop understudy understudy-messaging";
     node.exits(0, can_stop, "yes");
-    for install in [INSTALL, old] {
+    // dpkg reads the hook of 0.2.0 only when it starts, so a downgrade gets a run of its own.
+    for install in [INSTALL, &format!("{old}; dpkg -i")] {
         is_harmless(&node, &format!("{install} {UNPACKED}/corosync.deb"));
         node.exits(0, can_stop, r"^no\s+no\s*$");
     }

@@ -2,7 +2,7 @@
 
 use cluster_lab::{Machine, UNPACKED};
 
-use crate::setup::{self, INSTALL_PACKAGE, PURGE_PACEMAKER};
+use crate::setup::{self, INSTALL_BOTH_PACKAGES, INSTALL_PACKAGE, PURGE_PACEMAKER};
 
 /// Longer than the intervals of the monitors, which would notice a missing agent or tool.
 const LET_MONITORS_RUN: &str = "sleep 4";
@@ -49,8 +49,9 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
     let (lab, [node]) = setup::boot(["n1"]);
     setup::provide_package(&lab);
     node.run(&format!(
-        "{PURGE_PACEMAKER}; {INSTALL_PACKAGE} {UNPACKED}/crmsh.deb {UNPACKED}/resource-agents-paf.deb
+        "{PURGE_PACEMAKER}; {INSTALL_BOTH_PACKAGES} {UNPACKED}/crmsh.deb {UNPACKED}/resource-agents-paf.deb
          test -z \"$(dpkg -l corosync pacemaker pacemaker-cli-utils pacemaker-common | grep ^i)\"
+         test -z \"$(dpkg --verify understudy understudy-compat)\"
          test -s /usr/share/doc/understudy/docs/README.md"
     ));
     node.write("/etc/corosync/corosync.conf", setup::encrypted_ring(&lab.machines()).to_string());
@@ -71,7 +72,9 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
 
     let before = state(&node);
     node.run(&format!(
-        "apt-get install {UNPACKED}/pacemaker-resource-agents.deb
+        "crm_attribute -n maintenance-mode -v true; crm_resource --wait; apt-get remove understudy-compat
+         crm_attribute -n maintenance-mode -D; crm_resource --wait
+         apt-get install {UNPACKED}/pacemaker-resource-agents.deb
          test ! -L /usr/lib/ocf/resource.d/pacemaker/ping; dpkg --verify understudy; {LET_MONITORS_RUN}
          {DELETE_AGENTS}; apt-get purge pacemaker-resource-agents
          test -L /usr/lib/ocf/resource.d/pacemaker/ping; {LET_MONITORS_RUN}"
@@ -95,9 +98,11 @@ fn a_running_pacemaker_is_adopted_and_purged() {
            test -z "$(dpkg --verify pacemaker pacemaker-resource-agents pacemaker-common | grep -v /usr/share/)"
            test ! -e /usr/share/pacemaker/pacemaker-4.0.rng"#
     ));
+    let replace =
+        format!("{DELETE_AGENTS}; {INSTALL_BOTH_PACKAGES}; test ! -e /usr/sbin/policy-rc.d");
     let purge =
-        format!("{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify");
-    for step in ["understudy adopt", "understudy release", "understudy adopt", &purge] {
+        format!("{PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check");
+    for step in ["understudy adopt", "understudy release", "understudy adopt", &replace, &purge] {
         node.run(step);
         assert_eq!(state(node), before, "after {step}");
     }

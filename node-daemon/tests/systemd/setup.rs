@@ -11,6 +11,7 @@ pub const FENCE_DEVICE: &str =
     r#"primitive fence stonith:fence_lab params pcmk_host_list="n1 n2 n3""#;
 pub const PURGE_PACEMAKER: &str = "apt-get purge corosync pacemaker pacemaker-cli-utils pacemaker-common pacemaker-resource-agents";
 pub const INSTALL_PACKAGE: &str = "apt-get install /share/debian/understudy_*.deb";
+pub const INSTALL_BOTH_PACKAGES: &str = "apt-get install /share/debian/understudy*.deb";
 
 pub fn install_binary(machines: &[Machine]) {
     run_on_all(machines, &format!("'{BINARY}' install"));

@@ -26,7 +26,18 @@ const REMOTE_DAEMON: &str = "pacemaker-remoted";
 /// Keeps corosync-qdevice from starting beside the node's own client.
 const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
 /// Protects a node from Debian's corosync and pacemaker packages.
-pub const DPKG_HOOK: &str = "/usr/libexec/understudy/dpkg-hook";
+pub const COEXISTENCE: &str = "/usr/libexec/understudy/coexistence";
+/// Runs [`COEXISTENCE`] when the configuration changes.
+pub const COEXISTENCE_UNIT: &str = "understudy-coexistence.path";
+/// The files of the dpkg hook that releases 0.2.0 and 0.3.0 installed.
+const FORMER_HOOK: [&str; 6] = [
+    "/etc/dpkg/dpkg.cfg.d/understudy",
+    "/usr/lib/systemd/system/understudy.service.d/renew-links.conf",
+    "/usr/lib/systemd/system/understudy-remote.service.d/renew-links.conf",
+    "/usr/libexec/understudy/deb-systemd-wrapper",
+    "/usr/libexec/understudy/dpkg-hook",
+    "/usr/libexec/understudy/postrm/rm",
+];
 /// Marker in every installed text file, which identifies the file as ours.
 pub const MARK: &str = "Understudy";
 
@@ -78,6 +89,10 @@ pub enum Content {
     Text(Vec<u8>),
     /// The same, executable.
     Script(&'static [u8]),
+    /// A text with [`MARK`] in it that the administrator may edit, so it is never replaced.
+    Editable(String),
+    /// A text with [`MARK`] in it that does not belong on this system, and is removed.
+    ObsoleteText,
 }
 
 pub fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
@@ -96,48 +111,76 @@ fn aliases() -> impl Iterator<Item = Item> {
     current.chain(former).map(|item| Item { part: Part::Names, ..item })
 }
 
-/// The program, and what integrates it with systemd and dpkg.
-fn node(is_debian: bool) -> Vec<Item> {
-    let text = |text: &[u8]| Content::Text(text.to_vec());
-    let unit = |name, content| item(PROGRAM, Path::new(UNITS).join(name), text(content));
-    let mut items = vec![
+fn text(text: &[u8]) -> Content {
+    Content::Text(text.to_vec())
+}
+
+fn unit(name: &str, content: &[u8]) -> Item {
+    item(PROGRAM, Path::new(UNITS).join(name), text(content))
+}
+
+/// The program, and what integrates it with systemd.
+fn node() -> Vec<Item> {
+    vec![
         item(PROGRAM, format!("/usr/sbin/{PROGRAM}"), Content::Program),
-        unit(UNIT, include_bytes!("../../../understudy.service")),
-        unit(MESSAGING_UNIT, include_bytes!("../../../understudy-messaging.service")),
-        unit(REMOTE_UNIT, include_bytes!("../../../understudy-remote.service")),
-        unit("understudy-health.service", include_bytes!("../../../understudy-health.service")),
-        unit("understudy-drill.service", include_bytes!("../../../understudy-drill.service")),
-        unit("understudy-drill.timer", include_bytes!("../../../understudy-drill.timer")),
-        unit(ARBITER_UNIT, include_bytes!("../../../understudy-arbiter.service")),
-        unit(QDEVICE_DROP_IN, include_bytes!("../../../system/corosync-qdevice.conf")),
+        unit(UNIT, include_bytes!("../../../packaging/units/understudy.service")),
+        unit(
+            MESSAGING_UNIT,
+            include_bytes!("../../../packaging/units/understudy-messaging.service"),
+        ),
+        unit(REMOTE_UNIT, include_bytes!("../../../packaging/units/understudy-remote.service")),
+        unit(
+            "understudy-health.service",
+            include_bytes!("../../../packaging/units/understudy-health.service"),
+        ),
+        unit(
+            "understudy-drill.service",
+            include_bytes!("../../../packaging/units/understudy-drill.service"),
+        ),
+        unit(
+            "understudy-drill.timer",
+            include_bytes!("../../../packaging/units/understudy-drill.timer"),
+        ),
+        unit(ARBITER_UNIT, include_bytes!("../../../packaging/units/understudy-arbiter.service")),
+        unit(QDEVICE_DROP_IN, include_bytes!("../../../packaging/units/corosync-qdevice.conf")),
         item(
             PROGRAM,
             "/usr/lib/firewalld/services/understudy.xml",
-            text(include_bytes!("../../../system/firewalld.xml")),
+            text(include_bytes!("../../../packaging/firewalld.xml")),
         ),
         item(
             PROGRAM,
             "/usr/lib/systemd/system-generators/understudy-unit-aliases",
-            Content::Script(include_bytes!("../../../system/unit-aliases")),
+            Content::Script(include_bytes!("../../../packaging/units/unit-aliases")),
+        ),
+    ]
+}
+
+/// What a node needs in addition on Debian.
+fn debian() -> Vec<Item> {
+    let script = include_bytes!("../../../packaging/debian/coexistence");
+    let policy = include_bytes!("../../../packaging/debian/policy-rc.d");
+    let needrestart = include_bytes!("../../../packaging/debian/needrestart.conf");
+    let service = include_bytes!("../../../packaging/units/understudy-coexistence.service");
+    let watch = include_bytes!("../../../packaging/units/understudy-coexistence.path");
+    let drop_in = include_bytes!("../../../packaging/units/coexistence.conf");
+    let mut items = vec![
+        item(PROGRAM, COEXISTENCE, Content::Script(script)),
+        item(PROGRAM, "/usr/libexec/understudy/policy-rc.d", Content::Script(policy)),
+        item(PROGRAM, "/etc/needrestart/conf.d/understudy.conf", text(needrestart)),
+        unit("understudy-coexistence.service", service),
+        unit(COEXISTENCE_UNIT, watch),
+        item(
+            PROGRAM,
+            format!("{UNITS}/multi-user.target.wants/{COEXISTENCE_UNIT}"),
+            Content::Link(Path::new("..").join(COEXISTENCE_UNIT)),
         ),
     ];
-    if is_debian {
-        let hook = Content::Script(include_bytes!("../../../system/dpkg-hook"));
-        let wrapper = Content::Script(include_bytes!("../../../system/deb-systemd-wrapper"));
-        let rm = Content::Script(include_bytes!("../../../system/postrm-rm"));
-        let renew_links = include_bytes!("../../../system/renew-links.conf");
-        let dpkg = text(include_bytes!("../../../system/dpkg.cfg"));
-        let needrestart = text(include_bytes!("../../../system/needrestart.conf"));
-        items.extend([
-            item(PROGRAM, "/usr/libexec/understudy/deb-systemd-wrapper", wrapper),
-            item(PROGRAM, "/usr/libexec/understudy/postrm/rm", rm),
-            item(PROGRAM, DPKG_HOOK, hook),
-            unit("understudy.service.d/renew-links.conf", renew_links),
-            unit("understudy-remote.service.d/renew-links.conf", renew_links),
-            item(PROGRAM, "/etc/dpkg/dpkg.cfg.d/understudy", dpkg),
-            item(PROGRAM, "/etc/needrestart/conf.d/understudy.conf", needrestart),
-        ]);
-    }
+    items.extend(
+        [UNIT, MESSAGING_UNIT, REMOTE_UNIT]
+            .map(|name| unit(&format!("{name}.d/coexistence.conf"), drop_in)),
+    );
+    items.extend(FORMER_HOOK.map(|path| item(PROGRAM, path, Content::ObsoleteText)));
     items
 }
 
@@ -161,7 +204,10 @@ pub fn all(commands: &Commands, is_debian: bool) -> Vec<Item> {
         let own = commands.documents.get(name).into_iter().flatten();
         own.map(move |(path, text)| item(name, path, Content::Text(text.clone())))
     };
-    let mut items = node(is_debian);
+    let mut items = node();
+    if is_debian {
+        items.extend(debian());
+    }
     items.extend(documents(PROGRAM));
     for &name in [LINK].iter().chain(&commands.links) {
         let path = format!("/usr/sbin/{name}");

@@ -32,7 +32,9 @@ pub fn find(path: &Path, content: &Content) -> io::Result<Found> {
         Content::Program => there.is_file(),
         Content::Link(to) | Content::Obsolete(to) => links_to(to),
         Content::HardLink => links_to(Path::new(PROGRAM)) || is_program(path) || is_marked()?,
-        Content::Text(_) | Content::Script(_) => is_marked()?,
+        Content::Text(_) | Content::Script(_) | Content::Editable(_) | Content::ObsoleteText => {
+            is_marked()?
+        }
     };
     Ok(if ours { Found::Ours } else { Found::Foreign })
 }
@@ -50,6 +52,11 @@ fn is_program(path: &Path) -> bool {
     identity(path).is_some_and(|own| Some(own) == identity(&path.with_file_name(PROGRAM)))
 }
 
+fn is_current(path: &Path, text: &[u8]) -> bool {
+    path.metadata().is_ok_and(|file| file.mode() & 0o777 == 0o644)
+        && fs::read(path).is_ok_and(|found| found == text)
+}
+
 /// Whether a process was executed by this path.
 fn is_executing(path: &Path) -> bool {
     let mut processes = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -63,6 +70,10 @@ pub fn put(path: &Path, content: &Content) -> io::Result<()> {
     if matches!(content, Content::HardLink) && (is_program(path) || is_executing(path)) {
         return Ok(());
     }
+    // understudy-compat owns such files, and `rpm --verify` would report a new modification time.
+    if matches!(content, Content::Text(text) if is_current(path, text)) {
+        return Ok(());
+    }
     create_directories(path.parent().unwrap_or(Path::new("/")))?;
     cluster_files::remove_leftovers(path)?;
     let (file, program) = (AtomicFile::new(path), path.with_file_name(PROGRAM));
@@ -74,6 +85,8 @@ pub fn put(path: &Path, content: &Content) -> io::Result<()> {
         Content::HardLink => file.create_with(|new| symlink(PROGRAM, new)),
         Content::Text(text) => file.mode(0o644).write(text),
         Content::Script(text) => file.mode(0o755).write(text),
+        Content::Editable(text) if !path.exists() => file.mode(0o644).write(text.as_bytes()),
+        Content::Editable(_) | Content::ObsoleteText => Ok(()),
         Content::Program => {
             let mut own = fs::File::open("/proc/self/exe")?;
             file.mode(0o755).write_with(|new| io::copy(&mut own, new).map(drop))

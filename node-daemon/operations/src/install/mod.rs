@@ -1,7 +1,7 @@
 //! Installs or removes the binary and its supporting files.
 //!
 //! Files of other packages are not replaced: installed Pacemaker and corosync CLI tools stay, and work with this node
-//! too. Configuration, keys and the state directory are never written. On Debian, the dpkg hook adds diversions.
+//! too. Configuration and keys are never replaced; on Debian, those that a purge has deleted are restored.
 
 mod contents;
 mod files;
@@ -16,15 +16,13 @@ use cluster_client::control::Control;
 use cluster_configuration::settings::default_state;
 use cluster_input::FileError;
 
+use self::contents::{COEXISTENCE, COEXISTENCE_UNIT, Content, Item, UNITS};
 pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
-use self::contents::{Content, DPKG_HOOK, Item, UNITS};
 use self::files::Found;
 use crate::roll::Refusal;
 use crate::roll::plan::check_quorum;
 use crate::systemd::{self, ARBITER_UNIT, JOIN_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
-/// The copy that [`DPKG_HOOK`] makes of itself once it has something to undo.
-const ACTIVE_DPKG_HOOK: &str = "/var/lib/understudy-dpkg/hook";
 /// Only the .deb and the RPM have these.
 const PACKAGE_FILES: [&str; 2] =
     ["/var/lib/dpkg/info/understudy.prerm", "/usr/share/licenses/understudy"];
@@ -45,12 +43,10 @@ pub struct Options<'o> {
 #[derive(Debug)]
 pub enum Event {
     /// Another stack keeps its unit names.
-    NamesKept {
-        stack: &'static str,
-        reason: &'static str,
-    },
+    NamesKept { stack: &'static str, reason: &'static str },
     /// A unit of another stack no longer starts at boot.
     Disabled(&'static str),
+    /// A step has failed that the installation does not depend on, such as the start of messaging.
     MessagingNotStarted(io::Error),
 }
 
@@ -70,7 +66,7 @@ pub enum Error {
     VoteNeeded,
     #[error("these files belong to the package understudy; remove it with apt, dnf or zypper")]
     Packaged,
-    #[error("the dpkg hook failed ({0})")]
+    #[error("{COEXISTENCE} failed ({0})")]
     DpkgHook(ExitStatus),
     #[error(transparent)]
     File(#[from] FileError),
@@ -95,6 +91,7 @@ pub fn install(
     let mut items = contents::all(commands, is_debian(options.root));
     items.extend(stand_ins::agents());
     items.extend(stand_ins::schemas(options.root).map_err(FileError::at(options.root))?);
+    items.extend(stand_ins::log_rotation(options.root));
     let units = unit_names(&items);
     items.retain(|item| options.only.is_none_or(|part| part.includes(item.part)));
     items.retain(|item| !options.packaged || item.part != Part::Node);
@@ -115,7 +112,7 @@ pub fn install(
         }
         prepare_removal(changes_units && !options.dry_run)?;
         if changes_node {
-            run_dpkg_hook(ACTIVE_DPKG_HOOK, "undo")?;
+            run_coexistence("remove")?;
             stop_and_disable(&units)?;
         }
     } else if items.iter().any(|item| item.part == Part::Names) {
@@ -124,11 +121,22 @@ pub fn install(
         items.retain(|item| item.part != Part::Names || taken.contains(&item.command.as_str()));
     }
     let outcome = apply(options, &items)?;
-    if changes_node && !options.remove {
-        run_dpkg_hook(DPKG_HOOK, "after")?;
+    let stays_installed = !(changes_node && options.remove);
+    if changes_units && !options.dry_run && stays_installed {
+        match run_coexistence("update") {
+            // `adopt` and `release` change the names while no stack runs, and must go on.
+            Err(error) if !changes_node => {
+                on_event(Event::MessagingNotStarted(io::Error::other(error)))
+            }
+            result => result?,
+        }
     }
     if changes_units && !options.dry_run && systemd::is_booted() {
         systemd::run(&["daemon-reload"])?;
+        if stays_installed && Path::new(COEXISTENCE).exists() {
+            systemd::run(&["start", COEXISTENCE_UNIT])
+                .unwrap_or_else(|error| on_event(Event::MessagingNotStarted(error)));
+        }
         // A node that was started as a single unit goes on. This keeps corosync.service active for it, as `pcs` and
         // dependent units expect, and must not start sbd.
         if systemd::runs(UNIT) && !systemd::runs(MESSAGING_UNIT) {
@@ -192,12 +200,12 @@ fn stop_and_disable(units: &[String]) -> io::Result<()> {
     }
 }
 
-fn run_dpkg_hook(hook: &str, action: &str) -> Result<(), Error> {
-    let hook = Path::new(hook);
-    if !hook.exists() {
+fn run_coexistence(action: &str) -> Result<(), Error> {
+    let script = Path::new(COEXISTENCE);
+    if !script.exists() {
         return Ok(());
     }
-    let status = Command::new("sh").arg(hook).arg(action).status().map_err(FileError::at(hook))?;
+    let status = Command::new(script).arg(action).status().map_err(FileError::at(script))?;
     if status.success() { Ok(()) } else { Err(Error::DpkgHook(status)) }
 }
 
@@ -212,16 +220,20 @@ fn apply(options: &Options, items: &[Item]) -> Result<Outcome, Error> {
         let path = options.root.join(item.path.strip_prefix("/").unwrap_or(&item.path));
         let named = FileError::at(&path);
         let found = files::find(&path, &item.content).map_err(named)?;
-        match (found, &item.content) {
-            (Found::Ours, Content::Obsolete(_)) if !options.dry_run => {
+        // A package has its manual pages compressed.
+        let is_obsolete = matches!(item.content, Content::Obsolete(_) | Content::ObsoleteText)
+            || (path.extension().is_some_and(|section| section == "8")
+                && path.with_extension("8.gz").exists());
+        match found {
+            Found::Ours if is_obsolete && !options.dry_run => {
                 fs::remove_file(&path).map_err(named)?;
             }
-            (_, Content::Obsolete(_)) => {}
-            (Found::Foreign, _) => {
+            _ if is_obsolete => {}
+            Found::Foreign => {
                 others.push(&item.command);
                 outcome.foreign.push(path.clone());
             }
-            (Found::Nothing, _) if options.remove => {}
+            Found::Nothing if options.remove => {}
             _ => {
                 match (options.dry_run, options.remove) {
                     (true, _) => {}
@@ -313,6 +325,21 @@ mod tests {
     }
 
     #[test]
+    fn a_logrotate_rule_keeps_its_edits_and_gives_way_to_that_of_corosync() {
+        let root = tempfile::tempdir().unwrap();
+        let rule = root.path().join("etc/logrotate.d/understudy-corosync");
+        with(root.path(), false, false);
+        let edited = fs::read_to_string(&rule).unwrap().replace("weekly", "daily");
+        assert!(edited.contains("/var/log/corosync/*.log"));
+        fs::write(&rule, &edited).unwrap();
+        with(root.path(), false, false);
+        assert_eq!(fs::read_to_string(&rule).unwrap(), edited);
+        fs::write(rule.with_file_name("corosync"), "").unwrap();
+        with(root.path(), false, false);
+        assert!(!rule.exists() && rule.with_file_name("understudy-pacemaker").exists());
+    }
+
+    #[test]
     fn the_layout_follows_the_distribution() {
         for (marker, here, not_here) in
             [("etc/debian_version", "lib", "libexec"), ("etc/redhat-release", "libexec", "lib")]
@@ -325,7 +352,7 @@ mod tests {
             let has =
                 |place| root.join(format!("usr/{place}/pacemaker/pacemaker-fenced")).is_symlink();
             assert!(has(here) && !has(not_here), "{marker}");
-            assert_eq!(root.join("etc/dpkg").exists(), here == "lib");
+            assert_eq!(root.join("etc/needrestart").exists(), here == "lib");
         }
     }
 

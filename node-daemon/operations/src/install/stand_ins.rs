@@ -1,4 +1,4 @@
-//! Our agents and schema, under the names of Pacemaker's.
+//! Our agents, schema and logrotate rules, in place of Pacemaker's.
 //!
 //! The files are in directories of our own. Each name is a link that no package owns and that is made only where
 //! nothing else is, so dpkg replaces it without a conflict when Pacemaker's file is installed later.
@@ -89,9 +89,27 @@ pub fn schemas(root: &Path) -> io::Result<Vec<Item>> {
             content = Content::Obsolete;
         }
     }
-    let text = Content::Text(include_bytes!("../../../system/crmsh.rng").to_vec());
+    let text = Content::Text(include_bytes!("../../../packaging/crmsh.rng").to_vec());
     let links = paths.map(|path| link(format!("/{path}"), content(SCHEMA.into())));
     Ok([item(PROGRAM, SCHEMA, text)].into_iter().chain(links).collect())
+}
+
+/// A rule for each log directory that the other stack has none for. logrotate fails if two rules name one file.
+pub fn log_rotation(root: &Path) -> [Item; 2] {
+    let corosync = "/var/log/corosync/*.log /var/log/cluster/corosync.log";
+    [("corosync", corosync), ("pacemaker", "/var/log/pacemaker/*.log")].map(|(name, logs)| {
+        let content = if root.join("etc/logrotate.d").join(name).exists() {
+            Content::ObsoleteText
+        } else {
+            Content::Editable(
+                include_str!("../../../packaging/logrotate.conf")
+                    .replace("NAME", name)
+                    .replace("LOGS", logs),
+            )
+        };
+        let path = format!("/etc/logrotate.d/understudy-{name}");
+        item(&path, &path, content)
+    })
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ static IMAGE: LazyLock<Image> = LazyLock::new(|| {
     Outcome::of(build.arg(binary)).unwrap();
     let mut files =
         scratch.path().join("debian").read_dir().unwrap().map(|file| file.unwrap().path());
-    let package = files.find(|path| path.is_file()).unwrap();
+    let package = files.find(|path| path.to_string_lossy().contains("/understudy_")).unwrap();
     Image::build(&package, &Path::new(env!("CARGO_TARGET_TMPDIR")).join("vm"))
 });
 

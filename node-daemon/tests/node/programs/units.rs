@@ -113,11 +113,14 @@ fn the_units_do_not_restart_what_would_fail_again_or_disarm_sbd() {
     let setting = |unit: &'static str, name: &str| {
         unit.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap()
     };
-    let node = include_str!("../../../understudy.service");
-    for unit in [node, include_str!("../../../understudy-remote.service")] {
+    let node = include_str!("../../../packaging/units/understudy.service");
+    for unit in [node, include_str!("../../../packaging/units/understudy-remote.service")] {
         assert!(setting(unit, "RestartPreventExitStatus").split(' ').any(|status| status == "78"));
     }
-    assert_eq!(setting(include_str!("../../../understudy-messaging.service"), "Restart"), "no");
+    assert_eq!(
+        setting(include_str!("../../../packaging/units/understudy-messaging.service"), "Restart"),
+        "no"
+    );
     assert!(!node.contains("/sbd"), "sbd's settings must not count while it is disabled");
 }
 
