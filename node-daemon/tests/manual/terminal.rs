@@ -34,6 +34,8 @@ impl Terminal {
         for name in ["shop.xml", "cib.xml", "cluster.xml", "node-daemon/examples/shop.xml"] {
             fs::copy(root().join("node-daemon/examples/shop.xml"), path.join(name)).unwrap();
         }
+        let policy = "node-daemon/examples/shop.toml";
+        fs::copy(root().join(policy), path.join(policy)).unwrap();
         Terminal(home, RefCell::default())
     }
 
