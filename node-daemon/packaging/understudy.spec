@@ -41,7 +41,7 @@ Provides: pacemaker = 2.1.5, pacemaker-cli = 2.1.5, pcmk-cluster-manager = 2.1.5
 Conflicts: %{replaced}
 
 %description compat
-This package has Understudy's commands and agents under the names of
+This package has Understudy's commands under the names of
 Pacemaker's and corosync's, and satisfies the packages that depend on those.
 
 %install

@@ -126,10 +126,15 @@ fn a_purge_keeps_the_latest_configuration_and_brings_back_no_deleted_key() {
     node.run(&format!("{INSTALL}; understudy install --only names; systemctl start understudy"));
     node.until_online("n1");
     let units = node.run(UNITS);
+    // As under apt, dpkg runs and the packages are marked for a while before their purge begins.
+    node.write(
+        "/root/edit",
+        "sed -i '$a # edited' /etc/corosync/corosync.conf; rm /etc/pacemaker/authkey; sleep 3
+         for count in 1 2 3 4; do sleep 0.6; crm_attribute -n count -v $count; done",
+    );
     node.run(&format!(
-        "sed -i '$a # edited' /etc/corosync/corosync.conf; rm /etc/pacemaker/authkey; {UNTIL_COPIED}
-         (count=0; until [ -e purged ]; do crm_attribute -n count -v $((++count)) && echo $count >count; done) &
-         dpkg --remove --force-depends {CLASSIC}; {PURGE} {CLASSIC}; sleep 1; touch purged; wait"
+        "dpkg --remove --force-depends {CLASSIC}; printf '%s purge\n' corosync pacemaker-common | dpkg --set-selections
+         dpkg --purge --force-depends --pre-invoke 'bash -e /root/edit' {CLASSIC}; {UNTIL_COPIED}"
     ));
     assert_eq!(node.run(UNITS), units);
     node.power_off();
@@ -137,7 +142,7 @@ fn a_purge_keeps_the_latest_configuration_and_brings_back_no_deleted_key() {
     node.wait_for_boot();
     node.run("grep edited /etc/corosync/corosync.conf; test ! -e /etc/pacemaker/authkey; systemctl start understudy");
     node.until_online("n1");
-    assert_eq!(node.run("crm_attribute -n count -Gq"), node.run("cat count"));
+    assert_eq!(node.run("crm_attribute -n count -Gq").trim(), "4");
 }
 
 /// Returns the command that installs it.

@@ -72,9 +72,7 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
 
     let before = state(&node);
     node.run(&format!(
-        "crm_attribute -n maintenance-mode -v true; crm_resource --wait; apt-get remove understudy-compat
-         crm_attribute -n maintenance-mode -D; crm_resource --wait
-         apt-get install {UNPACKED}/pacemaker-resource-agents.deb
+        "apt-get install {UNPACKED}/pacemaker-resource-agents.deb
          test ! -L /usr/lib/ocf/resource.d/pacemaker/ping; dpkg --verify understudy; {LET_MONITORS_RUN}
          {DELETE_AGENTS}; apt-get purge pacemaker-resource-agents
          test -L /usr/lib/ocf/resource.d/pacemaker/ping; {LET_MONITORS_RUN}"
@@ -98,10 +96,13 @@ fn a_running_pacemaker_is_adopted_and_purged() {
            test -z "$(dpkg --verify pacemaker pacemaker-resource-agents pacemaker-common | grep -v /usr/share/)"
            test ! -e /usr/share/pacemaker/pacemaker-4.0.rng"#
     ));
-    let replace =
-        format!("{DELETE_AGENTS}; {INSTALL_BOTH_PACKAGES}; test ! -e /usr/sbin/policy-rc.d");
-    let purge =
-        format!("{PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check");
+    let replace = format!(
+        "understudy maintenance on; {INSTALL_BOTH_PACKAGES}; understudy maintenance off
+         test ! -e /usr/sbin/policy-rc.d; test -x /usr/lib/ocf/resource.d/pacemaker/SysInfo"
+    );
+    let purge = format!(
+        "{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check"
+    );
     for step in ["understudy adopt", "understudy release", "understudy adopt", &replace, &purge] {
         node.run(step);
         assert_eq!(state(node), before, "after {step}");
