@@ -112,6 +112,55 @@ fn in_maintenance_mode(release: Release) {
     cluster.finish();
 }
 
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    PowerLoss,
+    Partition,
+    Pause,
+}
+
+/// The others must fence the node and take `d` over. Back again, the node must get the change that it has missed.
+fn fail_over(cluster: &mut Cluster, name: &str, fault: Fault) {
+    let (node, other) = (cluster.machine(name), cluster.other_than(&[name]));
+    cluster.run(&format!(
+        "cibadmin -M -X '<rsc_location id=\"d-prefers\" node=\"{name}\"/>' -o constraints"
+    ));
+    cluster.settled_with("d runs on the victim", |status| status.places("d") == [name]);
+    cluster.mark();
+    let earlier = cluster.fenced().len();
+    match fault {
+        Fault::PowerLoss => node.cut_power(),
+        Fault::Partition => node.set_links(false),
+        Fault::Pause => node.set_paused(true),
+    }
+    cluster.started(|place| place != name);
+    cluster.settled_with("another instance is promoted", |status| {
+        status.online.len() == 2 && status.promoted("s").len() == 1
+    });
+    assert_eq!(cluster.fenced()[earlier..], [name], "{fault:?}");
+
+    cluster.machine(&other).run(&format!("crm_attribute -n missed -v {earlier}"));
+    cluster.start(name);
+    cluster.until_read("missed", &earlier.to_string());
+    cluster.settled_with("the node is back", |status| status.places("s").len() == 3);
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn old_and_new_nodes_take_over_from_each_other_after_each_fault() {
+    let mut cluster = cluster_of(&Release::previous().daemon());
+    // Each step ends with `d` on node2, where `replace` expects it.
+    for (upgraded, victims) in [("node1", ["node1", "node2"]), ("node2", ["node3", "node2"])] {
+        replace(&cluster, upgraded, Path::new(CURRENT), || ());
+        for fault in [Fault::PowerLoss, Fault::Partition, Fault::Pause] {
+            victims.iter().for_each(|victim| fail_over(&mut cluster, victim, fault));
+        }
+    }
+    replace(&cluster, "node3", Path::new(CURRENT), || ());
+    expect_gate(&cluster, "node3", "on");
+    cluster.finish();
+}
+
 #[test]
 #[ignore = "needs root and .ci/previous-release"]
 fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
