@@ -66,6 +66,7 @@ fn two_nodes_without_an_arbiter_are_refused() {
 #[ignore = "needs strace"]
 fn nobody_relies_on_the_watchdogs_unless_all_are_armed() {
     let (bed, _nodes) = cluster(&[WORKS, WORKS, "error=EINVAL"], "");
+    exits(&bed, 0, "watchdog off", "is off already");
     exits(&bed, 1, "watchdog on", "(?s)network outage.*paused VM.*not confirmed");
     exits(&bed, 1, "watchdog on --yes", "node3 is not armed: the watchdog refuses a timeout");
     assert!(!exits(&bed, 0, "export -L", "").contains("watchdog-fencing"));

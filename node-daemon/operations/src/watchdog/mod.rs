@@ -93,6 +93,9 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         let (nodes, _) = nodes(pipeline, state, "off")?;
         let is_armed = Setting::read(pipeline.status.cib()).is_some();
         let unset = unset_wait(pipeline.status.cib(), "");
+        if !is_armed && unset.is_empty() {
+            return Ok(Outcome::Reached("Watchdog fencing is off already".to_owned()));
+        }
         let mut preview = unset.clone();
         if is_armed {
             preview.extend(dc_flag(pipeline, "false")?);
