@@ -62,6 +62,18 @@ impl Host {
     }
 }
 
+/// The command's own message comes first, because the line may be a long script.
+pub fn describe_failure(line: &str, error: &shell::Error) -> String {
+    match error {
+        shell::Error::Failed { status, output, .. }
+            if status.code() != Some(SSH_FAILED) && !output.is_empty() =>
+        {
+            format!("{output}\n  the failed command ({status}): {line}")
+        }
+        _ => format!("`{line}`: {error}"),
+    }
+}
+
 /// Runs `action` for all items at once.
 pub fn for_all<I: Sync, T: Send>(
     items: &[I],
@@ -75,4 +87,15 @@ pub fn for_all<I: Sync, T: Send>(
         results.filter_map(|result| result.map_err(|error| errors.push(error)).ok()).collect()
     });
     if errors.is_empty() { Ok(values) } else { Err(Error::OnNodes(errors)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_begins_with_the_message_of_the_command() {
+        let error = Host::local("n1".into()).run("echo it is missing >&2; exit 1").unwrap_err();
+        assert_eq!(error.to_string().lines().next(), Some("n1: it is missing"));
+    }
 }

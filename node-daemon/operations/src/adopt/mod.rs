@@ -110,7 +110,7 @@ pub enum Error {
         migration::file().display()
     )]
     LeftInMaintenance { error: Box<Error>, stack: &'static str },
-    #[error("{node}: `{line}`: {error}")]
+    #[error("{node}: {}", hosts::describe_failure(.line, .error))]
     Command { node: String, line: Box<str>, error: shell::Error },
     /// One error for each node on which a step failed.
     #[error("{}", joined(.0, "\n"))]
