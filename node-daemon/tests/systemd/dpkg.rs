@@ -145,6 +145,26 @@ fn a_purge_keeps_the_latest_configuration_and_brings_back_no_deleted_key() {
     assert_eq!(node.run("crm_attribute -n count -Gq").trim(), "4");
 }
 
+#[test]
+#[ignore = "needs root and systemd"]
+fn check_names_the_line_that_the_hosts_own_policy_needs() {
+    const POLICY: &str = "/usr/sbin/policy-rc.d";
+    let (_lab, node) = host();
+    node.write(POLICY, "#!/bin/sh\n[ $1 != nginx.service ] || exit 101\n");
+    node.run(&format!("chmod +x {POLICY}; {INSTALL}"));
+    let advice = || node.run(&format!("understudy check | sed -n 's,.*begin {POLICY} with: ,,p'"));
+    node.write("/root/line", advice());
+    node.run(&format!(
+        "sed -i '1r /root/line' {POLICY}; understudy install --only names; systemctl start understudy"
+    ));
+    assert_eq!(advice(), "");
+    is_harmless(&node, &format!("dpkg -i --force-confold {UNPACKED}/{{corosync,pacemaker}}.deb"));
+    node.exits(101, &format!("{POLICY} nginx.service start"), "");
+
+    node.write(POLICY, "#!/bin/sh\nexit 101\n");
+    assert_eq!(advice(), "");
+}
+
 /// Returns the command that installs it.
 fn package_of(lab: &Lab, release: &Release) -> &'static str {
     setup::build_package(

@@ -9,6 +9,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser};
 use cluster_configuration::settings::{LogSettings, Places, default_state};
 use cluster_configuration::{NodeSettings, SettingsError, advice};
 use cluster_operations::check::{self, Environment, Findings};
+use cluster_operations::install;
 use cpg::configuration::Crypto;
 
 use crate::arguments::StateDirectory;
@@ -129,7 +130,9 @@ fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettin
     let mut findings = check::check(&node, &Environment::of_unit());
     // `run` finds out by opening them.
     check::check_log_files(&node, &mut findings);
-    check::service_warnings(&node).into_iter().for_each(|warning| findings.warning(warning));
+    for warning in [check::service_warnings(&node), install::package_warnings()].concat() {
+        findings.warning(warning);
+    }
     if findings.errors().is_empty() {
         return Some((node, findings));
     }

@@ -200,6 +200,12 @@ fn stop_and_disable(units: &[String]) -> io::Result<()> {
     }
 }
 
+/// How the packages of the old stack could harm this node. There is no such check outside Debian.
+pub fn package_warnings() -> Vec<String> {
+    let Ok(output) = Command::new(COEXISTENCE).arg("check").output() else { return Vec::new() };
+    String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect()
+}
+
 fn run_coexistence(action: &str) -> Result<(), Error> {
     let script = Path::new(COEXISTENCE);
     if !script.exists() {
