@@ -30,6 +30,7 @@ const APPEAR: Duration = Duration::from_millis(500);
 const LISTEN: Duration = Duration::from_secs(15);
 /// How often an adopted process is checked without a pidfd.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// See the [module](self).
 pub(super) struct Family {
@@ -65,7 +66,7 @@ impl Family {
             is_classic,
             // Not by its path: there may be another program by the time a subsystem is started again, one that
             // does not understand the others and is not in memory.
-            program: "/proc/self/exe".into(),
+            program: OWN_PROGRAM.into(),
             state: state.to_owned(),
             line,
             variables: Vec::new(),
@@ -198,7 +199,7 @@ impl Family {
     /// are of the same program, even if its file is another one by now.
     fn keep_to_program_of(&mut self, pid: Pid) {
         let running = PathBuf::from(format!("/proc/{pid}/exe"));
-        let same = match (fs::read_link(&running), fs::read_link("/proc/self/exe")) {
+        let same = match (fs::read_link(&running), fs::read_link(OWN_PROGRAM)) {
             (Ok(theirs), Ok(own)) => theirs == own,
             _ => true,
         };
@@ -208,6 +209,10 @@ impl Family {
             );
             self.program = running;
         }
+    }
+
+    pub fn runs_another_version(&self) -> bool {
+        self.program != Path::new(OWN_PROGRAM)
     }
 
     /// The subsystems that run.

@@ -1,8 +1,9 @@
 //! A rolling upgrade from earlier releases, and back.
 
 use std::path::Path;
+use std::time::Duration;
 
-use cluster_lab::{Release, Stack};
+use cluster_lab::{Release, Signal, Stack, poll};
 
 use crate::bed::{Bed, Cluster};
 
@@ -158,6 +159,31 @@ fn old_and_new_nodes_take_over_from_each_other_after_each_fault() {
     }
     replace(&cluster, "node3", Path::new(CURRENT), || ());
     expect_gate(&cluster, "node3", "on");
+    cluster.finish();
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn a_new_supervisor_does_not_leave_an_old_dc_waiting_for_a_crashed_scheduler() {
+    let cluster = cluster_of(&Release::previous().daemon());
+    let dc = cluster.settle();
+    let node = cluster.machine(&dc);
+    Stack::Understudy(CURRENT.into()).install(&node);
+    cluster.daemon(&dc).signal(Signal::KILL);
+    cluster.wait("the supervisor has exited", || !cluster.daemon(&dc).is_running());
+    cluster.start(&dc);
+    cluster.wait("the new one has taken over", || {
+        cluster.daemon(&dc).log().contains("scheduler (process")
+    });
+
+    cluster.signal(&dc, "scheduler", Signal::STOP);
+    cluster.kill_service("d", &cluster.place());
+    cluster.wait("the DC waits for the scheduler", || {
+        node.controller_state().as_deref() == Some("S_POLICY_ENGINE")
+    });
+    cluster.signal(&dc, "scheduler", Signal::KILL);
+    // The controller's own timeout is 120 s.
+    poll(Duration::from_secs(60), || cluster.did("d", "start").pop()).expect("d is not recovered");
     cluster.finish();
 }
 
