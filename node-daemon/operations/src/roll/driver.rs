@@ -11,7 +11,7 @@ use super::calls::{Conclude, Inspect, TIMEOUT, Task, ask, driver_file};
 use super::files::{Files, WAITING};
 use super::machine::{self, Action, Machine};
 use super::record::{Driver, Phase, Record, State};
-use super::view::{Job, View};
+use super::view::{Fencing, Job, View};
 use super::{Error, Event, POLL, store};
 use crate::calls::{self, CallError};
 use crate::status;
@@ -34,7 +34,7 @@ pub fn view(state: &Path) -> Result<View, Error> {
         membership: known(facts.membership)?,
         cib: known(facts.cib)?,
         now: facts.now,
-        fencing: known(facts.fencing)?,
+        fencing: known(status::fencing_history(Fencing::of))?,
         reports: BTreeMap::new(),
     })
 }

@@ -89,7 +89,8 @@ pub fn stop(record: &Record, view: &View, reason: String) -> Record {
             (step.phase, step.standby) = (Phase::Waiting, None);
         }
         // To resume is to accept these.
-        step.baseline.fencings = view.fencings(&step.node);
+        step.baseline.fencings = view.fencings(&step.node).count();
+        step.baseline.time = view.now.epoch();
         step.baseline
             .failures
             .extend(view.report(&step.node).into_iter().flat_map(Report::failures));
@@ -184,7 +185,8 @@ fn begin(step: &mut Step, planner: &Planner<'_>, view: &View) {
     step.baseline = Baseline {
         instances: planner.instances(&planner.settled.before),
         failures: view.report(&step.node).map(Report::failures).unwrap_or_default(),
-        fencings: view.fencings(&step.node),
+        fencings: view.fencings(&step.node).count(),
+        time: view.now.epoch(),
     };
 }
 
@@ -199,7 +201,7 @@ fn check_idle(view: &View) -> Result<(), Obstacle> {
 
 /// Fencing and failures since the step began.
 fn check_incidents(step: &Step, view: &View, options: &Options) -> Result<(), Obstacle> {
-    if view.fencings(&step.node) > step.baseline.fencings {
+    if view.was_fenced_since(&step.node, &step.baseline) {
         return Err(Problem(format!("the cluster has fenced {}, or tried to", step.node), 0));
     }
     let Ok(report) = view.report(&step.node) else { return Ok(()) };

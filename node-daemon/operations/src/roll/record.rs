@@ -101,6 +101,9 @@ pub struct Baseline {
     pub failures: BTreeSet<String>,
     /// How often the node had been fenced.
     pub fencings: usize,
+    /// When those were counted, in seconds since 1970. A driver of 0.3.0 does not store it.
+    #[serde(default)]
+    pub(super) time: i64,
 }
 
 /// How many instances of each resource run, and how many of them are promoted.

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document};
-use cluster_health::{FenceOperation, FenceState, Membership, QuorumDevice, Voter};
+use cluster_health::{Membership, QuorumDevice, Voter};
 use policy_engine::forecast::{Assumptions, Event, settle};
 
 use super::machine::{self, Action, Machine};
 use super::plan::Planner;
 use super::record::{Options, Phase, Record, State};
-use super::view::{Concern, Job, Kind, Report, View};
+use super::view::{Concern, Fencing, Job, Kind, Report, View};
 
 const WEB: &str = r#"<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"/>"#;
 const NODES: [&str; 3] = ["a", "b", "c"];
@@ -323,12 +323,7 @@ fn a_drain_that_loses_a_resource_is_undone() {
 #[test]
 fn fencing_and_new_failures_stop_the_roll_once() {
     let mut roll = Rolling::launched();
-    let fenced = FenceOperation {
-        target: "a".into(),
-        action: "reboot".into(),
-        state: FenceState::Succeeded,
-    };
-    roll.view.fencing.push(fenced);
+    roll.view.fencing.push(Fencing { target: "a".into(), completed: Some(roll.view.now.epoch()) });
     roll.expect_stop("has fenced a");
     roll.resume(roll.record.with_step(|_| ()));
     let [code, subject, text] = ["operation-failed", "web", "web has failed"].map(String::from);
@@ -336,6 +331,16 @@ fn fencing_and_new_failures_stop_the_roll_once() {
     roll.expect_stop("web has failed");
     roll.resume(roll.record.with_step(|_| ()));
     roll.expect_wait("still runs");
+}
+
+#[test]
+fn an_old_fencing_that_the_driver_learns_late_does_not_stop_the_roll() {
+    let mut roll = Rolling::launched();
+    let completed = Some(roll.view.now.epoch() - 300);
+    roll.view.fencing.push(Fencing { target: "a".into(), completed });
+    roll.expect_wait("still runs");
+    roll.view.fencing.push(Fencing { target: "a".into(), completed: None });
+    roll.expect_stop("has fenced a");
 }
 
 #[test]

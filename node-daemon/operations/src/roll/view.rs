@@ -5,20 +5,37 @@ use std::fmt;
 
 use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document, Element};
-use cluster_health::{FenceOperation, Membership};
+use cluster_health::Membership;
 use serde::{Deserialize, Serialize};
 
 use super::Refusal;
+use super::record::Baseline;
 use crate::calls::CallError;
+use crate::fencing_events::FencingEvent;
 
 pub const STANDBY: &str = "standby";
+/// Seconds by which the clock of the node that dates a fencing may be behind the driver's.
+const CLOCK_SKEW: i64 = 60;
+
+/// An attempt to switch a node off or to reset it.
+pub struct Fencing {
+    pub target: String,
+    /// Seconds since 1970; none while it is pending.
+    pub completed: Option<i64>,
+}
+
+impl Fencing {
+    pub fn of(event: FencingEvent) -> Option<Fencing> {
+        (event.action != "on").then(|| Fencing { completed: event.epoch(), target: event.target })
+    }
+}
 
 /// The cluster as one node sees it.
 pub struct View {
     pub cib: Document,
     pub now: DateTime,
     pub membership: Membership,
-    pub fencing: Vec<FenceOperation>,
+    pub fencing: Vec<Fencing>,
     /// The reports of the nodes are older than the other facts.
     pub reports: BTreeMap<String, Result<Report, CallError>>,
 }
@@ -114,9 +131,17 @@ impl View {
         members.map(|node| node.name.clone()).collect()
     }
 
-    pub fn fencings(&self, node: &str) -> usize {
-        let own = self.fencing.iter().filter(|op| op.target.eq_ignore_ascii_case(node));
-        own.filter(|op| op.action != "on").count()
+    pub fn fencings(&self, node: &str) -> impl Iterator<Item = &Fencing> {
+        self.fencing.iter().filter(move |fencing| fencing.target.eq_ignore_ascii_case(node))
+    }
+
+    /// The count alone is no proof, because a restarted node receives the history some seconds after it has joined.
+    pub fn was_fenced_since(&self, node: &str, baseline: &Baseline) -> bool {
+        let earliest = baseline.time.saturating_sub(CLOCK_SKEW);
+        self.fencings(node).count() > baseline.fencings
+            && self
+                .fencings(node)
+                .any(|fencing| fencing.completed.is_none_or(|time| time >= earliest))
     }
 }
 

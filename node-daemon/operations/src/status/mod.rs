@@ -26,7 +26,7 @@ use cluster_incident::report::NearMiss;
 use cluster_incident::{analysis, files, format};
 use policy_engine::lint::Agents;
 
-use crate::fencing_events::{self, State};
+use crate::fencing_events::{self, FencingEvent, State};
 use crate::installed::InstalledAgents;
 
 /// The client name in the daemons' logs.
@@ -192,23 +192,27 @@ fn unavailable<T>(error: &ClientError) -> Probe<T> {
     }
 }
 
-fn fencing() -> Probe<Vec<FenceOperation>> {
+/// The entries of this node's fencing history that `select` keeps.
+pub(crate) fn fencing_history<T>(select: fn(FencingEvent) -> Option<T>) -> Probe<Vec<T>> {
     let fencer = Fencer::connect(&Place::from_environment(), CLIENT, 20);
-    let events = match fencer.and_then(|mut fencer| fencing_events::ask(&mut fencer, None, 0)) {
-        Ok((answer, events)) if answer.is_ok() => events,
-        Ok((answer, _)) => return Probe::Failed(answer.why().to_owned()),
-        Err(error) => return unavailable(&error),
-    };
-    let operations = events.into_iter().map(|event| FenceOperation {
-        target: event.target,
-        action: event.action,
-        state: match event.state {
+    match fencer.and_then(|mut fencer| fencing_events::ask(&mut fencer, None, 0)) {
+        Ok((answer, events)) if answer.is_ok() => {
+            Probe::Known(events.into_iter().filter_map(select).collect())
+        }
+        Ok((answer, _)) => Probe::Failed(answer.why().to_owned()),
+        Err(error) => unavailable(&error),
+    }
+}
+
+fn fencing() -> Probe<Vec<FenceOperation>> {
+    fencing_history(|event| {
+        let state = match event.state {
             State::Pending => FenceState::Pending,
             State::Success => FenceState::Succeeded,
             State::Failed => FenceState::Failed(event.reason),
-        },
-    });
-    Probe::Known(operations.collect())
+        };
+        Some(FenceOperation { target: event.target, action: event.action, state })
+    })
 }
 
 /// The report of messaging, and its process id.
