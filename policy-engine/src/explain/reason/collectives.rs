@@ -140,6 +140,9 @@ impl<'t> Decider<'t, '_> {
                     origin::of_meta(cluster, choice.instance, "target-role")
                 }
                 Some(Cause::Promotion) | None => self.promotion_score(choice)?,
+                Some(Cause::TargetRole) if !self.graph.is_managed(choice.instance) => {
+                    origin::of_unmanaged(cluster, choice.instance)
+                }
                 Some(Cause::TargetRole) => {
                     "a failure or a missing ticket keeps it unpromoted".to_owned()
                 }

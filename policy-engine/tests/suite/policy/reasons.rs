@@ -79,3 +79,13 @@ fn an_explanation_opens_with_the_deciding_reason() {
         assert!(line.starts_with(sentence), "{line}");
     }
 }
+
+#[test]
+fn maintenance_mode_is_the_reason_that_no_instance_is_promoted() {
+    let managed = cib(&[("maintenance-mode", "off")], &database(), "");
+    let started = settle(&managed, now(), &Assumptions::default()).unwrap();
+    let operation = |name| format!(r#"sql_{name}_0" operation="{name}""#);
+    let demoted = edited(started.cib(), &operation("start"), &operation("demote"));
+    let line = first_line(&settled(&edited(&demoted, r#""off""#, r#""on""#)), "db");
+    assert_eq!(line, "db is promoted nowhere because the cluster option maintenance-mode is true.");
+}
