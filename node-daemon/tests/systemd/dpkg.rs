@@ -152,7 +152,7 @@ fn check_names_the_line_that_the_hosts_own_policy_needs() {
     let (_lab, node) = host();
     node.write(POLICY, "#!/bin/sh\n[ $1 != nginx.service ] || exit 101\n");
     node.run(&format!("chmod +x {POLICY}; {INSTALL}"));
-    let advice = || node.run(&format!("understudy check | sed -n 's,.*begin {POLICY} with: ,,p'"));
+    let advice = || node.run(&format!("understudy check | sed -n 's,.*line of {POLICY}: ,,p'"));
     node.write("/root/line", advice());
     node.run(&format!(
         "sed -i '1r /root/line' {POLICY}; understudy install --only names; systemctl start understudy"
@@ -160,6 +160,8 @@ fn check_names_the_line_that_the_hosts_own_policy_needs() {
     assert_eq!(advice(), "");
     is_harmless(&node, &format!("dpkg -i --force-confold {UNPACKED}/{{corosync,pacemaker}}.deb"));
     node.exits(101, &format!("{POLICY} nginx.service start"), "");
+
+    node.run(&format!("rm /usr/libexec/understudy/policy-rc.d; {POLICY} ssh.service start"));
 
     node.write(POLICY, "#!/bin/sh\nexit 101\n");
     assert_eq!(advice(), "");

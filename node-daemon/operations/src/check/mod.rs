@@ -2,6 +2,7 @@
 //!
 //! A check only reads: it must be safe while Understudy or Pacemaker is running.
 
+mod agents;
 mod cib;
 pub(crate) mod dlm;
 pub mod fence_devices;
@@ -15,6 +16,7 @@ pub mod variables;
 mod watchdog;
 
 pub use self::quorum::quorum_warnings;
+pub use agents::agent_warnings;
 pub use cib::unsupported;
 pub use cluster_configuration::environment::Environment;
 pub use cluster_configuration::findings::{Findings, with_next_step};
