@@ -104,6 +104,19 @@ impl Agent<'_> {
         }
     }
 
+    /// Fetches from `first`, or else from another voter that has enough. All attempts share a quarter of the timeout.
+    fn catch_up(&self, past: &Past, tally: &Tally, first: &str) {
+        let election = Election { past, votes: &tally.votes, copies: self.parameters.copies };
+        let deadline = uptime() + self.parameters.timeout / 4;
+        for source in election.sources_in_turn(&self.parameters.node, first) {
+            let Some(left) = deadline.checked_sub(uptime()) else { return };
+            match self.fetch(tally, &source, left) {
+                Ok(()) => return,
+                Err(error) => eprintln!("failed to fetch WAL from {source}: {error}"),
+            }
+        }
+    }
+
     /// Streams from another voter for as long as that makes progress.
     fn fetch(&self, tally: &Tally, node: &str, timeout: Duration) -> Result {
         let wal = |node: &str| tally.votes.get(node).and_then(Option::as_ref).map(|vote| &vote.wal);
@@ -154,7 +167,7 @@ impl Agent<'_> {
         let mut tally = self.tally(&past)?;
         // The copy that is ahead gets the first chance, but a constraint may rule it out.
         if let (Decision::Fetch(node), true) = (&tally.decision, vacancy >= SECOND) {
-            attempt(self.fetch(&tally, node, self.parameters.timeout / 4));
+            self.catch_up(&past, &tally, node);
             tally = self.tally(&past)?;
         }
         let Some(Some(own)) = tally.votes.get(&self.parameters.node) else {
@@ -264,7 +277,7 @@ impl Agent<'_> {
         let mut tally = self.tally(&past)?;
         if let Decision::Fetch(node) | Decision::Promote { ahead: Some(node), .. } = &tally.decision
         {
-            attempt(self.fetch(&tally, node, self.parameters.timeout / 4));
+            self.catch_up(&past, &tally, node);
             tally = self.tally(&past)?;
         }
         Ok((past, tally))

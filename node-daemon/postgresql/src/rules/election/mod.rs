@@ -83,6 +83,24 @@ impl Election<'_> {
         }
     }
 
+    /// The copies to fetch from, each if those before it fail. A server may run and refuse connections, as with a full disk.
+    pub fn sources_in_turn(&self, candidate: &str, first: &str) -> Vec<Node> {
+        let (mut votes, mut sources) = (self.votes.clone(), Vec::new());
+        let mut next = Some(first.to_owned());
+        while let Some(source) = next.filter(|source| !sources.contains(source)) {
+            if let Some(Some(vote)) = votes.get_mut(&source) {
+                vote.serves = false;
+            }
+            sources.push(source);
+            next = match (Election { votes: &votes, ..*self }).decide(candidate, false) {
+                Decision::Fetch(node) => Some(node),
+                Decision::Promote { ahead, .. } => ahead,
+                Decision::Wait(_) => None,
+            };
+        }
+        sources
+    }
+
     fn decide_safely(&self, candidate: &str, own: &Vote) -> Result<Decision, Obstacle> {
         if let Some(nodes) = self.manual_failover(own.system) {
             return Err(Obstacle::ManualFailover(nodes));

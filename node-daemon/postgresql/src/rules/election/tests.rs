@@ -13,9 +13,8 @@ fn recorded(standbys: Standbys) -> Past {
     ))
 }
 
-/// A vote is `NODE` for an empty directory, or `NODE:TIMELINE:END`, with `!` after a manual promotion. The first one is
-/// the candidate's.
-fn decide(past: &Past, votes: &str, is_forced: bool) -> String {
+/// A vote is `NODE` for an empty directory, or `NODE:TIMELINE:END`, with `!` after a manual promotion.
+fn parse_votes(votes: &str) -> Votes {
     let parse = |text: &str| {
         let integrity = if text.ends_with('!') { Integrity::Foreign } else { Integrity::Intact };
         let copy = text[1..].trim_matches([':', '!']).split_once(':').map(|(timeline, end)| {
@@ -30,7 +29,12 @@ fn decide(past: &Past, votes: &str, is_forced: bool) -> String {
         });
         (text[..1].to_owned(), copy)
     };
-    let election = Election { past, votes: &votes.split(' ').map(parse).collect(), copies: 3 };
+    votes.split(' ').map(parse).collect()
+}
+
+/// The first vote is the candidate's.
+fn decide(past: &Past, votes: &str, is_forced: bool) -> String {
+    let election = Election { past, votes: &parse_votes(votes), copies: 3 };
     match election.decide(&votes[..1], is_forced) {
         Decision::Promote { .. } => "promote".to_owned(),
         Decision::Fetch(node) => format!("fetch from {node}"),
@@ -67,4 +71,15 @@ fn each_kind_of_past_waits_for_the_right_copies() {
         assert_eq!(decide(past, votes, true), "promote");
     }
     assert_eq!(decide(&open, "a b:2:9 c:2:9", true), "this copy is incomplete");
+}
+
+#[test]
+fn a_copy_with_all_acknowledged_commits_replaces_a_source_that_fails() {
+    let open = recorded(Standbys::Any { count: 1, of: 2 });
+    let lossy = recorded(Standbys::Asynchronous { of: 2 });
+    let votes = parse_votes("a:2:11 b:2:9 c:2:10");
+    for (past, expected) in [(&open, "ac"), (&lossy, "a"), (&Past::Nothing, "a")] {
+        let election = Election { past, votes: &votes, copies: 3 };
+        assert_eq!(election.sources_in_turn("b", "a").concat(), expected);
+    }
 }
