@@ -11,7 +11,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::attribute_table::{
     Answer, AttributeAlert, AttributeManager, CibWrite, ElectionState, Input, Message, Output,
-    Settings, Token, WriteFailure,
+    Settings, Task, Token, WriteFailure,
 };
 use cluster_mailbox::candidate;
 use cluster_mailbox::internal::{self, ToAttributes};
@@ -87,15 +87,26 @@ impl Attributes {
         self.names.get(&node).cloned().unwrap_or_else(|| node.to_string())
     }
 
+    fn id_of(&self, name: &str) -> Option<NodeId> {
+        self.names.iter().find(|(_, known)| *known == name).map(|(node, _)| *node)
+    }
+
     fn request(&mut self, now: Now, from: Address, request: AttributesRequest, out: &mut Outputs) {
-        let AttributesRequest { token, message } = request;
-        if recent::is_question(&message) {
+        let token = request.token;
+        if recent::is_question(&request.message) {
             return answer_recent(now, &self.manager, from, token, out);
         }
-        let message = match Message::read(message.root()) {
+        let message = match Message::read(request.message.root()) {
             Ok(message) => message,
             Err(error) => return refuse(out, from, token, error.to_string()),
         };
+        // A write from this node could arrive after the writer's write of a newer value.
+        if (message.task, from.room) == (Task::Refresh, Room::Controller)
+            && let Some(writer) = self.manager.writer().and_then(|name| self.id_of(name))
+            && writer != self.me
+        {
+            return out.node(writer, Room::Attributes, request);
+        }
         if token != 0 && self.clients.len() >= MAX_WAITING {
             return refuse(
                 out,
@@ -268,8 +279,7 @@ impl Attributes {
                 out.all(Room::Attributes, AttributesPeer::Message(message));
             }
             Output::Send { to, message } => {
-                let node = self.names.iter().find(|(_, name)| **name == to).map(|(node, _)| *node);
-                if let Some(node) = node {
+                if let Some(node) = self.id_of(&to) {
                     let message = message.to_document(&self.name).into();
                     out.node(node, Room::Attributes, AttributesPeer::Message(message));
                 }

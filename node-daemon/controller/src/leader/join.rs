@@ -17,7 +17,7 @@ use crate::joiner::compatible;
 use crate::remote::removal_of_unheard_of;
 use crate::resources::Confirmation;
 use crate::status::modify_status;
-use crate::{status, summary};
+use crate::{attributes, status, summary};
 
 /// What the DC keeps of joins from one phase to the next.
 #[derive(Debug, Default)]
@@ -185,6 +185,10 @@ impl Leader {
         self.join.has_cib = true;
         // The chosen CIB may differ from an earlier one of the same version.
         self.rules = None;
+        // Another node's CIB lacks the attributes that were written before that node started.
+        if from != cx.me {
+            attributes::write_anew(cx);
+        }
         let mut answered = Vec::new();
         for (node, phase) in cx.peers.iter().map(|(n, p)| (n, p.phase)).collect::<Vec<_>>() {
             if !matches!(phase, Phase::Integrated | Phase::Refused) {

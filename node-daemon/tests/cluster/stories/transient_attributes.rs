@@ -54,6 +54,50 @@ fn they_stay_in_the_cib_throughout_the_restart_of_any_subsystem() {
 }
 
 #[test]
+fn they_survive_the_join_of_a_node_with_a_newer_cib() {
+    each_seed(|seed| {
+        for dc_is_writer in [true, false] {
+            let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);
+            for node in (1..=5).map(id) {
+                if node == id(3) {
+                    scene.set_option("cluster-delay", "61s");
+                    scene.settle();
+                }
+                scene.world.fault(Fault::Shutdown(node));
+                scene.until("the shutdown", |world| !world.nodes.contains_key(&node));
+                scene.run(3.0);
+            }
+            (1..=2).for_each(|number| scene.world.start(id(number)));
+            scene.settle();
+            let dc = scene.dc();
+            let not_writer = if dc_is_writer { scene.other_than(&[dc]) } else { dc };
+            scene.world.fault(Fault::Crash(not_writer, Room::Attributes));
+            scene.run(5.0);
+            let writer = scene.world.nodes[&dc].attributes.manager().writer();
+            assert_eq!(writer == Some(&name(dc)), dc_is_writer);
+            scene.world.set_attribute(id(2), "standby", Some("on"));
+            scene.settle();
+
+            scene.mark();
+            scene.world.start(id(3));
+            // Its attribute manager comes last, because it may cause an election, whose winner writes everything.
+            scene.world.take_down(id(3), Room::Attributes);
+            scene.world.take_down(id(3), Room::Controller);
+            scene.run(2.0);
+            assert!(scene.select_at(id(3), "//nvpair[@name='standby']", "id").is_empty());
+            scene.world.respawn(id(3), Room::Controller);
+            scene.run(10.0);
+            assert_eq!(scene.select("//nvpair[@name='cluster-delay']", "value"), ["61s"]);
+            assert_eq!(scene.attribute(id(2), "standby").as_deref(), Some("on"));
+            scene.world.respawn(id(3), Room::Attributes);
+            scene.finish();
+            assert_eq!(scene.did("d", "start"), [scene.place("d")]);
+            assert_ne!(scene.place("d"), id(2));
+        }
+    });
+}
+
+#[test]
 fn a_single_node_recovers_them_and_those_of_its_remote_nodes() {
     each_seed(|seed| {
         let (mut scene, node) = depending_on_an_attribute(Bed::of(1), |_| id(1), seed);
