@@ -42,6 +42,8 @@ impl Player {
         // Pacemaker would fence the nameless nodes that have not started yet.
         let setup =
             Setup::new(stack.clone(), scenario.shape.nodes).option("startup-fencing", "false");
+        // The fence device must start on the same node under both stacks, because its place breaks ties.
+        let setup = setup.option("stop-all-resources", "true");
         let (player, names) = (Player::build(scenario, setup), scenario.shape.machines());
         player.form_ring(&names);
         let dc = player.cluster.machine(&names[scenario.shape.nodes - 1]);
@@ -51,7 +53,7 @@ impl Player {
         });
         player.start(&names);
         player.cluster.settle();
-        dc.run("crm_attribute --name startup-fencing --delete");
+        dc.run("for name in startup-fencing stop-all-resources; do crm_attribute --name $name --delete; done");
         player.cluster.settle();
         player
     }
