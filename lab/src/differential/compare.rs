@@ -63,7 +63,9 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
         loop {
             let all = differing(&seen[0], &seen[1]);
             let mut facts = all.clone();
-            facts.retain(|fact| !lasting.contains(fact));
+            // A resource in a restart loop repeats its calls thousands of times, and each search of the evidence is slow.
+            let mut distinct = BTreeSet::new();
+            facts.retain(|fact| !lasting.contains(fact) && distinct.insert(fact.clone()));
             let mut evidence = gather(&history.steps, &earlier, &seen[0], &seen[1]);
             evidence.extend(log.iter().chain(&facts).cloned());
             let has_settled = seen.iter().all(Observation::has_settled);
