@@ -101,8 +101,10 @@ fn lost_host_of_a_remote_node() {
                  -error the cluster does not settle";
     assert_eq!(unexplained(stuck), ["-error the cluster does not settle"]);
     check(
-        &format!("{stuck}\n+notified db@node4 App.post-stop=0\n+runs web@node2 App"),
-        "-runs db@node4 App\n+calls db@node2 App.stop=0\n+runs mail@node2 App",
+        &format!(
+            "{stuck}\n+notified db@node4 App.post-stop=0\n+runs web@node2 App\n+calls mail@node4 App.probe=7"
+        ),
+        "+calls mail@node2 App.probe=7\n-runs db@node4 App\n+calls db@node2 App.stop=0\n+runs mail@node2 App",
     );
 }
 
@@ -181,6 +183,12 @@ fn parameters_of_a_stop() {
         "+variable vm@node1 1.stop level=2
          -variable vm@node1 1.stop level=1
          -variable web@node1 1.stop port=81",
+    );
+    check(
+        "=calls vm@node1 Vm.migrate_from=0 Vm.stop=0
+         =variable vm@node1 1.migrate_from level=1
+         +variable vm@node1 1.stop level=1",
+        "+variable vm@node1 1.stop level=2",
     );
 }
 
