@@ -53,28 +53,35 @@ fn they_stay_in_the_cib_throughout_the_restart_of_any_subsystem() {
     });
 }
 
+/// Nodes 1 and 2 of five run, and node 3 has a newer CIB. None if this seed elects the other attribute writer.
+fn outdated_minority(seed: u64, dc_is_writer: bool) -> Option<Scene> {
+    let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);
+    for node in (1..=5).map(id) {
+        if node == id(3) {
+            scene.set_option("cluster-delay", "61s");
+            scene.settle();
+        }
+        scene.world.fault(Fault::Shutdown(node));
+        scene.until("the shutdown", |world| !world.nodes.contains_key(&node));
+        scene.run(3.0);
+    }
+    (1..=2).for_each(|number| scene.world.start(id(number)));
+    scene.settle();
+    let dc = scene.dc();
+    let not_writer = if dc_is_writer { scene.other_than(&[dc]) } else { dc };
+    scene.world.fault(Fault::Crash(not_writer, Room::Attributes));
+    scene.run(5.0);
+    let writer = scene.world.nodes[&dc].attributes.manager().writer();
+    ((writer == Some(&name(dc))) == dc_is_writer).then_some(scene)
+}
+
 #[test]
 fn they_survive_the_join_of_a_node_with_a_newer_cib() {
     each_seed(|seed| {
         for dc_is_writer in [true, false] {
-            let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);
-            for node in (1..=5).map(id) {
-                if node == id(3) {
-                    scene.set_option("cluster-delay", "61s");
-                    scene.settle();
-                }
-                scene.world.fault(Fault::Shutdown(node));
-                scene.until("the shutdown", |world| !world.nodes.contains_key(&node));
-                scene.run(3.0);
-            }
-            (1..=2).for_each(|number| scene.world.start(id(number)));
-            scene.settle();
-            let dc = scene.dc();
-            let not_writer = if dc_is_writer { scene.other_than(&[dc]) } else { dc };
-            scene.world.fault(Fault::Crash(not_writer, Room::Attributes));
-            scene.run(5.0);
-            let writer = scene.world.nodes[&dc].attributes.manager().writer();
-            assert_eq!(writer == Some(&name(dc)), dc_is_writer);
+            let mut scene = (0..20)
+                .find_map(|index| outdated_minority(seed + 100 * index, dc_is_writer))
+                .expect("no seed elects that writer");
             scene.world.set_attribute(id(2), "standby", Some("on"));
             scene.settle();
 
