@@ -147,14 +147,15 @@ fn of_hosts() -> Vec<Case> {
     ]
 }
 
-fn cluster(names: &[&str]) -> Lab {
+/// `key` is one of `corosync.conf`.
+fn cluster(names: &[&str], key: &str, value: u32) -> Lab {
     let lab = Lab::with_links(2);
     let nodes: Vec<Machine> = names.iter().map(|name| lab.add(name, Kind::Systemd)).collect();
     nodes.iter().for_each(Machine::wait_for_boot);
     let file = nodes.iter().fold(setup::encrypted_ring(&nodes), |file, node| {
         file.set(&format!("nodelist.node#{}.ring1_addr", node.number()), node.address_on(1))
     });
-    setup::configure(&nodes, &file.set("quorum.two_node", u8::from(nodes.len() == 2)));
+    setup::configure(&nodes, &file.set(key, value));
     setup::install_binary(&nodes);
     setup::run_on_all(&nodes, "systemctl start understudy");
     nodes[0].until_online(&names.join(" "));
@@ -166,7 +167,7 @@ fn cluster(names: &[&str]) -> Lab {
 #[test]
 #[ignore = "needs root and systemd"]
 fn for_resources_and_settings() {
-    let lab = cluster(&["n1", "n2"]);
+    let lab = cluster(&["n1", "n2"], "quorum.two_node", 1);
     perform(&lab, DB);
     // A drill reports a node that would not rejoin after a reboot.
     perform(&lab, "systemctl enable understudy; @n2 systemctl enable understudy");
@@ -176,7 +177,8 @@ fn for_resources_and_settings() {
 #[test]
 #[ignore = "needs root and systemd"]
 fn for_nodes_and_quorum() {
-    let lab = cluster(&["n1", "n2", "n3"]);
+    // `membership-forming` lasts this long, and one `status` can take seconds on a busy host.
+    let lab = cluster(&["n1", "n2", "n3"], "totem.consensus", 20_000);
     perform(&lab, "device n1,n2,n3; settle; healthy");
     check_all(&lab, &of_nodes());
 }
