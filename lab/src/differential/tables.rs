@@ -52,6 +52,8 @@ impl Row {
             (_, _, kind) if kind.ends_with('|') => kind,
             ("primitive", "type", _) | ("crm_resource", "agent", _) => "App|Vm",
             (_, "provider", _) => "lab",
+            // The lab takes the calls of any other recurring action for a cluster that does not settle.
+            ("op", "name", _) => "monitor",
             (_, "resource", _) | (_, _, "reference") => "RESOURCE",
             (_, "node" | "remove" | "status", _) => "NODE",
             (
