@@ -56,6 +56,32 @@ fn calls_differ_one_by_one_and_keep_their_order() {
 }
 
 #[test]
+fn migration_to_a_lost_remote_node() {
+    check(
+        ">connect node4
+         >off node4
+         !Pacemaker logged Initiating migrate_from operation web_migrate_from_0 on node4
+         -calls web@node1 Vm.stop=0 Vm.start=0
+         =runs web@node1 Vm",
+        "-calls web@node2 Vm.stop=0\n+calls web@node1 Vm.migrate_to=0",
+    );
+}
+
+#[test]
+fn a_blocked_clone_instance() {
+    check(
+        ">op web monitor on-fail=block
+         !Pacemaker logged Unmanaged resource web:1 assigned to node2: failed
+         !-scheduled web stop on node3
+         !-scheduled web start on node2
+         -calls web@node2 App.start=1 App.stop=0
+         -calls web@node3 App.stop=0 App.start=0
+         +monitor web@node2 App.1000=7",
+        "-calls web@node1 App.stop=0\n+monitor web@node1 App.1000=7",
+    );
+}
+
+#[test]
 fn schedulers_disagree() {
     check(
         "!+scheduled r1 start on node1
