@@ -12,6 +12,10 @@ use cluster_lab::{Image, Machine, Outcome, poll};
 /// Includes the grace period of an NFS server.
 pub const RECOVERY: Duration = Duration::from_secs(300);
 
+/// A dead board is tried for `stonith-timeout`, also after the watchdog has fenced its node. It would reboot a node whose
+/// power returns earlier.
+const BOARD_ATTEMPTS: Duration = Duration::from_secs(70);
+
 /// Under emulation, only a release build is fast enough.
 static IMAGE: LazyLock<Image> = LazyLock::new(|| {
     let binary = std::env::var("IMAGE_DAEMON").expect("IMAGE_DAEMON names a release build");
@@ -135,5 +139,8 @@ impl<'s> Writers<'s> {
             self.site.nodes.iter().all(|node| node.is_on() == is_other(node)),
             "{fault:?}: another node is down"
         );
+        if fault == Fault::PowerLoss {
+            std::thread::sleep(BOARD_ATTEMPTS.saturating_sub(start.elapsed()));
+        }
     }
 }
