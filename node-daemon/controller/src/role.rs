@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::ControllerPeer;
+use cluster_mailbox::{ControllerPeer, NodeId};
 
 use crate::context::Context;
 use crate::joiner::Joiner;
@@ -116,6 +116,8 @@ impl Starting {
 #[derive(Debug)]
 pub(crate) struct Pending {
     joiner: Joiner,
+    /// The sender of the last vote, which wins the election unless another vote follows.
+    pub candidate: Option<NodeId>,
     elect_at: Duration,
     announce_at: Duration,
 }
@@ -124,6 +126,7 @@ impl Pending {
     pub fn new(cx: &Context) -> Pending {
         Pending {
             joiner: Joiner::default(),
+            candidate: None,
             elect_at: cx.now.elapsed + cx.options.dc_deadtime,
             announce_at: cx.now.elapsed + announce_period(cx),
         }

@@ -2,7 +2,7 @@
 
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId};
-use quorum::election::{Input, Output};
+use quorum::election::{Input, Kind, Output};
 
 use super::Controller;
 use crate::joiner::{Offer, compatible, tell_feature_set};
@@ -19,13 +19,24 @@ impl Controller {
         }
     }
 
+    /// The DC, or the winner of the election until its join offer arrives.
+    pub(super) fn expected_dc(&self) -> Option<NodeId> {
+        match &self.role {
+            Role::Pending(pending) => self.cx.dc.or(pending.candidate),
+            _ => self.cx.dc,
+        }
+    }
+
     /// Tells the election who came and went.
     pub(super) fn elect_among(&mut self, changed: &[(NodeId, bool)]) {
         for (node, online) in changed {
             let input = if *online {
                 Input::Joined((*node).into())
             } else {
-                Input::Left { node: (*node).into(), was_controller: self.cx.dc == Some(*node) }
+                Input::Left {
+                    node: (*node).into(),
+                    was_controller: self.expected_dc() == Some(*node),
+                }
             };
             self.tell_election(input);
         }
@@ -54,9 +65,13 @@ impl Controller {
             }
         };
         let eligible = self.role.takes_part();
+        let is_rival = from != self.cx.me && matches!(ballot.kind, Kind::Vote { .. });
         self.tell_election(Input::Eligible(eligible));
         self.tell_election(Input::Ballot { from: from.into(), ballot });
         self.check_election();
+        if is_rival && let Role::Pending(pending) = &mut self.role {
+            pending.candidate = Some(from);
+        }
     }
 
     /// Sees whether the election is won by the votes that are in. Offers before the verdict on the ring would have

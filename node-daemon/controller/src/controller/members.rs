@@ -109,7 +109,7 @@ impl Controller {
         self.early_offer.take_if(|offer| offer.dc == node);
         self.cx.peers.entry(node).phase = Phase::None;
         self.cx.remotes.host_lost(node, self.cx.now.elapsed);
-        if self.cx.dc == Some(node) {
+        if self.expected_dc() == Some(node) {
             self.cx.dc = None;
             self.start_election();
         }

@@ -1,9 +1,10 @@
 //! The DC crashes, alone or with others.
 
-use node_daemon::subsystem::NodeId;
+use node_daemon::controller::State;
+use node_daemon::subsystem::{NodeId, Room};
 
 use crate::scene::{Bed, each_seed};
-use crate::world::{id, name};
+use crate::world::{World, id, name};
 
 #[test]
 fn another_dc_takes_over_at_once_fences_the_old_one_and_restarts_nothing() {
@@ -27,6 +28,36 @@ fn another_dc_takes_over_at_once_fences_the_old_one_and_restarts_nothing() {
         }
         assert!(scene.did("s", "start").iter().all(|node| *node == old));
         scene.finish();
+    });
+}
+
+#[test]
+fn an_election_is_repeated_at_once_if_its_winner_fails_before_the_join_offers() {
+    let in_state = |world: &World, state| {
+        let nodes = world.nodes.iter().filter(|(_, sim)| sim.controller.state() == state);
+        Vec::from_iter(nodes.map(|(node, _)| *node))
+    };
+    each_seed(|seed| {
+        for loses_power in [false, true] {
+            let mut scene = Bed::of(5).settled(seed);
+            scene.world.kill(scene.dc());
+            scene.until("three concessions", |world| {
+                in_state(world, State::Pending).len() == 3
+                    && in_state(world, State::Election).len() == 1
+            });
+            let winner = in_state(&scene.world, State::Election)[0];
+            if loses_power {
+                scene.world.kill(winner);
+            } else {
+                scene.world.take_down(winner, Room::Controller);
+            }
+            let began = scene.world.now;
+            scene.until("a DC", |world| world.nodes.values().any(|sim| sim.controller.leads()));
+            let took = scene.world.now - began;
+            assert!(took.as_secs_f64() < 4.0, "{took:?}, power loss: {loses_power}");
+            scene.until("both back", |world| world.nodes.len() == 5 && world.is_stable());
+            scene.finish();
+        }
     });
 }
 
