@@ -20,7 +20,7 @@ use super::passes::{self, InputFacts, redefined};
 use super::run::{Run, task};
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer, projection, stale_history, unrecovered};
-use crate::context::{Call, Context};
+use crate::context::{Call, Context, Peer};
 use crate::task::Task;
 
 /// How long the scheduler may take.
@@ -220,10 +220,13 @@ impl Leader {
         let unseen = projection::unseen_nodes(cx);
         let regained = cx.quorate_since.filter(|_| cx.quorate_since != cx.first_quorum);
         let outage_is_over = regained.map_or(Duration::ZERO, |at| at + QUORUM_GAINED);
-        let absent = || {
-            let absent = cx.peers.iter().filter(|(_, peer)| !peer.member || !peer.online);
-            Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
+        let boot_is_over = regained.map_or(Duration::ZERO, |at| at + cx.options.dc_deadtime);
+        let names = |is_wanted: fn(&Peer) -> bool| {
+            let peers = cx.peers.iter().map(|(_, peer)| peer);
+            Vec::from_iter(peers.filter(|peer| is_wanted(peer)).map(|peer| peer.name.clone()))
         };
+        let absent = || names(|peer| !peer.is_active());
+        let booting = || names(|peer| peer.member && !peer.online);
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
@@ -241,6 +244,15 @@ impl Leader {
                 );
                 self.want_calculation();
                 self.timers.arm(Timer::TransitionDelay, outage_is_over);
+            }
+            // A booting node votes before its controller runs. Fencing it could take quorum away again.
+            Ok(plan) if cx.now.elapsed < boot_is_over && fences_any(&plan, &booting()) => {
+                log::info!(
+                    "controller: quorum has just returned; waiting up to dc-deadtime for the controller of {} before fencing",
+                    booting().join(", ")
+                );
+                self.want_calculation();
+                self.timers.arm(Timer::ControllerReturn, boot_is_over);
             }
             Ok(transition)
                 if unrecovered::drop_harmful(cx, &transition)

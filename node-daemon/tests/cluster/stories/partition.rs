@@ -67,6 +67,28 @@ fn a_node_that_reconnects_last_after_an_outage_is_fenced_only_if_it_is_seconds_l
 }
 
 #[test]
+fn a_crashed_node_whose_vote_restores_quorum_has_dc_deadtime_to_start_its_controller() {
+    each_seed(|seed| {
+        for (late, is_fenced) in [(12.0, false), (30.0, true)] {
+            let mut scene = Bed::three().settled(seed);
+            scene.world.kill(id(2));
+            scene.world.kill(id(3));
+            scene.run(15.0);
+            scene.world.start(id(2));
+            scene.world.take_down(id(2), Room::Controller);
+            scene.run(late);
+            scene.world.respawn(id(2), Room::Controller);
+            scene.run(2.0);
+            assert!(scene.fenced().contains(&name(id(3))), "{late} s");
+            assert_eq!(scene.fenced().contains(&name(id(2))), is_fenced, "{late} s");
+            heal(&mut scene);
+            assert_eq!((scene.places("d").len(), scene.places("s").len()), (1, 3));
+            scene.finish();
+        }
+    });
+}
+
+#[test]
 fn the_majority_fences_who_is_cut_off_and_takes_over() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);

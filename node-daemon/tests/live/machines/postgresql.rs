@@ -47,13 +47,9 @@ fn ten_power_losses_lose_no_row() {
         vm.cut_power();
         holder.cut_power();
         lagging.filter("");
+        vm.power_on();
         let before = client.acknowledged();
-        let has_written = poll(RECOVERY, || {
-            // The VM is fenced if its vote restores quorum before its controller runs. The lab's device leaves it off.
-            vm.power_on();
-            (client.acknowledged() > before + 5).then_some(())
-        });
-        has_written.expect("no writes");
+        poll(RECOVERY, || (client.acknowledged() > before + 5).then_some(())).expect("no writes");
         assert_eq!(client.written().lost(&database.rows()), [0; 0]);
         vanished += u32::from(!vm.sh(&format!("test -s /root/{round}")).succeeded());
         eprintln!(
