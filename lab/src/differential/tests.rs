@@ -68,18 +68,6 @@ fn migration_to_a_lost_remote_node() {
 }
 
 #[test]
-fn agent_change_without_quorum() {
-    check(
-        ">option no-quorum-policy=ignore
-         >set web type=Vm
-         =down node1
-         -calls web@node2 App.stop=0 Vm.probe=7 Vm.start=0
-         +calls web@node2 App.stop=0 Vm.start=0",
-        "-calls web@node3 Vm.probe=7\n-calls db@node2 Vm.probe=7",
-    );
-}
-
-#[test]
 fn a_blocked_clone_instance() {
     check(
         ">op web monitor on-fail=block

@@ -266,7 +266,8 @@ impl Leader {
                 }
                 self.enter(cx, Stage::Executing);
                 self.failover.note_displaced(&transition);
-                let run = passes::prepare(cx, transition, &input, answer.input, &mut self.failover);
+                let failover = &mut self.failover;
+                let run = passes::prepare(cx, transition, &input, &rules, answer.input, failover);
                 self.load(cx, run, rules);
             }
             Err(error) => {

@@ -54,6 +54,27 @@ fn the_old_agent_stops_and_the_new_one_is_probed_everywhere_before_it_starts() {
 }
 
 #[test]
+fn without_quorum_the_new_agent_is_probed_if_the_policy_allows_a_later_start() {
+    each_seed(|seed| {
+        for (policy, resource, expected) in [
+            ("ignore", "d", "stop Dummy(), monitor New(), start New()"),
+            ("ignore", "s", "stop Stateful(), monitor New(), start New()"),
+            ("freeze", "d", "stop Dummy(), start New()"),
+        ] {
+            let mut scene = start(Bed::three().option("no-quorum-policy", policy), seed);
+            inject(&mut scene, Fault::Shutdown(id(1)));
+            inject(&mut scene, Fault::Shutdown(id(3)));
+            scene.mark();
+            let text = format!("<primitive id='{resource}' type='New'/>");
+            scene.world.modify(id(2), 0, "resources", &text);
+            scene.settle();
+            let calls = calls(&scene, resource, id(2));
+            assert!(calls.contains(expected), "{policy}: {calls}");
+        }
+    });
+}
+
+#[test]
 fn the_old_definition_survives_crashes_and_cleanups() {
     let restarted = "stop Dummy(), start Dummy(1)";
     each_seed(|seed| {

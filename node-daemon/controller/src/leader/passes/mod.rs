@@ -5,6 +5,7 @@ pub(super) mod precautions;
 pub(super) mod redefined;
 
 use cib_model::Document;
+use policy_engine::StartRules;
 use policy_engine::transition::Transition;
 
 use super::independence::InFlight;
@@ -54,6 +55,7 @@ pub(super) fn prepare(
     cx: &mut Context,
     mut transition: Transition,
     input: &InputFacts,
+    rules: &StartRules,
     source: Option<String>,
     failover: &mut Failover,
 ) -> Run {
@@ -74,7 +76,7 @@ pub(super) fn prepare(
     let retains = input.in_flight.is_none() && !remaining.is_empty();
     failover.recovery_attempts += u32::from(retains);
     let (transition, fenced) = unrecovered::without_repeated_fencing(cx, transition);
-    let (transition, is_followed) = add_precautions(cx, transition, input);
+    let (transition, is_followed) = add_precautions(cx, transition, input, rules);
     recorder::decided(cx, &transition, fencing, source.as_deref());
     recorder::delayed(cx, delayed);
     let mut run = Run::new(transition, source);
@@ -110,14 +112,15 @@ fn add_precautions(
     cx: &Context,
     mut transition: Transition,
     input: &InputFacts,
+    rules: &StartRules,
 ) -> (Transition, bool) {
     let mut actions = transition.synapses().iter().map(|step| &step.action);
     let mut is_followed = input.has_interrupted_migration
         && actions.any(|action| action.resource.is_some() && task(action) == Task::Stop);
-    // Without quorum, `freeze` allows a restart but no start in a later transition.
-    if input.has_quorum
-        && let Some(first) = redefined::without_unprobed_starts(&transition, &input.active)
-    {
+    // Without quorum, `freeze` and `demote` allow a restart but no start in a later transition.
+    let can_wait =
+        |resource: &str| input.has_quorum || rules.recovery_without_quorum(resource).is_none();
+    if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active, can_wait) {
         (transition, is_followed) = (first, true);
     }
     transition = precautions::without_shutdown_of(transition, &input.migration_targets);

@@ -45,10 +45,12 @@ pub(in crate::leader) fn subject(action: &GraphAction) -> Option<(String, String
 }
 
 /// The scheduler deletes the former agent's history and starts the new agent without a probe. Returns the transition
-/// without such starts, if it has any; the next transition has them after the probes.
+/// without such starts, if it has any; the next transition has them after the probes. `can_wait` must hold for each
+/// resource whose start would be left out.
 pub(super) fn without_unprobed_starts(
     transition: &Transition,
     active: &Active,
+    can_wait: impl Fn(&str) -> bool,
 ) -> Option<Transition> {
     let actions = |wanted| {
         let all = transition.synapses().iter().map(|step| &step.action);
@@ -65,7 +67,8 @@ pub(super) fn without_unprobed_starts(
         task(&step.action) == Task::Start && deleted.contains(&base(&step.action))
     });
     let steps = transition.synapses().iter().filter(|it| !omitted.contains(&it.action.head.id));
-    (!omitted.is_empty())
+    let delayed = actions(Task::Start).filter(|start| omitted.contains(&start.head.id));
+    (!omitted.is_empty() && delayed.filter_map(base).all(can_wait))
         .then(|| Transition::new(transition.attributes.clone(), steps.cloned().collect()))
 }
 
