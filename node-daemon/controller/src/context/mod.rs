@@ -7,7 +7,7 @@ mod peers;
 mod remotes;
 mod tenures;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_mailbox::mutation::{Mutation, planted};
@@ -61,6 +61,8 @@ pub(crate) struct Context {
     pub first_quorum: Option<Duration>,
     /// Since when it has had quorum without a known loss.
     pub quorate_since: Option<Duration>,
+    /// The nodes that were members at `quorate_since`, and have run no controller since.
+    pub booting: BTreeSet<NodeId>,
     /// Whether `watchdog on` is in effect.
     pub arms_watchdogs: bool,
     /// The number of the last transition that this controller has executed.
@@ -119,6 +121,7 @@ impl Context {
             membership: None,
             first_quorum: None,
             quorate_since: None,
+            booting: BTreeSet::new(),
             arms_watchdogs: false,
             last_transition: 0,
             peers,

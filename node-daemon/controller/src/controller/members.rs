@@ -32,6 +32,10 @@ impl Controller {
         }
         self.accept_offer();
         if self.cx.is_ring_settled() {
+            if self.cx.quorate_since.is_none() {
+                let booting = self.cx.peers.iter().filter(|(_, peer)| peer.member && !peer.online);
+                self.cx.booting = booting.map(|(node, _)| node).collect();
+            }
             let since = self.cx.quorate_since.unwrap_or(self.cx.now.elapsed);
             self.cx.quorate_since = self.cx.is_quorate().then_some(since);
             if self.cx.is_quorate() {
@@ -69,6 +73,7 @@ impl Controller {
         for (node, online) in &changed {
             self.await_controller(*node);
             if *online {
+                self.cx.booting.remove(node);
                 self.as_leader(|_, cx| status::write_node_state(cx, *node));
             } else {
                 self.older_nodes.controller_left(*node);
@@ -107,6 +112,7 @@ impl Controller {
             return;
         }
         self.early_offer.take_if(|offer| offer.dc == node);
+        self.cx.booting.remove(&node);
         self.cx.peers.entry(node).phase = Phase::None;
         self.cx.remotes.host_lost(node, self.cx.now.elapsed);
         if self.expected_dc() == Some(node) {

@@ -20,7 +20,7 @@ use super::passes::{self, InputFacts, redefined};
 use super::run::{Run, task};
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer, projection, stale_history, unrecovered};
-use crate::context::{Call, Context, Peer};
+use crate::context::{Call, Context};
 use crate::task::Task;
 
 /// How long the scheduler may take.
@@ -221,12 +221,11 @@ impl Leader {
         let regained = cx.quorate_since.filter(|_| cx.quorate_since != cx.first_quorum);
         let outage_is_over = regained.map_or(Duration::ZERO, |at| at + QUORUM_GAINED);
         let boot_is_over = regained.map_or(Duration::ZERO, |at| at + cx.options.dc_deadtime);
-        let names = |is_wanted: fn(&Peer) -> bool| {
-            let peers = cx.peers.iter().map(|(_, peer)| peer);
-            Vec::from_iter(peers.filter(|peer| is_wanted(peer)).map(|peer| peer.name.clone()))
+        let booting = booting_voters(cx);
+        let absent = || {
+            let absent = cx.peers.iter().filter(|(_, peer)| !peer.member || !peer.online);
+            Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
         };
-        let absent = || names(|peer| !peer.is_active());
-        let booting = || names(|peer| peer.member && !peer.online);
         match answer.transition.map(SharedTransition::into_transition) {
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
@@ -246,10 +245,10 @@ impl Leader {
                 self.timers.arm(Timer::TransitionDelay, outage_is_over);
             }
             // A booting node votes before its controller runs. Fencing it could take quorum away again.
-            Ok(plan) if cx.now.elapsed < boot_is_over && fences_any(&plan, &booting()) => {
+            Ok(plan) if cx.now.elapsed < boot_is_over && fences_any(&plan, &booting) => {
                 log::info!(
                     "controller: quorum has just returned; waiting up to dc-deadtime for the controller of {} before fencing",
-                    booting().join(", ")
+                    booting.join(", ")
                 );
                 self.want_calculation();
                 self.timers.arm(Timer::ControllerReturn, boot_is_over);
@@ -319,6 +318,16 @@ impl Leader {
         let wait = Duration::from_secs(u64::try_from(at - cx.now.epoch()).unwrap_or(0));
         Some(wait.max(Duration::from_millis(500)).min(interval))
     }
+}
+
+/// The names of the booting nodes, unless the others are a majority without them. The controller does not know the
+/// votes, so it counts nodes; a wrong count changes only when fencing begins.
+fn booting_voters(cx: &Context) -> Vec<String> {
+    let configured = cx.membership.as_ref().map_or(0, |membership| membership.configured.len());
+    if cx.booting.is_empty() || 2 * cx.peers.active().len() > configured {
+        return Vec::new();
+    }
+    cx.booting.iter().map(|node| cx.peers.name(*node).to_owned()).collect()
 }
 
 fn fences_any(transition: &Transition, nodes: &[String]) -> bool {

@@ -89,6 +89,27 @@ fn a_crashed_node_whose_vote_restores_quorum_has_dc_deadtime_to_start_its_contro
 }
 
 #[test]
+fn after_quorum_returns_fencing_waits_only_for_a_booting_node_that_is_needed() {
+    each_seed(|seed| {
+        for has_joined in [false, true] {
+            let mut scene = Bed::three().option("dc-deadtime", "40s").settled(seed);
+            scene.world.kill(id(2));
+            scene.world.kill(id(3));
+            scene.run(15.0);
+            scene.world.start(id(2));
+            if has_joined {
+                scene.run(3.0);
+            } else {
+                scene.world.start(id(3));
+            }
+            scene.world.take_down(id(2), Room::Controller);
+            scene.run(10.0);
+            assert!(scene.fenced().contains(&name(id(2))), "joined: {has_joined}");
+        }
+    });
+}
+
+#[test]
 fn the_majority_fences_who_is_cut_off_and_takes_over() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
