@@ -132,7 +132,8 @@ impl Logger {
             .metadata(record.metadata().clone())
             .module_path(record.module_path())
             .file(record.file())
-            .line(record.line());
+            .line(record.line())
+            .key_values(record.key_values());
         self.route(&masked.args(format_args!("{text}")).build());
     }
 

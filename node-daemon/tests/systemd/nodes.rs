@@ -32,6 +32,7 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     wait_until("a node is fenced", || !device.targets().is_empty());
     n1.until_online("n1 n2");
     assert_eq!(device.targets(), ["n2"]);
+    n1.until("journalctl NODE=n2 | grep 'n2 was terminated'");
 
     for output in ["is now the arbiter", "nothing was changed"] {
         arbiter.exits(0, "understudy arbiter --join 10.78.0.1 --token-file /share/token", output);
