@@ -98,10 +98,14 @@ fn a_running_pacemaker_is_adopted_and_purged() {
     ));
     let replace = format!(
         "understudy maintenance on; {INSTALL_BOTH_PACKAGES}; understudy maintenance off
-         test ! -e /usr/sbin/policy-rc.d; test -x /usr/lib/ocf/resource.d/pacemaker/SysInfo"
+         test ! -e /usr/sbin/policy-rc.d; test -x /usr/lib/ocf/resource.d/pacemaker/SysInfo
+         test -x /etc/init.d/pacemaker; test -z \"$(dpkg --verify understudy-compat | grep -v /usr/share/)\"
+         systemctl disable corosync pacemaker; test $(systemctl is-enabled understudy) != enabled
+         systemctl enable corosync pacemaker; test $(systemctl is-enabled understudy) = enabled"
     );
     let purge = format!(
-        "{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check"
+        "{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check
+         test -L /usr/lib/systemd/system/corosync.service; test $(systemctl is-enabled understudy) = enabled"
     );
     for step in ["understudy adopt", "understudy release", "understudy adopt", &replace, &purge] {
         node.run(step);
