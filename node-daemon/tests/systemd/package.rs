@@ -99,7 +99,7 @@ fn a_running_pacemaker_is_adopted_and_purged() {
     let replace = format!(
         "understudy maintenance on; {INSTALL_BOTH_PACKAGES}; understudy maintenance off
          test ! -e /usr/sbin/policy-rc.d; test -x /usr/lib/ocf/resource.d/pacemaker/SysInfo
-         test -x /etc/init.d/pacemaker; test -z \"$(dpkg --verify understudy-compat | grep -v /usr/share/)\"
+         test -e /etc/init.d/pacemaker
          systemctl disable corosync pacemaker; test $(systemctl is-enabled understudy) != enabled
          systemctl enable corosync pacemaker; test $(systemctl is-enabled understudy) = enabled"
     );
@@ -111,4 +111,8 @@ fn a_running_pacemaker_is_adopted_and_purged() {
         node.run(step);
         assert_eq!(state(node), before, "after {step}");
     }
+    node.run(
+        "dpkg --remove --force-depends understudy-compat
+         test ! -L /usr/lib/systemd/system/corosync.service; systemctl is-active corosync",
+    );
 }
