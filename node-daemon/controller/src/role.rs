@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{ControllerPeer, NodeId};
+use cluster_mailbox::ControllerPeer;
 
 use crate::context::Context;
 use crate::joiner::Joiner;
@@ -116,8 +116,8 @@ impl Starting {
 #[derive(Debug)]
 pub(crate) struct Pending {
     joiner: Joiner,
-    /// The sender of the last vote, which wins the election unless another vote follows.
-    pub candidate: Option<NodeId>,
+    /// This node has lost an election, and has no join offer from the winner yet.
+    pub awaits_winner: bool,
     elect_at: Duration,
     announce_at: Duration,
 }
@@ -126,10 +126,14 @@ impl Pending {
     pub fn new(cx: &Context) -> Pending {
         Pending {
             joiner: Joiner::default(),
-            candidate: None,
+            awaits_winner: false,
             elect_at: cx.now.elapsed + cx.options.dc_deadtime,
             announce_at: cx.now.elapsed + announce_period(cx),
         }
+    }
+
+    pub fn after_election(cx: &Context) -> Pending {
+        Pending { awaits_winner: true, ..Pending::new(cx) }
     }
 
     /// Asks to be let in.

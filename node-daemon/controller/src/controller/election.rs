@@ -2,7 +2,7 @@
 
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId};
-use quorum::election::{Input, Kind, Output};
+use quorum::election::{Input, Output};
 
 use super::Controller;
 use crate::joiner::{Offer, compatible, tell_feature_set};
@@ -19,12 +19,10 @@ impl Controller {
         }
     }
 
-    /// The DC, or the winner of the election until its join offer arrives.
-    pub(super) fn expected_dc(&self) -> Option<NodeId> {
-        match &self.role {
-            Role::Pending(pending) => self.cx.dc.or(pending.candidate),
-            _ => self.cx.dc,
-        }
+    /// Votes cross, so the loser of an election does not know the winner until its join offer arrives.
+    pub(super) fn may_be_dc(&self, node: NodeId) -> bool {
+        self.cx.dc == Some(node)
+            || matches!(&self.role, Role::Pending(pending) if pending.awaits_winner)
     }
 
     /// Tells the election who came and went.
@@ -33,10 +31,7 @@ impl Controller {
             let input = if *online {
                 Input::Joined((*node).into())
             } else {
-                Input::Left {
-                    node: (*node).into(),
-                    was_controller: self.expected_dc() == Some(*node),
-                }
+                Input::Left { node: (*node).into(), was_controller: self.may_be_dc(*node) }
             };
             self.tell_election(input);
         }
@@ -65,13 +60,9 @@ impl Controller {
             }
         };
         let eligible = self.role.takes_part();
-        let is_rival = from != self.cx.me && matches!(ballot.kind, Kind::Vote { .. });
         self.tell_election(Input::Eligible(eligible));
         self.tell_election(Input::Ballot { from: from.into(), ballot });
         self.check_election();
-        if is_rival && let Role::Pending(pending) = &mut self.role {
-            pending.candidate = Some(from);
-        }
     }
 
     /// Sees whether the election is won by the votes that are in. Offers before the verdict on the ring would have
@@ -114,7 +105,7 @@ impl Controller {
     fn election_lost(&mut self) {
         self.cx.dc = None;
         if self.role.takes_part() {
-            self.take_role(Role::Pending(Pending::new(&self.cx)));
+            self.take_role(Role::Pending(Pending::after_election(&self.cx)));
         }
     }
 

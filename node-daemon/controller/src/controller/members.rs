@@ -78,6 +78,10 @@ impl Controller {
             } else {
                 self.older_nodes.controller_left(*node);
                 self.node_lost(*node);
+                // Not in `node_lost`: the ring reports a lost DC once more, during the election of its successor.
+                if self.may_be_dc(*node) {
+                    self.start_election();
+                }
             }
         }
         self.begin();
@@ -115,7 +119,7 @@ impl Controller {
         self.cx.booting.remove(&node);
         self.cx.peers.entry(node).phase = Phase::None;
         self.cx.remotes.host_lost(node, self.cx.now.elapsed);
-        if self.expected_dc() == Some(node) {
+        if self.cx.dc == Some(node) {
             self.cx.dc = None;
             self.start_election();
         }
