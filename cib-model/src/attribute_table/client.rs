@@ -70,7 +70,12 @@ impl AttributeManager {
             Task::Query => self.query(token, &message.update),
             Task::Refresh => {
                 self.accept(token);
-                self.write_all(true);
+                if message.parts.is_empty() {
+                    self.write_all(true);
+                }
+                for name in message.parts.iter().filter_map(|part| part.name.as_deref()) {
+                    self.write(name, true);
+                }
             }
             Task::SyncResponse | Task::Confirm => {
                 log::warn!(

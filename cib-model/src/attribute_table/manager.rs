@@ -590,6 +590,39 @@ mod tests {
     }
 
     #[test]
+    fn a_refresh_writes_the_named_attribute_after_its_pending_write() {
+        let mut manager = AttributeManager::new(Settings::new("n1"));
+        let mut writes = |at: u64, input| {
+            manager.handle(Duration::from_secs(at), input);
+            let outputs = std::iter::from_fn(|| manager.poll_output());
+            Vec::from_iter(outputs.filter_map(|output| match output {
+                Output::Write(write) => Some((write.call, write.changes[0].name.clone())),
+                _ => None,
+            }))
+        };
+        let named = |name: &str| Update { name: Some(name.to_owned()), ..Update::default() };
+        let set = |name, value: &str| {
+            let [host, value, dampening] = ["n1", value, "30s"].map(|text| Some(text.to_owned()));
+            let update = Update { host, value, dampening, ..named(name) };
+            let message = Message { update, ..Message::new(Task::Update) };
+            Input::Peer { from: "n1".to_owned(), message }
+        };
+        let refresh = || {
+            let message = Message { parts: vec![named("load")], ..Message::new(Task::Refresh) };
+            Input::Client { token: Token(0), message }
+        };
+        writes(0, Input::Joined { nodes: vec![("n1".to_owned(), Some("1".to_owned()))] });
+        writes(0, Input::Election { state: ElectionState::Won, from: None });
+        writes(0, set("pingd", "1"));
+        writes(0, set("load", "1"));
+        assert_eq!(writes(1, refresh()), [(1, "load".to_owned())]);
+        writes(2, set("load", "2"));
+        assert_eq!(writes(2, refresh()), []);
+        assert_eq!(writes(3, Input::Written { call: 1, result: Ok(()) }), []);
+        assert_eq!(writes(4, Input::Timeout), [(2, "load".to_owned())]);
+    }
+
+    #[test]
     fn a_new_writer_puts_its_table_off_unless_a_node_may_lack_it() {
         let sends_table = |manager: &mut AttributeManager| {
             std::iter::from_fn(|| manager.poll_output()).any(|output| matches!(output, Output::Broadcast(message) if message.task == Task::SyncResponse))

@@ -26,7 +26,7 @@ pub enum Task {
     Confirm,
     /// Return values; only from clients.
     Query,
-    /// Write all attributes to the CIB; only from clients.
+    /// Write the attributes that the message's parts name to the CIB, or all if it has no parts; only from clients.
     Refresh,
 }
 

@@ -131,6 +131,11 @@ impl AttributeManager {
         if !(attribute.is_private || stand_alone) {
             // Writes are completed in order, so an older one that is still open was lost.
             if attribute.pending.is_some_and(|call| call > last_completed) {
+                // That write may precede the change of the CIB that this one is to repair.
+                attribute.changed = true;
+                if ignore_delay {
+                    self.stop_timer(name);
+                }
                 return;
             }
             if attribute.deadline.is_some() && !ignore_delay {

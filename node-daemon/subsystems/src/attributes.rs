@@ -4,22 +4,23 @@
 mod restart;
 #[cfg(test)]
 mod tests;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::attribute_table::{
-    Answer, AttributeAlert, AttributeManager, CibWrite, ElectionState, Input, Message, Output,
-    Settings, Task, Token, WriteFailure,
+    Answer, AttributeAlert, AttributeManager, ElectionState, Input, Message, Output, Settings,
+    Task, Token,
 };
 use cluster_mailbox::candidate;
 use cluster_mailbox::internal::{self, ToAttributes};
 use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
 use cluster_mailbox::{
-    Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body, CibError,
-    CibOperation, CibRequest, CibUpdate, ElectionBallot, Ending, Envelope, GroupView, NodeId, Now,
-    Outputs, Room, SMALL_CLUSTER, Scope, SharedDocument, Subsystem, WrittenValue,
+    Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body,
+    ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, Room, SMALL_CLUSTER,
+    Subsystem, WrittenValue,
 };
 use quorum::election::{self, Election};
 
@@ -40,7 +41,9 @@ pub struct Attributes {
     begun: bool,
     clients: BTreeMap<u64, (Address, u64)>,
     next_token: u64,
-    writes: BTreeMap<u64, u64>,
+    writes: BTreeMap<u64, writes::Sent>,
+    /// The attributes that an outdated change of this node has affected, until the writer is told.
+    to_rewrite: BTreeSet<String>,
     snapshots: Option<restart::Snapshots>,
     /// The table started from a snapshot, and this manager has not been the writer since.
     is_restored: bool,
@@ -62,6 +65,7 @@ impl Attributes {
             clients: BTreeMap::new(),
             next_token: 1,
             writes: BTreeMap::new(),
+            to_rewrite: BTreeSet::new(),
             snapshots: None,
             is_restored: false,
             restarting: BTreeSet::new(),
@@ -166,22 +170,6 @@ impl Attributes {
         let _ = self.election.handle(now.elapsed, now.cpu, election::Input::Check);
     }
 
-    /// Removes the attributes that the CIB of the others has of this node, except those that hold
-    /// now. They may be of the node's last life, if it ended so recently that the others have not
-    /// removed them, or of a time when they did not see this node.
-    fn sweep(&self, out: &mut Outputs) {
-        let known = self.manager.attributes().filter(|(name, attribute)| {
-            !name.contains('\'') && attribute.value(&self.name).is_some_and(|v| v.current.is_some())
-        });
-        let known: Vec<String> = known.map(|(name, _)| format!("@name='{name}'")).collect();
-        let which =
-            if known.is_empty() { String::new() } else { format!("[not({})]", known.join(" or ")) };
-        let state = format!("/cib/status/node_state[@uname='{}']", self.name);
-        let expression = format!("{state}/transient_attributes//nvpair{which}");
-        let scope = Scope::XPath { expression, multiple: true };
-        cib(out, 0, vec![CibUpdate::Delete { scope, content: None }], None);
-    }
-
     fn ballot(&mut self, now: Now, from: NodeId, ballot: &ElectionBallot) {
         match ballot.read() {
             Ok(ballot) => {
@@ -228,6 +216,7 @@ impl Attributes {
             } else if let Some(output) = self.manager.poll_output() {
                 self.carry_out(now, output, out);
             } else {
+                self.request_rewrite(out);
                 return self.save_snapshot_if_due(now);
             }
         }
@@ -292,12 +281,7 @@ impl Attributes {
             Output::Write(write) => self.write(write, out),
             Output::Erase { node } if self.is_restarting(&node) => {}
             Output::Erase { node } if self.is_restored && node == self.name => self.sweep(out),
-            Output::Erase { node } => {
-                let expression =
-                    format!("/cib/status/node_state[@uname='{node}']/transient_attributes");
-                let scope = Scope::XPath { expression, multiple: true };
-                cib(out, 0, vec![CibUpdate::Delete { scope, content: None }], None);
-            }
+            Output::Erase { node } => self.erase(node, BTreeSet::new(), out),
             // Restored values ask for a writer before the group is known.
             Output::Elect { .. } if !self.begun => {}
             Output::Elect { .. } => {
@@ -320,42 +304,6 @@ impl Attributes {
             }
         }
     }
-
-    fn write(&mut self, write: CibWrite, out: &mut Outputs) {
-        let update = |change: &cib_model::attribute_table::CibChange| match &change.value {
-            Some(_) => CibUpdate::Modify {
-                scope: Scope::Section("status".to_owned()),
-                content: SharedDocument::new(change.to_document()),
-                create: true,
-                scores: false,
-            },
-            None => CibUpdate::Delete {
-                scope: Scope::XPath { expression: change.xpath(), multiple: false },
-                content: None,
-            },
-        };
-        let token = self.next_token;
-        self.next_token += 1;
-        self.writes.insert(token, write.call);
-        cib(out, token, write.changes.iter().map(update).collect(), write.user);
-    }
-
-    fn written(&mut self, now: Now, token: u64, error: Option<CibError>) {
-        let Some(call) = self.writes.remove(&token) else { return };
-        let result = match error {
-            None => Ok(()),
-            Some(CibError::NotFound(_) | CibError::PatchFailed(_) | CibError::NotConnected) => {
-                Err(WriteFailure::Transient)
-            }
-            Some(_) => Err(WriteFailure::Other),
-        };
-        self.manager.handle(now.elapsed, Input::Written { call, result });
-    }
-}
-
-fn cib(out: &mut Outputs, token: u64, updates: Vec<CibUpdate>, user: Option<String>) {
-    let operation = CibOperation::Transaction(updates);
-    out.here(Room::Cib, CibRequest { token, operation, client: "attributes".to_owned(), user });
 }
 
 fn refuse(out: &mut Outputs, to: Address, token: u64, reason: String) {
