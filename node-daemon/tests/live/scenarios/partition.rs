@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_lab::cib::fence_device;
-use cluster_lab::{FenceMode, Status};
+use cluster_lab::{FenceMode, Signal, Status};
 
 use crate::bed::Bed;
 
@@ -64,6 +64,36 @@ fn healed_before_anybody_is_fenced_two_dcs_become_one() {
             && status.promoted("s").len() == 1
     });
     cluster.finish();
+}
+
+/// Alone, the node is the attribute writer, and deletes the others' attributes. Its CIB does that after the merge.
+#[test]
+#[ignore = "needs root, for namespaces; minutes of real time"]
+fn attributes_survive_the_return_of_a_node_whose_cib_is_slow() {
+    let options = vec![("stonith-enabled", "false")];
+    let cluster = (Bed { options, ..Bed::three() }).settled();
+    cluster.run("for n in 1 2 3; do attrd_updater -N node$n -n colour -U blue; done");
+    let all_have_it = || {
+        let status = cluster.machine("node1").sh("cibadmin -Q -o status").stdout;
+        status.matches("name=\"colour\"").count() == 3
+    };
+    cluster.wait("the CIB has the attributes", all_have_it);
+    for slow in ["node1", "node2", "node3"] {
+        let is_quorate = || cluster.machine(slow).sh("corosync-quorumtool -s").succeeded();
+        let cib = cluster.subsystem(slow, "cib");
+        cluster.signal(slow, "cib", Signal::STOP);
+        cluster.cable(slow, false);
+        cluster.wait("it is alone", || !is_quorate());
+        cluster.cable(slow, true);
+        cluster.wait("it is back", is_quorate);
+        // The delay of the CIB outlasts the election of the writer.
+        std::thread::sleep(Duration::from_millis(500));
+        // On a busy host, the supervisor may have replaced it by now.
+        cib.iter().for_each(|process| process.signal(Signal::CONT));
+        cluster.until("all are online", |status| status.online.len() == 3);
+        cluster.settle();
+        cluster.wait("the CIB still has the attributes", all_have_it);
+    }
 }
 
 #[test]
