@@ -72,6 +72,8 @@ enum Timer {
     Count,
     /// An attribute that has just changed is not yet in the CIB.
     Written,
+    /// The attribute writer is restoring the deleted attributes of an online node.
+    Rewritten,
     /// Too few members have said how new their CIB is.
     Unheard,
     /// Many steps wait for a limit, and were looked at a moment ago.
@@ -239,6 +241,7 @@ impl Leader {
                 Timer::Pace
                 | Timer::Count
                 | Timer::Written
+                | Timer::Rewritten
                 | Timer::Unheard
                 | Timer::Pass
                 | Timer::Cleanup,

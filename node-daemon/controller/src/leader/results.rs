@@ -6,6 +6,7 @@ use cib_model::model::TransitionKey;
 use cib_model::patch::{Change, Content};
 use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
+use cluster_mailbox::recent::WRITTEN_WITHIN;
 use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::CompletionAction;
@@ -48,6 +49,15 @@ fn tells_of_nodes(change: &Change) -> bool {
 /// Whether a change is of something that only attribute managers know.
 fn tells_of_attributes(change: &Change) -> bool {
     change.path().contains("/transient_attributes") || creates(change, "transient_attributes")
+}
+
+/// Whether a deletion is of all attributes of another node than its sender, and that node is online. The sender has
+/// then decided on it during a partition.
+fn is_late_deletion(cx: &Context, changed: &CibChanged, path: &str) -> bool {
+    let is_all =
+        path.rsplit('/').next().is_some_and(|last| last.starts_with("transient_attributes"));
+    let node = quoted(path, "node_state").and_then(|id| cx.peers.by_xml_id(id));
+    is_all && node.is_some_and(|node| node != changed.origin.node && cx.peers.is_active(node))
 }
 
 /// One history entry that appeared or changed.
@@ -117,6 +127,9 @@ impl Leader {
                 let removed = matches!(change, Change::Delete { .. });
                 self.failures_counted(change);
                 self.timers.cancel(&Timer::Written);
+                if removed && client == "attributes" && is_late_deletion(cx, changed, path) {
+                    self.timers.arm(Timer::Rewritten, cx.now.elapsed + WRITTEN_WITHIN);
+                }
                 if !(removed && self.is_expected_down(path)) {
                     let reason = format!("Transient attribute change: {}", describe(change));
                     self.restart_transition(cx, &reason);

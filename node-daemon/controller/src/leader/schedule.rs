@@ -99,6 +99,7 @@ impl Leader {
             Timer::Count,
             Timer::Pace,
             Timer::Written,
+            Timer::Rewritten,
             Timer::Cleanup,
             Timer::ControllerReturn,
         ];

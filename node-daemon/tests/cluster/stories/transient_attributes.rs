@@ -53,6 +53,32 @@ fn they_stay_in_the_cib_throughout_the_restart_of_any_subsystem() {
     });
 }
 
+/// Alone, a node is the writer and deletes the others' attributes. Its CIB does that after the merge.
+#[test]
+fn a_late_deletion_after_a_partition_stops_no_resource() {
+    each_seed(|seed| {
+        for slow in (1..=3).map(id) {
+            let bed = Bed::three().option("stonith-enabled", "false");
+            let (mut scene, _) =
+                depending_on_an_attribute(bed, |scene| scene.other_than(&[slow]), seed);
+            scene.world.set_stalled(slow, Room::Cib, true);
+            scene.world.fault(Fault::Cut(vec![slow]));
+            scene.until("the partition", |world| !world.is_quorate(slow));
+            scene.run(0.5);
+            scene.world.fault(Fault::Heal);
+            scene.until("the merge", |world| world.is_quorate(slow));
+            scene.run(0.5);
+            // This delays the repair.
+            scene.world.set_stalled(slow, Room::Attributes, true);
+            scene.world.set_stalled(slow, Room::Cib, false);
+            scene.run(0.3);
+            scene.world.set_stalled(slow, Room::Attributes, false);
+            scene.finish();
+            assert_eq!(scene.did("d", "stop"), [], "node {slow} was cut off");
+        }
+    });
+}
+
 /// Nodes 1 and 2 of five run, and node 3 has a newer CIB. None if this seed elects the other attribute writer.
 fn outdated_minority(seed: u64, dc_is_writer: bool) -> Option<Scene> {
     let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);

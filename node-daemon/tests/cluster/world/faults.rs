@@ -110,6 +110,12 @@ impl Fault {
 }
 
 impl World {
+    /// A stalled subsystem handles no message or timer. Unlike after [`Fault::Hang`], it is not restarted.
+    pub fn set_stalled(&mut self, node: NodeId, room: Room, is_stalled: bool) {
+        let hanging = &mut self.nodes.get_mut(&node).expect("a running node").hanging;
+        assert!(if is_stalled { hanging.insert(room) } else { hanging.remove(&room) });
+    }
+
     /// A subsystem crashes, and those that cannot go on without what they told it end with it.
     pub fn take_down(&mut self, node: NodeId, room: Room) {
         if with(room).contains(&Room::Controller) {
