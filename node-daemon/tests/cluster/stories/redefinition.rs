@@ -122,6 +122,7 @@ fn a_failed_resource_is_recovered_with_the_new_agent() {
     each_seed(|seed| {
         let mut scene = start(Bed::three(), seed);
         scene.set_meta("is-managed", "false");
+        scene.settle();
         redefine(&mut scene, "d", "New");
         scene.reality().dies(id(2), "d");
         scene.run(11.0);
@@ -185,6 +186,7 @@ fn the_old_definition_follows_the_connection_to_a_remote_node() {
             let text = "<primitive id='r'><meta_attributes id='r-meta'>\
                         <nvpair id='r-managed' name='is-managed' value='false'/></meta_attributes></primitive>";
             scene.world.modify(id(1), 0, "resources", text);
+            scene.settle();
             redefine(&mut scene, "r", "New");
             let host = scene.world.clients_of(id(101))[0];
             scene.world.fault(if is_lost { Fault::Kill(host) } else { Fault::Standby(host, true) });
