@@ -226,3 +226,40 @@ fn races_with_a_probe() {
         "+variable q@node2 1.start CRM_meta_notify_start_uname=node2",
     );
 }
+
+#[test]
+fn races_with_unfencing() {
+    check(
+        "=fenced node2 on
+         =calls db@node2 App.stop=0 App.start=0
+         +notified db@node2 App.pre-start=0",
+        "+notified db@node2 App.post-start=0\n+notified db@node1 App.pre-start=0\n+fenced node1 on",
+    );
+}
+
+#[test]
+fn old_agent_of_a_clone() {
+    check(
+        ">set db type=App
+         !Pacemaker logged Transition 3 aborted by deletion of lrm_resource[@id='db']: Resource state removal
+         -error overlap of db
+         -calls db@node2 App.probe=7 App.start=0
+         +calls db@node2 Vm.demote=0 Vm.stop=0 App.probe=7 App.start=0
+         +notified db@node2 Vm.pre-stop=0
+         -runs db@node2* Vm",
+        "-error overlap of web\n-runs db@node1 App\n+calls db@node1 Vm.stop=0",
+    );
+}
+
+#[test]
+fn remote_node_without_quorum() {
+    check(
+        ">connect node4
+         !Pacemaker logged We can fence node4 without quorum because they're in our membership
+         !log scheduler: data integrity cannot be guaranteed: node node4 is unclean
+         -fenced node4 reboot
+         -down node4
+         +runs web@node4 App",
+        "-fenced node2 reboot\n+runs web@node2 App\n+calls web@node4 App.start=0",
+    );
+}
