@@ -292,7 +292,7 @@ impl AttributeManager {
         self.attributes.iter().map(|(name, attribute)| (name.as_str(), attribute))
     }
 
-    /// Returns the values without dampening that changed at or after `since`, each with its attribute's name. The CIB
+    /// Returns the values that changed at or after `since` and are not being dampened, each with its attribute's name. The CIB
     /// lacks these values until the writer has written them.
     pub fn changed_since(&self, since: Duration) -> impl Iterator<Item = (&str, &Value)> {
         let written = self.attributes.iter().filter(|(_, attribute)| !attribute.is_private);

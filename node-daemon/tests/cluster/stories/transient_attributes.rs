@@ -79,6 +79,23 @@ fn a_late_deletion_after_a_partition_stops_no_resource() {
     });
 }
 
+/// Each half drops the other's values, and gets them back at the merge.
+#[test]
+fn dampening_does_not_delay_their_return_after_a_partition() {
+    each_seed(|seed| {
+        for node in (1..=4).map(id) {
+            let bed = Bed::of(4).option("no-quorum-policy", "freeze");
+            let (mut scene, _) = depending_on_an_attribute(bed, |_| node, seed);
+            scene.world.fault(Fault::Cut(vec![id(1), id(2)]));
+            scene.until("the partition", |world| !world.is_quorate(node));
+            scene.run(5.0);
+            scene.world.fault(Fault::Heal);
+            scene.finish();
+            assert_eq!(scene.changes(), [] as [&str; 0], "on node {node}");
+        }
+    });
+}
+
 /// Nodes 1 and 2 of five run, and node 3 has a newer CIB. None if this seed elects the other attribute writer.
 fn outdated_minority(seed: u64, dc_is_writer: bool) -> Option<Scene> {
     let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);
