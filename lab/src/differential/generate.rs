@@ -146,7 +146,11 @@ impl History {
 
     fn cluster_option(&mut self) {
         let line = match self.rng.u8(..6) {
-            0 => format!("param power {}", self.any_setting("fence-parameter")),
+            0 => {
+                // The change may unfence the device's node, which must therefore be the same in both stacks.
+                self.lines.push(format!("prefer power {}", self.machines[..self.nodes].join(" ")));
+                format!("param power {}", self.any_setting("fence-parameter"))
+            }
             _ => format!("option {}", self.any_setting("cluster-option")),
         };
         self.lines.push(line);

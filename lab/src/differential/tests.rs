@@ -186,6 +186,13 @@ fn a_primary_that_an_ordering_restarts() {
          -notified db@node3 App.post-demote=0
          -monitor db@node1 App.1000=8",
     );
+    check(
+        "=fenced node1 on
+         !Pacemaker logged Actions: Restart    db:0   ( Promoted node1 )  due to required stonith
+         =calls db@node1 App.demote=0 App.stop=0 App.start=0 App.promote=0
+         +variable db@node1 1.stop CRM_meta_notify_promote_uname=node1",
+        "+variable db@node1 1.stop port=80\n+calls db@node2 App.promote=0",
+    );
 }
 
 #[test]
@@ -235,6 +242,10 @@ fn races_with_unfencing() {
          +notified db@node2 App.pre-start=0",
         "+notified db@node2 App.post-start=0\n+notified db@node1 App.pre-start=0\n+fenced node1 on",
     );
+    let repeated = "-notified db@node1 App.pre-start=0
+                    +notified db@node1 App.pre-start=0 App.pre-start=0";
+    check(&format!("=fenced node2 on\n{repeated}"), "-notified db@node3 App.pre-start=0");
+    assert_eq!(unexplained(repeated), ["+notified db@node1 App.pre-start=0"]);
 }
 
 #[test]
