@@ -203,7 +203,8 @@ impl<'a, const N: usize> Soak<'a, N> {
 fn for_five(listing: &str) -> String {
     let policy = r#"| sed -e '/^nodes/s/]/, "dora", "emil"]/; s/clone-max = 3/clone-max = 5/' \
         -e '/^hosts/s/"$/ dora=10.78.0.4 emil=10.78.0.5"/' \
-        -e '/^power-cleo/{p; s/cleo/dora/g; s/103/104/p; s/dora/emil/g; s/104/105/}' >postgresql.toml"#;
+        -e '/^.resource.power-[bc]/,/^$/H' \
+        -e '${p; x; s/bert/dora/g; s/102/104/; s/cleo/emil/g; s/103/105/}' >postgresql.toml"#;
     listing
         .replace("ANY 1 (", r#"ANY 2 ("dora", "emil", "#)
         .replace("# on bert and cleo", "# on bert and cleo and dora and emil")

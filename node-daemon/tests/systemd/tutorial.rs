@@ -49,6 +49,7 @@ fn first_cluster() -> (Lab, [Machine; 3]) {
 #[ignore = "needs root and systemd"]
 fn the_listings_work_and_failed_joins_do_no_harm() {
     let (lab, hosts) = first_cluster();
+    hosts[0].exits(0, "pcs config", "power-anna .class=stonith");
     fail_over(&lab, &hosts);
     fail_joins(&lab, &hosts);
 }

@@ -39,7 +39,7 @@ fn the_watchdog_alone_fences() {
     let site = vms::site();
     site.follow("shared-disk", "Set up");
     site.nodes[0].run(
-        "sed -i '/^.template.power/,/^power-cleo/d' shared-disk.toml
+        "sed -i '/^.resource.power-/,/^$/d' shared-disk.toml
          understudy verify --strict shared-disk.toml; understudy apply shared-disk.toml --yes",
     );
     survives_each_fault(&site, |_| {});
