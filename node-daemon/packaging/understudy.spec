@@ -49,7 +49,7 @@ add() {
     cp -a "$1/." "%{buildroot}"
     # Directories that other packages also use stay theirs.
     find "$1" -mindepth 1 ! -type d -printf '/%%P\n' -o -printf '%%%%dir /%%P\n' |
-        sed -E '/^%%dir/ { /understudy|fallback\.d/!d }; s,^/usr/share/licenses/,%%license &,'
+        sed -E '/^%%dir/ { /understudy|fallback\.d|etc\/corosync/!d }; s,^/usr/share/licenses/,%%license &,'
 }
 add "%{tree}" >files
 { echo '%%defattr(-,root,root,-)'; %{?compat_tree:add "%{compat_tree}";} } >compat-files

@@ -63,7 +63,7 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
          crm resource restart flag",
     );
     node.until("grep 'Resource flag: start on n1: ok' /var/log/alerts");
-    node.run("crm status; crm configure verify; pcs status resources");
+    node.run("crm status; crm configure verify; pcs status resources; pcs config");
     node.exits(0, "crm configure show web", "ocf:pacemaker:Dummy");
     node.exits(0, "pcs resource describe ping", "host_list");
     for agent in ["ocf:heartbeat:pgsqlms", "ocf:pacemaker:remote", "stonith:fence_watchdog"] {
