@@ -109,7 +109,7 @@ impl AttributeManager {
         let attribute = self.attributes.get_mut(name);
         if let Some(attribute) = attribute.filter(|attribute| attribute.dampening != dampening) {
             attribute.dampening = dampening;
-            self.stop_timer(name);
+            self.end_dampening(name);
             self.write_or_elect(name);
         }
         true
@@ -129,15 +129,15 @@ impl AttributeManager {
             log::warn!("rejected attribute {name} for {host}: it has values for too many nodes");
             return;
         }
-        // The CIB lost such a value when its node left. It has not changed, so dampening does not apply.
+        // The CIB may have lost such a value when its node left.
         let has_returned = is_from_table && !attribute.values.contains_key(&key);
         let value = attribute.values.entry(key).or_insert_with(|| Value {
             node: host.to_owned(),
             current: None,
             is_remote: false,
-            requested: None,
             seen: false,
             changed_at: None,
+            is_published: has_returned && attribute.is_published,
         });
         value.is_remote |= is_remote;
         value.seen = true;
@@ -168,11 +168,11 @@ impl AttributeManager {
             value.changed_at = (dampening.is_zero() || has_returned).then_some(self.now);
             if dampening.is_zero() {
                 self.write_or_elect(name);
-            } else if has_returned {
-                self.stop_timer(name);
-                self.write_or_elect(name);
             } else {
                 self.start_timer(name, dampening);
+                if has_returned && self.is_writer() {
+                    self.to_fill.insert(name.to_owned());
+                }
             }
         } else if update.force_write && !attribute.dampening.is_zero() {
             attribute.force_write = true;

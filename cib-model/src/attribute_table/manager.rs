@@ -178,6 +178,8 @@ pub struct AttributeManager {
     late_table_above: usize,
     /// Nodes whose values the next writer is to erase.
     pub(super) to_erase: BTreeMap<NodeKey, String>,
+    /// Attributes that are being dampened, and of which the CIB may have lost values.
+    pub(super) to_fill: BTreeSet<String>,
     pub(super) writer: Option<String>,
     pub(super) election: ElectionState,
     pub(super) protocols: BTreeMap<String, u32>,
@@ -215,6 +217,7 @@ impl AttributeManager {
             table_due: None,
             late_table_above: usize::MAX,
             to_erase: BTreeMap::new(),
+            to_fill: BTreeSet::new(),
             writer: None,
             election: ElectionState::Start,
             protocols: BTreeMap::new(),
@@ -292,8 +295,8 @@ impl AttributeManager {
         self.attributes.iter().map(|(name, attribute)| (name.as_str(), attribute))
     }
 
-    /// Returns the values that changed at or after `since` and are not being dampened, each with its attribute's name. The CIB
-    /// lacks these values until the writer has written them.
+    /// Returns the values that changed without dampening, or arrived with a joining node, at or after `since`. Each
+    /// comes with its attribute's name. The CIB may lack these values until the writer has written them.
     pub fn changed_since(&self, since: Duration) -> impl Iterator<Item = (&str, &Value)> {
         let written = self.attributes.iter().filter(|(_, attribute)| !attribute.is_private);
         let values = written.flat_map(|(name, attribute)| {
@@ -323,6 +326,12 @@ impl AttributeManager {
         if let Some(id) = self.node_ids.remove(&NodeKey::new(old)) {
             self.learn_id(new, &id);
         }
+    }
+
+    /// Assumes that the CIB had all values of the table, as after they were restored from a snapshot.
+    #[doc(hidden)]
+    pub fn assume_published(&mut self) {
+        self.attributes.values_mut().for_each(Attribute::mark_published);
     }
 
     pub(super) fn is_writer(&self) -> bool {
@@ -539,7 +548,7 @@ impl AttributeManager {
             if deadline > self.now {
                 break;
             }
-            self.stop_timer(&name);
+            self.end_dampening(&name);
             self.write_or_elect(&name);
         }
         if self.table_due.take_if(|due| *due <= self.now).is_some() && self.is_writer() {
@@ -557,7 +566,14 @@ impl AttributeManager {
         }
     }
 
-    pub(super) fn stop_timer(&mut self, name: &str) {
+    pub(super) fn end_dampening(&mut self, name: &str) {
+        self.stop_timer(name);
+        if let Some(attribute) = self.attributes.get_mut(name) {
+            attribute.mark_published();
+        }
+    }
+
+    fn stop_timer(&mut self, name: &str) {
         if let Some(deadline) = self.attributes.get_mut(name).and_then(|a| a.deadline.take()) {
             self.timers.remove(&(deadline, name.to_owned()));
         }

@@ -50,6 +50,9 @@ pub struct Attribute {
     pub(super) pending: Option<u64>,
     /// When its timer runs out, if it runs.
     pub(super) deadline: Option<Duration>,
+    /// Whether its dampening has ended at least once on this node. Until then, this node cannot tell the values that
+    /// the CIB has lost from those that it has yet to get.
+    pub(super) is_published: bool,
     pub(super) values: BTreeMap<NodeKey, Value>,
 }
 
@@ -62,12 +65,12 @@ pub struct Value {
     pub current: Option<String>,
     /// Whether the node is a Pacemaker Remote node.
     pub is_remote: bool,
-    /// The value in the unfinished write.
-    pub(super) requested: Option<String>,
     /// Whether a peer mentioned it in the current synchronisation.
     pub(super) seen: bool,
     /// When it last changed, if it was to be written without delay.
     pub(super) changed_at: Option<Duration>,
+    /// Whether it was set when the dampening last ended. If so, the CIB should have a value for the node.
+    pub(super) is_published: bool,
 }
 
 impl Attribute {
@@ -79,6 +82,13 @@ impl Attribute {
     /// The value on a node. Names of nodes are compared without regard to case.
     pub fn value(&self, node: &str) -> Option<&Value> {
         self.values.get(&NodeKey::new(node))
+    }
+
+    pub(super) fn mark_published(&mut self) {
+        self.is_published = true;
+        for value in self.values.values_mut() {
+            value.is_published = value.current.is_some();
+        }
     }
 }
 

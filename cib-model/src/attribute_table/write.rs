@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::manager::{AttributeManager, Output};
-use super::table::{NodeKey, SetType};
+use super::table::{NodeKey, SetType, Value};
 use crate::document::Document;
 use crate::scalar::sanitize_id;
 
@@ -129,12 +129,15 @@ impl AttributeManager {
         let last_completed = self.last_completed;
         let Some(attribute) = self.attributes.get_mut(name) else { return };
         if !(attribute.is_private || stand_alone) {
+            if attribute.deadline.is_some() && !ignore_delay && !attribute.dampening.is_zero() {
+                self.to_fill.insert(name.to_owned());
+            }
             // Writes are completed in order, so an older one that is still open was lost.
             if attribute.pending.is_some_and(|call| call > last_completed) {
                 // That write may precede the change of the CIB that this one is to repair.
                 attribute.changed = true;
                 if ignore_delay {
-                    self.stop_timer(name);
+                    self.end_dampening(name);
                 }
                 return;
             }
@@ -142,7 +145,7 @@ impl AttributeManager {
                 return;
             }
         }
-        self.stop_timer(name);
+        self.end_dampening(name);
         let Some(attribute) = self.attributes.get_mut(name) else { return };
         attribute.changed = false;
         attribute.force_write = false;
@@ -150,37 +153,26 @@ impl AttributeManager {
         if attribute.is_private || stand_alone {
             return;
         }
-        let (mut changes, mut alerts) = (Vec::new(), Vec::new());
-        for (key, value) in &mut attribute.values {
-            let known = match value.is_remote || self.remote_nodes.contains(key) {
-                true => Some(value.node.clone()),
-                false => self.node_ids.get(key).cloned(),
-            };
-            let Some(node_id) = known else {
+        let (mut changes, mut alerts, mut unknown_id) = (Vec::new(), Vec::new(), false);
+        for (key, value) in &self.attributes[name].values {
+            let Some(change) = self.change(name, key, value) else {
                 log::info!(
                     "cannot write attribute {name} for {} to the CIB: node id unknown; will retry",
                     value.node
                 );
-                attribute.unknown_id = true;
+                unknown_id = true;
                 continue;
             };
-            value.requested.clone_from(&value.current);
-            let set_id = attribute.set_id.clone().unwrap_or_else(|| format!("status-{node_id}"));
-            changes.push(CibChange {
-                pair_id: sanitize_id(&format!("{set_id}-{name}")),
-                set_id: sanitize_id(&set_id),
-                set_type: attribute.set_type,
-                name: name.to_owned(),
-                value: value.current.clone(),
-                node_id: node_id.clone(),
-            });
             alerts.push(AttributeAlert {
                 node: value.node.clone(),
-                node_id,
+                node_id: change.node_id.clone(),
                 name: name.to_owned(),
                 value: value.current.clone(),
             });
+            changes.push(change);
         }
+        let Some(attribute) = self.attributes.get_mut(name) else { return };
+        attribute.unknown_id = unknown_id;
         if changes.is_empty() {
             return;
         }
@@ -189,6 +181,43 @@ impl AttributeManager {
         let user = attribute.user.clone();
         self.emit(Output::Write(CibWrite { call: self.next_write, user, changes }));
         self.emit(Output::Alert(alerts));
+    }
+
+    /// Takes the values that the CIB may have lost while their attribute is being dampened, each with the user whose
+    /// ACLs apply. The caller adds each one only if the CIB has no value for that node, so that no change is published
+    /// early.
+    #[doc(hidden)]
+    pub fn take_values_to_fill(&mut self) -> Vec<(CibChange, Option<String>)> {
+        let mut fills = Vec::new();
+        for name in std::mem::take(&mut self.to_fill) {
+            let attribute = &self.attributes[&name];
+            if attribute.is_private || self.settings.stand_alone {
+                continue;
+            }
+            let values = attribute.values.iter();
+            let values = values.filter(|(_, value)| value.is_published && value.current.is_some());
+            let changes = values.filter_map(|(key, value)| self.change(&name, key, value));
+            fills.extend(changes.map(|change| (change, attribute.user.clone())));
+        }
+        fills
+    }
+
+    /// The change that writes one value, unless the id of its node is unknown.
+    fn change(&self, name: &str, key: &NodeKey, value: &Value) -> Option<CibChange> {
+        let attribute = &self.attributes[name];
+        let node_id = match value.is_remote || self.remote_nodes.contains(key) {
+            true => value.node.clone(),
+            false => self.node_ids.get(key)?.clone(),
+        };
+        let set_id = attribute.set_id.clone().unwrap_or_else(|| format!("status-{node_id}"));
+        Some(CibChange {
+            pair_id: sanitize_id(&format!("{set_id}-{name}")),
+            set_id: sanitize_id(&set_id),
+            set_type: attribute.set_type,
+            name: name.to_owned(),
+            value: value.current.clone(),
+            node_id,
+        })
     }
 
     /// Handles the result of a write.
@@ -200,9 +229,6 @@ impl AttributeManager {
         };
         let Some(attribute) = self.attributes.get_mut(&name) else { return };
         attribute.pending = None;
-        for value in attribute.values.values_mut() {
-            value.requested = None;
-        }
         match result {
             Ok(()) => self.last_completed = self.last_completed.max(call),
             Err(WriteFailure::Transient) => {

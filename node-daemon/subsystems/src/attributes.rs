@@ -216,6 +216,7 @@ impl Attributes {
             } else if let Some(output) = self.manager.poll_output() {
                 self.carry_out(now, output, out);
             } else {
+                self.fill(out);
                 self.request_rewrite(out);
                 return self.save_snapshot_if_due(now);
             }
@@ -257,7 +258,7 @@ impl Attributes {
         let from = from.filter(|_| state == ElectionState::Lost).map(|node| self.name_of(node));
         self.manager.handle(now.elapsed, Input::Election { state, from });
         if state == ElectionState::Won {
-            self.write_restored(now);
+            self.is_restored = false;
         }
     }
 

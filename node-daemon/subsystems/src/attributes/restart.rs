@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cib_model::Document;
-use cib_model::attribute_table::{Input, Message, Task, Token, Update};
+use cib_model::attribute_table::{Input, Message, Task, Update};
 use cluster_mailbox::{NodeId, Now};
 
 use super::Attributes;
@@ -54,14 +54,8 @@ impl Attributes {
         let parts = snapshots.saved.iter().filter(|part| part.is_remote == of_remote_nodes);
         let message = Message { parts: parts.cloned().collect(), ..Message::new(Task::UpdateBoth) };
         self.manager.handle(now.elapsed, Input::Peer { from: self.name.clone(), message });
-    }
-
-    /// The CIB may have restarted too, so restored values must not wait for their dampening.
-    pub(super) fn write_restored(&mut self, now: Now) {
-        if std::mem::take(&mut self.is_restored) {
-            let message = Message::new(Task::Refresh);
-            self.manager.handle(now.elapsed, Input::Client { token: Token(0), message });
-        }
+        // The CIB may have restarted too, and must then get these values without dampening.
+        self.manager.assume_published();
     }
 
     /// Removes the values of nodes that left the ring while their managers were restarting.

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use cib_model::Document;
 use cib_model::attribute_table::{CibChange, CibWrite, Input, Message, Task, Update, WriteFailure};
 use cluster_mailbox::{
     AttributesRequest, CibError, CibOperation, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
@@ -17,18 +18,19 @@ use super::Attributes;
 /// A change that the CIB has not answered yet.
 pub(super) enum Sent {
     Values { call: u64, changes: Vec<CibChange> },
+    Fill(CibChange),
     Deletion { node: String, kept: BTreeSet<String> },
+}
+
+fn merge_into_status(node_state: Document) -> CibUpdate {
+    let (scope, content) = (Scope::Section("status".to_owned()), SharedDocument::new(node_state));
+    CibUpdate::Modify { scope, content, create: true, scores: false }
 }
 
 impl Attributes {
     pub(super) fn write(&mut self, write: CibWrite, out: &mut Outputs) {
         let update = |change: &CibChange| match &change.value {
-            Some(_) => CibUpdate::Modify {
-                scope: Scope::Section("status".to_owned()),
-                content: SharedDocument::new(change.to_document()),
-                create: true,
-                scores: false,
-            },
+            Some(_) => merge_into_status(change.to_document()),
             None => CibUpdate::Delete {
                 scope: Scope::XPath { expression: change.xpath(), multiple: false },
                 content: None,
@@ -37,6 +39,30 @@ impl Attributes {
         let CibWrite { call, user, changes } = write;
         let updates = changes.iter().map(update).collect();
         self.send(Sent::Values { call, changes }, updates, user, out);
+    }
+
+    /// Adds the values that the CIB has lost of attributes that are being dampened. The CIB evaluates the condition,
+    /// because only it knows which side's copy survives a partition. A value that it has fails with "not found", so
+    /// each one needs its own transaction.
+    pub(super) fn fill(&mut self, out: &mut Outputs) {
+        for (change, user) in self.manager.take_values_to_fill() {
+            let CibChange { node_id, pair_id, .. } = &change;
+            let set = change.set_type.as_str();
+            let expression = format!(
+                "/cib/status/node_state[@id='{node_id}']\
+                 [not(transient_attributes/{set}/nvpair[@id='{pair_id}'])]"
+            );
+            // A CIB that has restarted lacks the `node_state` too.
+            let mut state = Document::new("node_state");
+            state.set_attribute(state.root_id(), "id", node_id);
+            let addition = CibUpdate::Modify {
+                scope: Scope::XPath { expression, multiple: false },
+                content: SharedDocument::new(change.to_document()),
+                create: false,
+                scores: false,
+            };
+            self.send(Sent::Fill(change), vec![merge_into_status(state), addition], user, out);
+        }
     }
 
     /// Deletes the attributes of a node from the CIB, except those in `kept`.
@@ -125,6 +151,7 @@ impl Attributes {
             Sent::Values { changes, .. } => {
                 Vec::from_iter(changes.iter().find(is_outdated).map(|change| change.name.clone()))
             }
+            Sent::Fill(change) => Vec::from_iter(is_outdated(&change).then(|| change.name.clone())),
         }
     }
 

@@ -96,6 +96,88 @@ fn dampening_does_not_delay_their_return_after_a_partition() {
     });
 }
 
+fn set_pingd(scene: &mut Scene, node: NodeId, value: Option<&str>) {
+    let mut update =
+        vec![("task", "update-both"), ("attr_name", "pingd"), ("attr_dampening", "30s")];
+    update.extend(value.map(|value| ("attr_value", value)));
+    scene.world.tell_attributes(node, &update);
+}
+
+#[test]
+fn a_value_that_is_being_dampened_also_returns_after_a_partition() {
+    each_seed(|seed| {
+        for node in (1..=4).map(id) {
+            let bed = Bed::of(4).option("no-quorum-policy", "freeze");
+            let (mut scene, _) = depending_on_an_attribute(bed, |_| node, seed);
+            scene.world.fault(Fault::Cut(vec![id(1), id(2)]));
+            scene.until("the partition", |world| !world.is_quorate(node));
+            scene.run(5.0);
+            set_pingd(&mut scene, node, Some("2"));
+            scene.run(1.0);
+            scene.world.fault(Fault::Heal);
+            scene.run(40.0);
+            scene.finish();
+            assert_eq!(scene.changes(), [] as [&str; 0], "on node {node}");
+        }
+    });
+}
+
+/// The change is a new value, a deletion, or a node's first value.
+#[test]
+fn a_joining_manager_does_not_end_the_dampening_of_a_change() {
+    each_seed(|seed| {
+        let changes = [(Some("1"), Some("0")), (Some("1"), None), (None, Some("1"))];
+        for (before, after) in changes {
+            for boots in [false, true] {
+                let mut scene = Bed::three().settled(seed);
+                let changing = scene.dc();
+                let joining = scene.other_than(&[changing]);
+                for node in (1..=3).map(id) {
+                    set_pingd(&mut scene, node, if node == changing { before } else { Some("1") });
+                }
+                scene.run(31.0);
+                if boots {
+                    scene.world.fault(Fault::Shutdown(joining));
+                    scene.until("the shutdown", |world| !world.nodes.contains_key(&joining));
+                    scene.settle();
+                }
+                set_pingd(&mut scene, changing, after);
+                scene.run(1.0);
+                match boots {
+                    true => scene.world.start(joining),
+                    false => scene.world.fault(Fault::Crash(joining, Room::Attributes)),
+                }
+                scene.run(20.0);
+                let case = format!("{before:?} to {after:?}, boots: {boots}");
+                assert_eq!(scene.attribute(changing, "pingd").as_deref(), before, "{case}");
+                scene.run(20.0);
+                assert_eq!(scene.attribute(changing, "pingd").as_deref(), after, "{case}");
+                scene.finish();
+            }
+        }
+    });
+}
+
+/// The restarted manager knows only the new value.
+#[test]
+fn the_restart_of_a_manager_does_not_end_the_dampening_of_its_own_change() {
+    each_seed(|seed| {
+        for node in (1..=3).map(id) {
+            let mut scene = Bed::three().settled(seed);
+            set_pingd(&mut scene, node, Some("1"));
+            scene.run(31.0);
+            set_pingd(&mut scene, node, Some("0"));
+            scene.run(1.0);
+            scene.world.fault(Fault::Crash(node, Room::Attributes));
+            scene.run(20.0);
+            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
+            scene.run(20.0);
+            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("0"), "on node {node}");
+            scene.finish();
+        }
+    });
+}
+
 /// Nodes 1 and 2 of five run, and node 3 has a newer CIB. None if this seed elects the other attribute writer.
 fn outdated_minority(seed: u64, dc_is_writer: bool) -> Option<Scene> {
     let mut scene = Bed::of(5).option("startup-fencing", "false").settled(seed);
