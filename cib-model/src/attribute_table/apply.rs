@@ -26,7 +26,7 @@ impl AttributeManager {
         from: &str,
         task: Option<Task>,
         update: &Update,
-        is_from_table: bool,
+        local_wins: bool,
     ) {
         let Some(name) = update.name.as_deref().filter(|name| !name.is_empty()) else {
             log::warn!("ignoring attribute update from {from}: no attribute name");
@@ -50,13 +50,13 @@ impl AttributeManager {
             return;
         }
         match &update.host {
-            Some(host) => self.set_value(name, host, update, is_from_table),
+            Some(host) => self.set_value(name, host, update, local_wins),
             None => {
                 let hosts: Vec<String> =
                     self.attributes[name].values().map(|value| value.node.clone()).collect();
                 let update = Update { host_id: None, ..update.clone() };
                 for host in hosts {
-                    self.set_value(name, &host, &update, is_from_table);
+                    self.set_value(name, &host, &update, local_wins);
                 }
             }
         }
@@ -115,7 +115,7 @@ impl AttributeManager {
         true
     }
 
-    fn set_value(&mut self, name: &str, host: &str, update: &Update, is_from_table: bool) {
+    fn set_value(&mut self, name: &str, host: &str, update: &Update, local_wins: bool) {
         let key = NodeKey::new(host);
         self.to_erase.remove(&key);
         if update.is_remote {
@@ -129,15 +129,13 @@ impl AttributeManager {
             log::warn!("rejected attribute {name} for {host}: it has values for too many nodes");
             return;
         }
-        // The CIB may have lost such a value when its node left.
-        let has_returned = is_from_table && !attribute.values.contains_key(&key);
         let value = attribute.values.entry(key).or_insert_with(|| Value {
             node: host.to_owned(),
             current: None,
             is_remote: false,
             seen: false,
             changed_at: None,
-            is_published: has_returned && attribute.is_published,
+            published: None,
         });
         value.is_remote |= is_remote;
         value.seen = true;
@@ -146,7 +144,7 @@ impl AttributeManager {
             (None, None) => false,
             _ => true,
         };
-        if differs && is_from_table && is_local {
+        if differs && local_wins && is_local {
             log::info!("keeping the local value of attribute {name} instead of a peer's copy");
             let ours = Update {
                 name: Some(name.to_owned()),
@@ -165,14 +163,11 @@ impl AttributeManager {
             value.current.clone_from(&update.value);
             attribute.changed = true;
             let dampening = attribute.dampening;
-            value.changed_at = (dampening.is_zero() || has_returned).then_some(self.now);
+            value.changed_at = dampening.is_zero().then_some(self.now);
             if dampening.is_zero() {
                 self.write_or_elect(name);
             } else {
                 self.start_timer(name, dampening);
-                if has_returned && self.is_writer() {
-                    self.to_fill.insert(name.to_owned());
-                }
             }
         } else if update.force_write && !attribute.dampening.is_zero() {
             attribute.force_write = true;

@@ -178,7 +178,7 @@ pub struct AttributeManager {
     late_table_above: usize,
     /// Nodes whose values the next writer is to erase.
     pub(super) to_erase: BTreeMap<NodeKey, String>,
-    /// Attributes that are being dampened, and of which the CIB may have lost values.
+    /// Attributes that are being dampened, and whose published values may be missing from the CIB.
     pub(super) to_fill: BTreeSet<String>,
     pub(super) writer: Option<String>,
     pub(super) election: ElectionState,
@@ -326,12 +326,6 @@ impl AttributeManager {
         if let Some(id) = self.node_ids.remove(&NodeKey::new(old)) {
             self.learn_id(new, &id);
         }
-    }
-
-    /// Assumes that the CIB had all values of the table, as after they were restored from a snapshot.
-    #[doc(hidden)]
-    pub fn assume_published(&mut self) {
-        self.attributes.values_mut().for_each(Attribute::mark_published);
     }
 
     pub(super) fn is_writer(&self) -> bool {
@@ -568,8 +562,11 @@ impl AttributeManager {
 
     pub(super) fn end_dampening(&mut self, name: &str) {
         self.stop_timer(name);
-        if let Some(attribute) = self.attributes.get_mut(name) {
-            attribute.mark_published();
+        let Some(attribute) = self.attributes.get_mut(name) else { return };
+        if !attribute.dampening.is_zero() {
+            for value in attribute.values.values_mut() {
+                value.published.clone_from(&value.current);
+            }
         }
     }
 

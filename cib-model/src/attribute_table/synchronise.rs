@@ -2,9 +2,15 @@
 
 use super::manager::{AttributeManager, ElectionState};
 use super::message::{Message, Task, Update};
+use super::table::NodeKey;
 
 /// Election state of a sender that is the writer.
 const WRITER: u8 = 3;
+
+/// Groups the parts of a table into the [versions](super::Attribute::versions) of each value.
+fn by_value(parts: &[Update]) -> impl Iterator<Item = &[Update]> {
+    parts.chunk_by(|part, next| part.host == next.host && part.name == next.name)
+}
 
 impl AttributeManager {
     /// A message with all values of all attributes.
@@ -12,14 +18,14 @@ impl AttributeManager {
         let mut parts = Vec::new();
         for (name, attribute) in &self.attributes {
             for (key, value) in &attribute.values {
-                parts.push(Update {
+                parts.extend(attribute.versions(value).map(|version| Update {
                     name: Some(name.clone()),
-                    value: value.current.clone(),
+                    value: version,
                     host: Some(value.node.clone()),
                     host_id: self.node_ids.get(key).cloned(),
                     is_remote: value.is_remote || self.remote_nodes.contains(key),
                     ..attribute.described()
-                });
+                }));
             }
         }
         Message { parts, ..Message::new(Task::SyncResponse) }
@@ -42,11 +48,32 @@ impl AttributeManager {
                 attribute.values.values_mut().for_each(|value| value.seen = false);
             }
         }
-        for part in &message.parts {
+        for part in by_value(&message.parts).filter_map(<[Update]>::last) {
             self.apply_one(from, None, part, true);
         }
+        self.learn_published(&message.parts);
         if from_writer {
             self.tell_unseen();
+        }
+    }
+
+    /// Takes the published values from a table or snapshot whose current values have just been applied. The CIB may have
+    /// lost those that are new to this node.
+    #[doc(hidden)]
+    pub fn learn_published(&mut self, parts: &[Update]) {
+        let is_writer = self.is_writer();
+        for part in by_value(parts).filter_map(<[Update]>::first) {
+            let (Some(name), Some(host)) = (&part.name, &part.host) else { continue };
+            let attribute = self.attributes.get_mut(name);
+            let attribute = attribute.filter(|attribute| attribute.is_being_dampened());
+            let value =
+                attribute.and_then(|attribute| attribute.values.get_mut(&NodeKey::new(host)));
+            let Some(value) = value.filter(|value| value.published != part.value) else { continue };
+            value.published.clone_from(&part.value);
+            value.changed_at = Some(self.now);
+            if is_writer {
+                self.to_fill.insert(name.clone());
+            }
         }
     }
 
@@ -55,7 +82,8 @@ impl AttributeManager {
     fn correct(&mut self, written: &[Update]) {
         let mut parts = Vec::new();
         let is_own = |part: &Update| part.host.as_deref().is_some_and(|host| self.is_local(host));
-        for part in written.iter().filter(|part| part.is_remote || is_own(part)) {
+        let written = by_value(written).filter_map(<[Update]>::last);
+        for part in written.filter(|part| part.is_remote || is_own(part)) {
             let (Some(name), Some(host)) = (&part.name, &part.host) else { continue };
             let Some(attribute) = self.attributes.get(name) else { continue };
             let value = attribute.value(host).and_then(|value| value.current.clone());
@@ -85,15 +113,15 @@ impl AttributeManager {
         let mut parts = Vec::new();
         for (name, attribute) in &self.attributes {
             let Some(value) = attribute.value(&local).filter(|value| !value.seen) else { continue };
-            parts.push(Update {
+            parts.extend(attribute.versions(value).map(|version| Update {
                 name: Some(name.clone()),
-                value: value.current.clone(),
+                value: version,
                 host: Some(value.node.clone()),
-                host_id: self.node_ids.get(&super::table::NodeKey::new(&local)).cloned(),
+                host_id: self.node_ids.get(&NodeKey::new(&local)).cloned(),
                 is_remote: value.is_remote,
                 force_write: !attribute.dampening.is_zero(),
                 ..attribute.described()
-            });
+            }));
         }
         // Nodes that were alone are all writers when they meet; one answer reaches them all.
         if !parts.is_empty() && parts != self.telling {

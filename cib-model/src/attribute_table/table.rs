@@ -50,9 +50,6 @@ pub struct Attribute {
     pub(super) pending: Option<u64>,
     /// When its timer runs out, if it runs.
     pub(super) deadline: Option<Duration>,
-    /// Whether its dampening has ended at least once on this node. Until then, this node cannot tell the values that
-    /// the CIB has lost from those that it has yet to get.
-    pub(super) is_published: bool,
     pub(super) values: BTreeMap<NodeKey, Value>,
 }
 
@@ -67,10 +64,10 @@ pub struct Value {
     pub is_remote: bool,
     /// Whether a peer mentioned it in the current synchronisation.
     pub(super) seen: bool,
-    /// When it last changed, if it was to be written without delay.
+    /// When it last changed without dampening, or arrived with a joining node.
     pub(super) changed_at: Option<Duration>,
-    /// Whether it was set when the dampening last ended. If so, the CIB should have a value for the node.
-    pub(super) is_published: bool,
+    /// While the attribute is being dampened, the value that the CIB should have.
+    pub(super) published: Option<String>,
 }
 
 impl Attribute {
@@ -84,11 +81,17 @@ impl Attribute {
         self.values.get(&NodeKey::new(node))
     }
 
-    pub(super) fn mark_published(&mut self) {
-        self.is_published = true;
-        for value in self.values.values_mut() {
-            value.is_published = value.current.is_some();
-        }
+    /// What a table or snapshot lists for one of this attribute's values: the published value if a change is being
+    /// dampened, and then the current one. A reader that applies both in order gets the current one.
+    #[doc(hidden)]
+    pub fn versions(&self, value: &Value) -> impl Iterator<Item = Option<String>> + use<> {
+        let is_pending = self.is_being_dampened() && value.published != value.current;
+        is_pending.then(|| value.published.clone()).into_iter().chain([value.current.clone()])
+    }
+
+    /// The timer also runs between the writes of an attribute without dampening.
+    pub(super) fn is_being_dampened(&self) -> bool {
+        self.deadline.is_some() && !self.dampening.is_zero()
     }
 }
 

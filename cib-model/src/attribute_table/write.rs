@@ -129,7 +129,7 @@ impl AttributeManager {
         let last_completed = self.last_completed;
         let Some(attribute) = self.attributes.get_mut(name) else { return };
         if !(attribute.is_private || stand_alone) {
-            if attribute.deadline.is_some() && !ignore_delay && !attribute.dampening.is_zero() {
+            if attribute.is_being_dampened() && !ignore_delay {
                 self.to_fill.insert(name.to_owned());
             }
             // Writes are completed in order, so an older one that is still open was lost.
@@ -183,9 +183,8 @@ impl AttributeManager {
         self.emit(Output::Alert(alerts));
     }
 
-    /// Takes the values that the CIB may have lost while their attribute is being dampened, each with the user whose
-    /// ACLs apply. The caller adds each one only if the CIB has no value for that node, so that no change is published
-    /// early.
+    /// Takes the published values that may be missing from the CIB while their attribute is being dampened, each with
+    /// the user whose ACLs apply. The caller adds each one only if the CIB has no value for that node.
     #[doc(hidden)]
     pub fn take_values_to_fill(&mut self) -> Vec<(CibChange, Option<String>)> {
         let mut fills = Vec::new();
@@ -194,10 +193,16 @@ impl AttributeManager {
             if attribute.is_private || self.settings.stand_alone {
                 continue;
             }
-            let values = attribute.values.iter();
-            let values = values.filter(|(_, value)| value.is_published && value.current.is_some());
-            let changes = values.filter_map(|(key, value)| self.change(&name, key, value));
-            fills.extend(changes.map(|change| (change, attribute.user.clone())));
+            for (key, value) in &attribute.values {
+                // Another node may already have written a deletion, for a refresh.
+                if value.published.is_some()
+                    && value.current.is_some()
+                    && let Some(change) = self.change(&name, key, value)
+                {
+                    let change = CibChange { value: value.published.clone(), ..change };
+                    fills.push((change, attribute.user.clone()));
+                }
+            }
         }
         fills
     }

@@ -119,6 +119,9 @@ impl Attributes {
                 format!("too many pending requests (limit {MAX_WAITING})"),
             );
         }
+        if message.task == Task::Refresh {
+            self.mark_snapshot_stale();
+        }
         let own = self.next_token;
         self.next_token += 1;
         if token != 0 {
@@ -417,6 +420,7 @@ impl Subsystem for Attributes {
         }
         if self.manager.poll_timeout().is_some_and(|at| at <= now.elapsed) {
             self.manager.handle(now.elapsed, Input::Timeout);
+            self.mark_snapshot_stale();
         }
         self.drain(now, None, out);
     }

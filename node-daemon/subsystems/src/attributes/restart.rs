@@ -52,10 +52,10 @@ impl Attributes {
     pub(super) fn restore(&mut self, now: Now, of_remote_nodes: bool) {
         let Some(snapshots) = self.snapshots.as_ref().filter(|_| self.is_restored) else { return };
         let parts = snapshots.saved.iter().filter(|part| part.is_remote == of_remote_nodes);
-        let message = Message { parts: parts.cloned().collect(), ..Message::new(Task::UpdateBoth) };
+        let parts: Vec<Update> = parts.cloned().collect();
+        let message = Message { parts: parts.clone(), ..Message::new(Task::UpdateBoth) };
         self.manager.handle(now.elapsed, Input::Peer { from: self.name.clone(), message });
-        // The CIB may have restarted too, and must then get these values without dampening.
-        self.manager.assume_published();
+        self.manager.learn_published(&parts);
     }
 
     /// Removes the values of nodes that left the ring while their managers were restarting.
@@ -96,9 +96,9 @@ impl Attributes {
                     continue;
                 }
                 pause += PAUSE_PER_SAVED_VALUE;
-                parts.push(Update {
+                parts.extend(attribute.versions(value).map(|version| Update {
                     name: Some(name.to_owned()),
-                    value: value.current.clone(),
+                    value: version,
                     set_type: Some(attribute.set_type.as_str().to_owned()),
                     set: attribute.set_id.clone(),
                     user: attribute.user.clone(),
@@ -107,7 +107,7 @@ impl Attributes {
                     is_remote: value.is_remote,
                     is_private: attribute.is_private,
                     ..Update::default()
-                });
+                }));
             }
         }
         (snapshots.is_stale, snapshots.not_before) = (false, now.elapsed + pause);

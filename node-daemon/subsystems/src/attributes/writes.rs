@@ -41,9 +41,9 @@ impl Attributes {
         self.send(Sent::Values { call, changes }, updates, user, out);
     }
 
-    /// Adds the values that the CIB has lost of attributes that are being dampened. The CIB evaluates the condition,
-    /// because only it knows which side's copy survives a partition. A value that it has fails with "not found", so
-    /// each one needs its own transaction.
+    /// Restores the published values of dampened attributes that are missing from the CIB. The CIB evaluates that
+    /// condition, because this node cannot know which side's copy survives a partition. The update fails with "not
+    /// found" if the value exists, so each value needs its own transaction.
     pub(super) fn fill(&mut self, out: &mut Outputs) {
         for (change, user) in self.manager.take_values_to_fill() {
             let CibChange { node_id, pair_id, .. } = &change;
@@ -105,6 +105,11 @@ impl Attributes {
         if error.is_none() && self.manager.writer() != Some(&self.name) {
             self.to_rewrite.extend(self.outdated(&sent));
         }
+        if let (Sent::Fill(change), Some(error)) = (&sent, &error)
+            && !matches!(error, CibError::NotFound(_))
+        {
+            log::warn!("attributes: failed to restore {} in the CIB: {error}", change.name);
+        }
         let Sent::Values { call, .. } = sent else { return };
         let result = match error {
             None => Ok(()),
@@ -136,12 +141,14 @@ impl Attributes {
     /// The attributes whose values in the table contradict an answered change. The table has every update that was
     /// ordered before the change, because the messaging subsystem forwards the CIB's answer too.
     fn outdated(&self, sent: &Sent) -> Vec<String> {
-        let is_outdated = |change: &&CibChange| {
+        let in_table = |change: &CibChange| {
             // The id of a Pacemaker Remote node is its name.
             let member = self.names.iter().find(|(id, _)| id.to_string() == change.node_id);
             let node = member.map_or(&change.node_id, |(_, name)| name);
-            let value = self.manager.attribute(&change.name).and_then(|all| all.value(node));
-            value.is_some_and(|value| value.current != change.value)
+            self.manager.attribute(&change.name).and_then(|all| all.value(node))
+        };
+        let is_outdated = |change: &&CibChange| {
+            in_table(change).is_some_and(|value| value.current != change.value)
         };
         match sent {
             Sent::Deletion { node, kept } => {
@@ -151,7 +158,11 @@ impl Attributes {
             Sent::Values { changes, .. } => {
                 Vec::from_iter(changes.iter().find(is_outdated).map(|change| change.name.clone()))
             }
-            Sent::Fill(change) => Vec::from_iter(is_outdated(&change).then(|| change.name.clone())),
+            // It replaces no value, but may have undone a deletion.
+            Sent::Fill(change) => {
+                let deleted = in_table(change).filter(|value| value.current.is_none());
+                Vec::from_iter(deleted.map(|_| change.name.clone()))
+            }
         }
     }
 

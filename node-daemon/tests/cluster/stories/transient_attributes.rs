@@ -103,8 +103,9 @@ fn set_pingd(scene: &mut Scene, node: NodeId, value: Option<&str>) {
     scene.world.tell_attributes(node, &update);
 }
 
+/// The CIB of one half is discarded.
 #[test]
-fn a_value_that_is_being_dampened_also_returns_after_a_partition() {
+fn a_change_stays_dampened_when_the_earlier_value_returns_after_a_partition() {
     each_seed(|seed| {
         for node in (1..=4).map(id) {
             let bed = Bed::of(4).option("no-quorum-policy", "freeze");
@@ -115,9 +116,25 @@ fn a_value_that_is_being_dampened_also_returns_after_a_partition() {
             set_pingd(&mut scene, node, Some("2"));
             scene.run(1.0);
             scene.world.fault(Fault::Heal);
-            scene.run(40.0);
+            scene.run(20.0);
+            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
+            scene.run(20.0);
             scene.finish();
             assert_eq!(scene.changes(), [] as [&str; 0], "on node {node}");
+        }
+    });
+}
+
+/// Only one node has the attribute, and any node may become the writer.
+#[test]
+fn dampening_does_not_delay_their_return_after_the_restart_of_all_cibs() {
+    each_seed(|seed| {
+        for node in (1..=3).map(id) {
+            let (mut scene, _) = depending_on_an_attribute(Bed::three(), |_| node, seed);
+            (1..=3).for_each(|number| scene.world.fault(Fault::Crash(id(number), Room::Cib)));
+            scene.run(10.0);
+            scene.finish();
+            assert_eq!(scene.did("d", "stop"), [], "on node {node}");
         }
     });
 }
@@ -158,22 +175,25 @@ fn a_joining_manager_does_not_end_the_dampening_of_a_change() {
     });
 }
 
-/// The restarted manager knows only the new value.
 #[test]
 fn the_restart_of_a_manager_does_not_end_the_dampening_of_its_own_change() {
     each_seed(|seed| {
         for node in (1..=3).map(id) {
-            let mut scene = Bed::three().settled(seed);
-            set_pingd(&mut scene, node, Some("1"));
-            scene.run(31.0);
-            set_pingd(&mut scene, node, Some("0"));
-            scene.run(1.0);
-            scene.world.fault(Fault::Crash(node, Room::Attributes));
-            scene.run(20.0);
-            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
-            scene.run(20.0);
-            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("0"), "on node {node}");
-            scene.finish();
+            for before in [Some("1"), None] {
+                let mut scene = Bed::three().settled(seed);
+                for other in (1..=3).map(id) {
+                    set_pingd(&mut scene, other, if other == node { before } else { Some("1") });
+                }
+                scene.run(31.0);
+                set_pingd(&mut scene, node, Some("0"));
+                scene.run(1.0);
+                scene.world.fault(Fault::Crash(node, Room::Attributes));
+                scene.run(20.0);
+                assert_eq!(scene.attribute(node, "pingd").as_deref(), before, "on node {node}");
+                scene.run(20.0);
+                assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("0"), "on node {node}");
+                scene.finish();
+            }
         }
     });
 }
