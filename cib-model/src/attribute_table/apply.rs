@@ -135,7 +135,7 @@ impl AttributeManager {
             is_remote: false,
             seen: false,
             changed_at: None,
-            published: None,
+            is_published: false,
         });
         value.is_remote |= is_remote;
         value.seen = true;

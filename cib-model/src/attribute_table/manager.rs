@@ -295,8 +295,8 @@ impl AttributeManager {
         self.attributes.iter().map(|(name, attribute)| (name.as_str(), attribute))
     }
 
-    /// Returns the values that changed without dampening, or arrived with a joining node, at or after `since`. Each
-    /// comes with its attribute's name. The CIB may lack these values until the writer has written them.
+    /// Returns the values that changed without dampening, or returned after a partition or restart, at or after `since`.
+    /// Each comes with its attribute's name. The CIB may lack these values until the writer has written them.
     pub fn changed_since(&self, since: Duration) -> impl Iterator<Item = (&str, &Value)> {
         let written = self.attributes.iter().filter(|(_, attribute)| !attribute.is_private);
         let values = written.flat_map(|(name, attribute)| {
@@ -560,13 +560,12 @@ impl AttributeManager {
         }
     }
 
+    /// Stops the timer, and counts the current values as published.
     pub(super) fn end_dampening(&mut self, name: &str) {
         self.stop_timer(name);
         let Some(attribute) = self.attributes.get_mut(name) else { return };
-        if !attribute.dampening.is_zero() {
-            for value in attribute.values.values_mut() {
-                value.published.clone_from(&value.current);
-            }
+        for value in attribute.values.values_mut() {
+            value.is_published = value.current.is_some();
         }
     }
 

@@ -7,7 +7,7 @@ use super::table::NodeKey;
 /// Election state of a sender that is the writer.
 const WRITER: u8 = 3;
 
-/// Groups the parts of a table into the [versions](super::Attribute::versions) of each value.
+/// Groups the parts of a table into the [entries](super::Attribute::entries) of each value.
 fn by_value(parts: &[Update]) -> impl Iterator<Item = &[Update]> {
     parts.chunk_by(|part, next| part.host == next.host && part.name == next.name)
 }
@@ -18,9 +18,9 @@ impl AttributeManager {
         let mut parts = Vec::new();
         for (name, attribute) in &self.attributes {
             for (key, value) in &attribute.values {
-                parts.extend(attribute.versions(value).map(|version| Update {
+                parts.extend(attribute.entries(value).map(|entry| Update {
                     name: Some(name.clone()),
-                    value: version,
+                    value: entry,
                     host: Some(value.node.clone()),
                     host_id: self.node_ids.get(key).cloned(),
                     is_remote: value.is_remote || self.remote_nodes.contains(key),
@@ -51,26 +51,30 @@ impl AttributeManager {
         for part in by_value(&message.parts).filter_map(<[Update]>::last) {
             self.apply_one(from, None, part, true);
         }
-        self.learn_published(&message.parts);
+        // No node is authoritative for a remote node's value, so the sender's may be outdated.
+        self.learn_from(by_value(&message.parts).filter(|entries| !entries[0].is_remote));
         if from_writer {
             self.tell_unseen();
         }
     }
 
-    /// Takes the published values from a table or snapshot whose current values have just been applied. The CIB may have
-    /// lost those that are new to this node.
+    /// Learns which values are published from a snapshot whose entries have just been applied.
     #[doc(hidden)]
-    pub fn learn_published(&mut self, parts: &[Update]) {
+    pub fn learn_published(&mut self, snapshot: &[Update]) {
+        self.learn_from(by_value(snapshot));
+    }
+
+    /// The CIB may have lost a published value that is new to this node.
+    fn learn_from<'m>(&mut self, values: impl Iterator<Item = &'m [Update]>) {
         let is_writer = self.is_writer();
-        for part in by_value(parts).filter_map(<[Update]>::first) {
-            let (Some(name), Some(host)) = (&part.name, &part.host) else { continue };
+        for first in values.filter_map(<[Update]>::first).filter(|first| first.value.is_some()) {
+            let (Some(name), Some(host)) = (&first.name, &first.host) else { continue };
             let attribute = self.attributes.get_mut(name);
             let attribute = attribute.filter(|attribute| attribute.is_being_dampened());
             let value =
                 attribute.and_then(|attribute| attribute.values.get_mut(&NodeKey::new(host)));
-            let Some(value) = value.filter(|value| value.published != part.value) else { continue };
-            value.published.clone_from(&part.value);
-            value.changed_at = Some(self.now);
+            let Some(value) = value.filter(|value| !value.is_published) else { continue };
+            (value.is_published, value.changed_at) = (true, Some(self.now));
             if is_writer {
                 self.to_fill.insert(name.clone());
             }
@@ -113,9 +117,9 @@ impl AttributeManager {
         let mut parts = Vec::new();
         for (name, attribute) in &self.attributes {
             let Some(value) = attribute.value(&local).filter(|value| !value.seen) else { continue };
-            parts.extend(attribute.versions(value).map(|version| Update {
+            parts.extend(attribute.entries(value).map(|entry| Update {
                 name: Some(name.clone()),
-                value: version,
+                value: entry,
                 host: Some(value.node.clone()),
                 host_id: self.node_ids.get(&NodeKey::new(&local)).cloned(),
                 is_remote: value.is_remote,

@@ -64,10 +64,10 @@ pub struct Value {
     pub is_remote: bool,
     /// Whether a peer mentioned it in the current synchronisation.
     pub(super) seen: bool,
-    /// When it last changed without dampening, or arrived with a joining node.
+    /// When it last changed without dampening, or when a table or snapshot showed that it is published.
     pub(super) changed_at: Option<Duration>,
-    /// While the attribute is being dampened, the value that the CIB should have.
-    pub(super) published: Option<String>,
+    /// Whether the node had a value at the end of the last dampening period, so that the CIB should have one.
+    pub(super) is_published: bool,
 }
 
 impl Attribute {
@@ -81,12 +81,12 @@ impl Attribute {
         self.values.get(&NodeKey::new(node))
     }
 
-    /// What a table or snapshot lists for one of this attribute's values: the published value if a change is being
-    /// dampened, and then the current one. A reader that applies both in order gets the current one.
+    /// The entries that a table or snapshot has for one of this attribute's values: the current value, after an unset one
+    /// if the node has no published value yet. A reader that applies them in order gets the current value.
     #[doc(hidden)]
-    pub fn versions(&self, value: &Value) -> impl Iterator<Item = Option<String>> + use<> {
-        let is_pending = self.is_being_dampened() && value.published != value.current;
-        is_pending.then(|| value.published.clone()).into_iter().chain([value.current.clone()])
+    pub fn entries(&self, value: &Value) -> impl Iterator<Item = Option<String>> + use<> {
+        let is_first = self.is_being_dampened() && !value.is_published && value.current.is_some();
+        is_first.then_some(None).into_iter().chain([value.current.clone()])
     }
 
     /// The timer also runs between the writes of an attribute without dampening.

@@ -183,7 +183,7 @@ impl AttributeManager {
         self.emit(Output::Alert(alerts));
     }
 
-    /// Takes the published values that may be missing from the CIB while their attribute is being dampened, each with
+    /// Takes the current values that the CIB may have lost while their attribute is being dampened, each with
     /// the user whose ACLs apply. The caller adds each one only if the CIB has no value for that node.
     #[doc(hidden)]
     pub fn take_values_to_fill(&mut self) -> Vec<(CibChange, Option<String>)> {
@@ -193,16 +193,10 @@ impl AttributeManager {
             if attribute.is_private || self.settings.stand_alone {
                 continue;
             }
-            for (key, value) in &attribute.values {
-                // Another node may already have written a deletion, for a refresh.
-                if value.published.is_some()
-                    && value.current.is_some()
-                    && let Some(change) = self.change(&name, key, value)
-                {
-                    let change = CibChange { value: value.published.clone(), ..change };
-                    fills.push((change, attribute.user.clone()));
-                }
-            }
+            let values = attribute.values.iter();
+            let values = values.filter(|(_, value)| value.is_published && value.current.is_some());
+            let changes = values.filter_map(|(key, value)| self.change(&name, key, value));
+            fills.extend(changes.map(|change| (change, attribute.user.clone())));
         }
         fills
     }

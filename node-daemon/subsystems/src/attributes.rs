@@ -420,6 +420,7 @@ impl Subsystem for Attributes {
         }
         if self.manager.poll_timeout().is_some_and(|at| at <= now.elapsed) {
             self.manager.handle(now.elapsed, Input::Timeout);
+            // A snapshot says which values are published.
             self.mark_snapshot_stale();
         }
         self.drain(now, None, out);

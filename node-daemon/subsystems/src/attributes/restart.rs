@@ -96,9 +96,9 @@ impl Attributes {
                     continue;
                 }
                 pause += PAUSE_PER_SAVED_VALUE;
-                parts.extend(attribute.versions(value).map(|version| Update {
+                parts.extend(attribute.entries(value).map(|entry| Update {
                     name: Some(name.to_owned()),
-                    value: version,
+                    value: entry,
                     set_type: Some(attribute.set_type.as_str().to_owned()),
                     set: attribute.set_id.clone(),
                     user: attribute.user.clone(),

@@ -41,9 +41,9 @@ impl Attributes {
         self.send(Sent::Values { call, changes }, updates, user, out);
     }
 
-    /// Restores the published values of dampened attributes that are missing from the CIB. The CIB evaluates that
-    /// condition, because this node cannot know which side's copy survives a partition. The update fails with "not
-    /// found" if the value exists, so each value needs its own transaction.
+    /// Restores the values of dampened attributes that the CIB has lost. The CIB evaluates that condition, because this
+    /// node cannot know which side's copy survives a partition. The update fails with "not found" if the value exists,
+    /// so each value needs its own transaction.
     pub(super) fn fill(&mut self, out: &mut Outputs) {
         for (change, user) in self.manager.take_values_to_fill() {
             let CibChange { node_id, pair_id, .. } = &change;

@@ -81,7 +81,7 @@ fn a_late_deletion_after_a_partition_stops_no_resource() {
 
 /// Each half drops the other's values, and gets them back at the merge.
 #[test]
-fn dampening_does_not_delay_their_return_after_a_partition() {
+fn dampened_values_return_at_once_after_a_partition() {
     each_seed(|seed| {
         for node in (1..=4).map(id) {
             let bed = Bed::of(4).option("no-quorum-policy", "freeze");
@@ -105,7 +105,7 @@ fn set_pingd(scene: &mut Scene, node: NodeId, value: Option<&str>) {
 
 /// The CIB of one half is discarded.
 #[test]
-fn a_change_stays_dampened_when_the_earlier_value_returns_after_a_partition() {
+fn a_value_with_a_pending_change_also_returns_after_a_partition() {
     each_seed(|seed| {
         for node in (1..=4).map(id) {
             let bed = Bed::of(4).option("no-quorum-policy", "freeze");
@@ -116,18 +116,40 @@ fn a_change_stays_dampened_when_the_earlier_value_returns_after_a_partition() {
             set_pingd(&mut scene, node, Some("2"));
             scene.run(1.0);
             scene.world.fault(Fault::Heal);
-            scene.run(20.0);
-            assert_eq!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
-            scene.run(20.0);
+            scene.run(40.0);
             scene.finish();
             assert_eq!(scene.changes(), [] as [&str; 0], "on node {node}");
         }
     });
 }
 
+/// The other nodes do not know that the refresh has ended the dampening.
+#[test]
+fn a_value_that_a_refresh_has_replaced_does_not_return() {
+    each_seed(|seed| {
+        for refreshing in (1..=3).map(id) {
+            let mut scene = Bed::three().settled(seed);
+            let node = scene.other_than(&[refreshing]);
+            (1..=3).for_each(|number| set_pingd(&mut scene, id(number), Some("1")));
+            scene.run(31.0);
+            set_pingd(&mut scene, node, None);
+            scene.run(1.0);
+            scene.world.tell_attributes(refreshing, &[("task", "refresh")]);
+            scene.run(1.0);
+            set_pingd(&mut scene, node, Some("0"));
+            scene.run(1.0);
+            scene.world.fault(Fault::Crash(refreshing, Room::Attributes));
+            scene.run(5.0);
+            assert_ne!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
+            scene.run(35.0);
+            scene.finish();
+        }
+    });
+}
+
 /// Only one node has the attribute, and any node may become the writer.
 #[test]
-fn dampening_does_not_delay_their_return_after_the_restart_of_all_cibs() {
+fn dampened_values_return_at_once_after_the_restart_of_all_cibs() {
     each_seed(|seed| {
         for node in (1..=3).map(id) {
             let (mut scene, _) = depending_on_an_attribute(Bed::three(), |_| node, seed);
