@@ -177,6 +177,14 @@ fn the_reason_of_a_dependent_leads_to_the_root_cause() {
 }
 
 #[test]
+fn a_failed_start_explains_the_ban() {
+    let cluster = Cluster::after(|it| it.play(&[Event::Result("ip_start_0@n1=1".into())], 0));
+    let reason =
+        "start of ip failed on n1 (rc=1), and it is banned from n1 by a failed start or stop";
+    cluster.shows(&["-r", "ip"], &[reason], &[]);
+}
+
+#[test]
 fn the_next_input_shows_what_really_ran() {
     let mut cluster = Cluster::new();
     cluster.ban("site").save("pe-input-1");

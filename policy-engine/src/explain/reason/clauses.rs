@@ -68,8 +68,8 @@ impl Decider<'_, '_> {
                 around(format!("{} avoids ", self.dependent(c, it)), &ban)
             }
             Cause::FailLimit if graph.cluster.counted_failures(r, node).is_infinity() => around(
-                format!("a failed start or stop bans {} from ", self.failing(r)),
-                " (its fail count is INFINITY)",
+                format!("{} is banned from ", self.failing(r)),
+                " by a failed start or stop (its fail count is INFINITY)",
             ),
             Cause::FailLimit => around(
                 format!("{} has failed too often on ", self.failing(r)),
