@@ -29,6 +29,7 @@ use crate::{Environment, Votes};
 
 /// sbd's default. It only sets how long the fencer waits.
 const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(5);
+const WATCHDOG_WORKS: &str = "a lost node's watchdog resets it in time";
 /// The default of `fencing-timeout`.
 const TIMEOUT: Seconds = Seconds(60);
 
@@ -162,14 +163,14 @@ impl Fencers {
             return refused(Decision::Harmful(reason.clone()));
         }
         let used: Vec<&Device> = played.used().collect();
-        let means = if used.is_empty() {
-            "a lost node's watchdog resets it in time"
-        } else {
-            "the fence devices work"
-        };
+        let means = if used.is_empty() { WATCHDOG_WORKS } else { "the fence devices work" };
         let mut assumed = vec![means.to_owned()];
-        if !used.is_empty() && self.needs_power(request) {
-            assumed.push("a failed node's management board still has power".to_owned());
+        if let Some(unpowered) = self.without_power(request).filter(|_| !used.is_empty()) {
+            if !unpowered.is_fenced {
+                assumed.push("a failed node's management board still has power".to_owned());
+            } else if unpowered.used().all(is_watchdog) {
+                assumed.push(WATCHDOG_WORKS.to_owned());
+            }
         }
         let may_race = (self.may_share_quorum() || self.shares_quorum())
             && self.nodes.iter().any(|it| it == request.target);
@@ -223,9 +224,14 @@ impl Fencers {
 
     /// Whether the fencing fails if the target has lost power, because it depends on a device that shares that.
     pub(crate) fn needs_power(&self, request: &FenceRequest<'_>) -> bool {
-        self.devices.iter().any(|(device, _)| agents::shares_power(device))
-            && NodeName::new(request.target)
-                .is_ok_and(|target| !self.play(request, &target, Usable::Powered).is_fenced)
+        self.without_power(request).is_some_and(|played| !played.is_fenced)
+    }
+
+    /// The fencing of a target that has lost power. None if no device depends on a node's power.
+    fn without_power(&self, request: &FenceRequest<'_>) -> Option<Played<'_>> {
+        let target = NodeName::new(request.target).ok()?;
+        let is_affected = self.devices.iter().any(|(device, _)| agents::shares_power(device));
+        is_affected.then(|| self.play(request, &target, Usable::Powered))
     }
 
     /// `watchdog on` arms no remote node.

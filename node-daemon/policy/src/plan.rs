@@ -18,7 +18,7 @@ use crate::assume::Assumed;
 use crate::effects::{Effects, StopStage, after_maintenance};
 use crate::proposal::Proposal;
 use crate::retry::Failures;
-use crate::verify::mask;
+use crate::verify::{mask, missing_nodes};
 use crate::{Context, Error, Finding, Policy, Verification, checks};
 
 /// The effects of applying a policy to one version of a cluster's configuration.
@@ -122,6 +122,7 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
             .extend((!down.is_empty()).then(|| format!("enabled, but not running: {down}")));
     }
     if let Some(forecast) = plan.forecast.as_ref().filter(|_| !assumed.is_real) {
+        plan.verification.notes.extend(missing_nodes(&after));
         let conditions = forecast.assess().basis.conditions.into_iter();
         plan.verification.notes.extend(conditions.map(|condition| {
             format!("this plan assumes that {}", Condition::with_remedies([&condition]))

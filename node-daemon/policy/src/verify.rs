@@ -113,6 +113,15 @@ impl Verification {
     }
 }
 
+/// A note for a CIB without nodes, on which every check of fencing and placement passes.
+pub(crate) fn missing_nodes(cib: &Document) -> Option<String> {
+    let nodes = cib.root().child("configuration").and_then(|section| section.child("nodes"));
+    nodes.and_then(|nodes| nodes.child("node")).is_none().then(|| {
+        "no nodes are known, so neither their fencing nor the placement of resources is checked; list them in `nodes`"
+            .to_owned()
+    })
+}
+
 /// A finding may quote the value that it objects to.
 pub(crate) fn mask<'f>(
     findings: impl IntoIterator<Item = &'f mut Finding>,
@@ -141,6 +150,7 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
     let mut secrets = context.secrets_in(&cib);
     secrets.names.extend(rendered.into_iter().flat_map(|it| it.secret_names));
     mask(&mut verification.findings, &cib, &secrets);
+    verification.notes.extend(missing_nodes(&cib));
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {

@@ -248,6 +248,22 @@ fn parameters_are_read_as_the_agents_read_them() {
 }
 
 #[test]
+fn a_watchdog_that_stands_in_for_a_management_board_is_an_assumption() {
+    let boards = [board("a", "one"), board("b", "two"), board("c", "three")].join("\n");
+    check("", &[THREE, &boards, "assume.watchdog-fencing = true"], "ok: watchdog resets it");
+}
+
+#[test]
+fn a_policy_without_nodes_gets_a_note() {
+    for (nodes, is_noted) in [("", true), (THREE, false)] {
+        let text = [nodes, POWER, ALL].join("\n");
+        let policy = Policy::parse(text.as_bytes()).unwrap();
+        let notes = verify(&policy, &Context::at(now())).unwrap().notes;
+        assert_eq!(notes.concat().contains("no nodes are known"), is_noted, "{notes:?}");
+    }
+}
+
+#[test]
 fn a_disk_reservation_decides_a_race() {
     check(
         "failure = 'split'",
