@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
@@ -191,21 +192,26 @@ fn start_servers(
     } else {
         let _ = std::fs::remove_file(socket::socket(&node.state));
         family.start(Room::Messaging)?;
-        begun(news, &socket::socket(&node.state))?;
+        begun(news, &socket::socket(&node.state), is_listening)?;
     }
     for wave in WAVES {
         wave.iter().try_for_each(|room| family.start(*room))?;
         for room in wave {
-            begun(news, &socket::marker(&node.state, *room))?;
+            begun(news, &socket::marker(&node.state, *room), Path::exists)?;
         }
     }
     Ok(())
 }
 
-/// Waits for a file that says that a process has begun, unless one ends first: it has said why.
-fn begun(news: &Receiver<News>, path: &Path) -> io::Result<()> {
+/// A socket's file exists before the socket accepts connections.
+fn is_listening(socket: &Path) -> bool {
+    UnixStream::connect(socket).is_ok()
+}
+
+/// Waits until a process has made a file ready. Fails if a process exits first; that one has logged the reason.
+fn begun(news: &Receiver<News>, path: &Path, is_ready: fn(&Path) -> bool) -> io::Result<()> {
     let end = Instant::now() + BEGIN;
-    while !path.exists() {
+    while !is_ready(path) {
         match news.recv_timeout(Duration::from_millis(1)) {
             Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
             Ok(News::Stop) => return Err(io::ErrorKind::Interrupted.into()),
@@ -360,4 +366,24 @@ fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
     }
     log::info!("supervisor: all subsystems stopped");
     0
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixListener;
+
+    use super::*;
+
+    #[test]
+    fn the_start_waits_while_the_socket_exists_but_refuses_connections() {
+        let folder = tempfile::tempdir().unwrap();
+        let [listening, refusing] = ["listening", "refusing"].map(|name| folder.path().join(name));
+        let _listener = UnixListener::bind(&listening).unwrap();
+        std::fs::write(&refusing, "").unwrap();
+        let (sender, news) = channel();
+        sender.send(News::Stop).unwrap();
+        begun(&news, &listening, is_listening).unwrap();
+        let error = begun(&news, &refusing, is_listening).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::Interrupted);
+    }
 }
