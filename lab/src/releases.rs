@@ -23,6 +23,11 @@ impl Release {
         Release("3c70515".to_owned())
     }
 
+    /// Its PostgreSQL agent is a shell script.
+    pub fn v0_3() -> Release {
+        Release("fa81fc42".to_owned())
+    }
+
     pub fn daemon(&self) -> PathBuf {
         self.file("debug/node-daemon")
     }

@@ -257,9 +257,9 @@ fn a_limit_can_be_raised_and_lowered() {
 }
 
 #[test]
-#[ignore = "needs root, systemd and the previous release"]
+#[ignore = "needs root, systemd and .ci/release-source fa81fc42"]
 fn it_works_beside_the_agent_of_0_3() {
-    let old = Release::previous().source().join("node-daemon/agents/postgresql");
+    let old = Release::v0_3().source().join("node-daemon/agents/postgresql");
     let site = site_with(&std::fs::read_to_string(old).unwrap());
     let [anna, bert, cleo] = &site.nodes;
     // Each upgrade is in place. The candidate is behind the voter in each failover.
