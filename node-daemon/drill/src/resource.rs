@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use cib_model::agents::AgentKind;
+
 use crate::answer::{Found, Listener, Need, ResourceAnswer, Validation};
 use crate::duration::Times;
 use crate::hosts::{disagreement, unanswered};
@@ -12,11 +14,13 @@ use crate::{Answers, Hosts};
 
 /// Agents whose parameter names a path that exists only while the resource runs.
 const PATH_PROVIDERS: [(&str, &str); 2] = [("Filesystem", "directory"), ("symlink", "link")];
-/// Agents that create no device.
-const WITHOUT_DEVICES: [&str; 8] =
-    ["Filesystem", "symlink", "IPaddr", "IPaddr2", "IPv6addr", "IPsrcaddr", "Route", "Dummy"];
-/// Agents that look for their devices by other names than paths.
-const DEVICE_USERS: [&str; 7] = ["LVM", "LVM-activate", "ZFS", "Raid1", "mdraid", "crypt", "drbd"];
+
+fn creates_no_device(agent: &str) -> bool {
+    let kind = AgentKind::of(agent);
+    kind.is_address()
+        || kind == AgentKind::FileSystem
+        || matches!(agent, "symlink" | "IPsrcaddr" | "Route" | "Dummy")
+}
 
 /// How the shell library of OCF agents reports a missing program.
 const NO_COMMAND: &str = "couldn't find command";
@@ -219,7 +223,7 @@ impl Judge<'_> {
             out.paths.extend(
                 own.into_iter().filter(|it| !mounted.contains(it)).map(|it| (it, id.clone())),
             );
-            if step.after.contains(id) && !WITHOUT_DEVICES.contains(&kind) {
+            if step.after.contains(id) && !creates_no_device(kind) {
                 out.devices = Some(id.clone());
             }
         }
@@ -269,14 +273,14 @@ fn validation(result: &Validation, comparison: &Comparison<'_>, kind: &str) -> O
     let first_path = provided.paths.first().map(|(_, resource)| resource.as_str());
     let provider = (provided.mentioned(output))
         .or_else(|| needs.find_map(|need| provided.need(need)))
-        .or(provided.devices.as_deref().filter(|_| DEVICE_USERS.contains(&kind)))
+        .or(provided.devices.as_deref().filter(|_| AgentKind::of(kind) == AgentKind::Volume))
         .or(first_path.filter(|_| output.trim().is_empty()));
     Some(match provider {
         Some(provider) => {
             let text = format!("cannot be validated before {provider} runs here ({reason})");
             Finding::new(Verdict::Unknown, Check::Validation, text)
         }
-        None if DEVICE_USERS.contains(&kind) && !reason.contains(NO_COMMAND) => {
+        None if AgentKind::of(kind) == AgentKind::Volume && !reason.contains(NO_COMMAND) => {
             let text = format!("cannot be validated without access to devices ({reason})");
             Finding::new(Verdict::Unknown, Check::Validation, text)
         }

@@ -9,6 +9,7 @@ use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use crate::simulate::Places;
 use cib_model::Score;
+use cib_model::agents::AgentKind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Resources have the names under which [`Places`] lists them.
@@ -60,7 +61,7 @@ impl Services {
                     bundle.inner.is_none() && resource.agent == bundle.agent.name(),
                 ),
                 // Each instance may have an address of its own.
-                _ if is_address(resource.agent) => continue,
+                _ if AgentKind::of(resource.agent).is_address() => continue,
                 _ if resource.printable_id() != resource.base_id => (&resource.base_id, "", true),
                 _ => continue,
             };
@@ -194,25 +195,12 @@ fn pinned<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = (ResourceId, Nod
             .any(|location| location.probe == ProbeMode::Exclusive && location.nodes.len() == 1);
         let is_explicit =
             cluster.nodes.len() > 1 && (is_exclusive || restrictions.not_banned(*leaf).len() == 1);
-        match members.iter().any(|member| is_address(cluster.resource(*member).agent)) {
+        match members
+            .iter()
+            .any(|member| AgentKind::of(cluster.resource(*member).agent).is_address())
+        {
             true => has_counterpart && is_explicit && members.len() == 1,
             false => has_counterpart || is_explicit,
         }
     })
-}
-
-/// Whether an agent brings clients to its node, on a LAN or in a cloud.
-fn is_address(agent: &str) -> bool {
-    const PARTS: [&str; 9] = [
-        "IPaddr",
-        "IPv6addr",
-        "-ip",
-        "vip",
-        "awseip",
-        "move-route",
-        "route53",
-        "azure-lb",
-        "gcp-ilb",
-    ];
-    PARTS.iter().any(|part| agent.contains(part))
 }

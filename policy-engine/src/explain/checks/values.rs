@@ -145,7 +145,7 @@ pub(super) fn address(
     value: &str,
     ring: &[IpAddr],
 ) -> Option<(Code, &'static str)> {
-    let floats = matches!(agent, "IPaddr" | "IPaddr2" | "IPv6addr");
+    let floats = cib_model::self_healing::address_parameter(agent).is_some();
     if floats && name == "cidr_netmask" {
         let is_valid = matches!(value.parse(), Ok(0..=128_u8)) || value.parse::<IpAddr>().is_ok();
         return (!is_valid).then_some((Code::InvalidValue, "is not a prefix length"));

@@ -166,7 +166,7 @@ impl Inspector<'_> {
                     server::test_of_agent(self.terms, agent.spec.kind(), &parameters, &censor);
             }
             answer.is_running = question.role == Role::Standby
-                && agent.spec.kind().starts_with("IPaddr")
+                && cib_model::self_healing::address_parameter(agent.spec.kind()).is_some()
                 && own_addresses().any(|own| parameters.get("ip") == Some(&own));
         }
         Ok(())
