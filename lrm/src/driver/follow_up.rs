@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::Driver;
 use super::health_check::HealthCheck;
-use crate::executor::{Input, RunEnd, RunId};
+use crate::executor::{Input, Output, RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
 /// A follow-up completes this long before its operation would time out.
@@ -20,6 +20,7 @@ pub(super) type FollowUps = BTreeMap<RunId, FollowUp>;
 
 pub(super) struct FollowUp {
     end: RunEnd,
+    began: Instant,
     /// The outcome that replaces `end`, if any does.
     correction: Receiver<Option<Outcome>>,
     /// The thread stops waiting when this is dropped.
@@ -29,6 +30,8 @@ pub(super) struct FollowUp {
 /// The limits of a follow-up.
 pub(super) struct Allowance {
     time: Duration,
+    /// The part of the time to come up that earlier starts have used.
+    used: Duration,
     wanted: Weak<()>,
 }
 
@@ -41,7 +44,7 @@ impl Allowance {
         may_come_up: impl Fn() -> Result<(), String>,
     ) -> Option<Outcome> {
         let go_on = || self.wanted.upgrade().map_or(Err(String::new()), |_| may_come_up());
-        let reason = check.run(self.time, go_on).err()?;
+        let reason = check.run(self.time, self.used, go_on).err()?;
         let exit = if role == OcfExit::Promoted { OcfExit::FailedPromoted } else { OcfExit::Error };
         Some(Outcome::new(exit, ExecStatus::Done, reason))
     }
@@ -80,8 +83,11 @@ impl Driver {
         let deadline = self.executor.request_of(run).and_then(|(_, deadline)| deadline);
         let left = deadline.unwrap_or(Duration::MAX).saturating_sub(self.began.elapsed());
         let (wanted, waker, (sender, correction)) = (Arc::new(()), self.waker.clone(), channel());
+        let resource = self.executor.request_of(run).map(|(request, _)| request.resource.as_str());
+        let used =
+            resource.and_then(|id| self.cancelled_waits.get(id)).copied().unwrap_or_default();
         let allowance =
-            Allowance { time: left - MARGIN.min(left / 2), wanted: Arc::downgrade(&wanted) };
+            Allowance { time: left - MARGIN.min(left / 2), used, wanted: Arc::downgrade(&wanted) };
         let thread = std::thread::Builder::new().name("follow-up".into()).stack_size(STACK).spawn(
             move || {
                 let _ = sender.send(correct(allowance));
@@ -90,7 +96,10 @@ impl Driver {
         );
         match thread {
             Ok(_) => {
-                drop(self.follow_ups.insert(run, FollowUp { end, correction, _wanted: wanted }))
+                drop(self.follow_ups.insert(
+                    run,
+                    FollowUp { end, began: Instant::now(), correction, _wanted: wanted },
+                ))
             }
             Err(error) => {
                 log::warn!(
@@ -112,6 +121,37 @@ impl Driver {
             if let Some(FollowUp { end, .. }) = self.follow_ups.remove(&run) {
                 self.tell_core(Input::Ended { run, end: correction.map_or(end, RunEnd::Answered) });
             }
+        }
+    }
+
+    /// Cancels the start of a resource, if it only waits for a health check or for systemd. The service is not touched.
+    #[doc(hidden)]
+    pub fn cancel_wait(&mut self, resource: &str) {
+        let has_failed =
+            |end: &RunEnd| matches!(end, RunEnd::Answered(outcome) if !outcome.is_ok());
+        let waiting = self
+            .follow_ups
+            .iter()
+            .filter(|(_, pending)| !has_failed(&pending.end))
+            .map(|(run, _)| run);
+        #[cfg(feature = "dbus")]
+        let waiting = waiting.chain(self.units.keys());
+        let start = waiting.copied().find(|run| {
+            self.executor.request_of(*run).is_some_and(|(request, _)| {
+                request.resource.as_str() == resource && request.action.is("start")
+            })
+        });
+        if let Some(run) = start {
+            if let Some(pending) = self.follow_ups.get(&run) {
+                *self.cancelled_waits.entry(resource.to_owned()).or_default() +=
+                    pending.began.elapsed();
+            }
+            self.perform(Output::Abandon(run));
+            self.tell_core(Input::Ended {
+                run,
+                end: RunEnd::Answered(Outcome::cancelled(OcfExit::Ok)),
+            });
+            self.drain();
         }
     }
 

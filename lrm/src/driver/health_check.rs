@@ -48,17 +48,19 @@ impl HealthCheck {
         Some(HealthCheck { target, timeout: time("CRM_meta_health_check_timeout")?, startup })
     }
 
-    /// Takes at most `limit`. An error of `may_come_up` ends the wait for a starting service.
+    /// Takes at most `limit`; `used` shortens the time to come up.
+    /// An error of `may_come_up` ends the wait for a starting service.
     pub(super) fn run(
         &self,
         limit: Duration,
+        used: Duration,
         may_come_up: impl Fn() -> Result<(), String>,
     ) -> Result<(), String> {
         let started = Instant::now();
         loop {
             let timeout = self.timeout.min(limit.saturating_sub(started.elapsed()));
             let Err(error) = self.attempt(Instant::now() + timeout) else { return Ok(()) };
-            if started.elapsed() + 2 * PAUSE >= self.startup.min(limit) {
+            if started.elapsed() + 2 * PAUSE >= self.startup.saturating_sub(used).min(limit) {
                 let cause = match error.kind() {
                     ErrorKind::TimedOut | ErrorKind::WouldBlock => {
                         format!("no answer within {:.1} s", timeout.as_secs_f32())
@@ -151,7 +153,7 @@ mod tests {
                         stream.write_all(response.as_bytes()).unwrap();
                     });
                 }
-                check.run(Duration::MAX, || Ok(()))
+                check.run(Duration::MAX, Duration::ZERO, || Ok(()))
             });
             assert_eq!(
                 result.err(),

@@ -135,6 +135,8 @@ pub struct Driver {
     watcher: Watcher,
     sources: Sources,
     follow_ups: follow_up::FollowUps,
+    /// By resource: how long its cancelled starts have waited for its health check.
+    cancelled_waits: std::collections::BTreeMap<String, Duration>,
     #[cfg(feature = "dbus")]
     systemd: bus::Systemd,
     #[cfg(feature = "dbus")]
@@ -173,6 +175,7 @@ impl Driver {
             processes: Processes::new(poll.registry().try_clone()?, journal)?,
             watcher: Watcher::default(),
             follow_ups: follow_up::FollowUps::new(),
+            cancelled_waits: std::collections::BTreeMap::new(),
             sources: Sources::new(poll.registry(), waker.clone(), &config)?,
             poll,
             ready: Events::with_capacity(256),
@@ -475,6 +478,11 @@ impl Driver {
 
     fn start(&mut self, mut invocation: Invocation) {
         let run = invocation.run;
+        if let Task::Resource { key, .. } = &invocation.task
+            && key.action.is("stop")
+        {
+            self.cancelled_waits.remove(key.resource.as_str());
+        }
         if let Task::Resource { key, agent, parameters } = &mut invocation.task
             && self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
         {
