@@ -6,12 +6,16 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use crate::agents::AgentKind;
 use crate::settings::Settings;
 use crate::{DateTime, Document, Element};
 
 pub const OPTION: &str = "understudy-self-healing";
 /// A new value of this transient attribute makes every node send a test to each alert.
 pub const ALERT_TEST: &str = "understudy-alert-test";
+/// The end of the name of the fail count that a retried replica keeps. It bans nothing, but that replica does not take
+/// the role from a healthy primary.
+pub const NO_FAILBACK: &str = "#failback_0";
 /// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
 pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 
@@ -19,14 +23,16 @@ pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
-    /// The primitive `subject` is tried again at `time`. Without a time, `text` names what that would disturb.
+    /// The primitive `subject` is tried again at `time`, and `text` lists the nodes once that has begun. Without a time,
+    /// `text` names what a retry would disturb.
     Retry,
     /// The fencing of `node` is tried again at `time`. Without a time, the configured limit is reached.
     FencingRetry,
-    /// A stop of `subject` has failed at `time`. Only on `node`, if any, does that lead to fencing. `text` is not empty
-    /// once it has failed on a second node.
+    /// A stop of `subject` has failed. Only on `node`, if any, does that lead to fencing, which was last decided at `time`.
+    /// `text` lists the nodes on which the stop was part of a retry.
     FailedStop,
     /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
+    /// Only release 0.4.0 writes it.
     NoFailback,
     /// The address `subject` may not run on `node`, because of its link there.
     LinkBan,
@@ -116,11 +122,18 @@ impl Kind {
     }
 }
 
+/// Whether a resource has the `migration-threshold` that comes with self-healing, and not an administrator's.
+pub fn has_default_threshold(settings: &Settings<'_>, resource: &str) -> bool {
+    settings
+        .meta(resource)
+        .source("migration-threshold")
+        .is_some_and(crate::configuration::initial::is_initial_default)
+}
+
 /// The parameter that holds the address, if the agent manages a floating one.
 pub fn address_parameter(agent: &str) -> Option<&'static str> {
-    match agent {
-        "IPaddr" | "IPaddr2" => Some("ip"),
-        "IPv6addr" => Some("ipv6addr"),
+    match AgentKind::of(agent) {
+        AgentKind::Address { parameter } => Some(parameter),
         _ => None,
     }
 }

@@ -34,6 +34,8 @@ pub mod expect;
 pub mod explain;
 pub mod fence_devices;
 pub mod forecast;
+#[doc(hidden)]
+pub mod healing;
 pub mod lint;
 mod model;
 #[doc(hidden)]

@@ -27,7 +27,7 @@ fn id(name: &str, value: &str) -> String {
     format!("understudy-default-{name}-{value}")
 }
 
-pub(super) fn is_initial_default(pair: Element<'_>) -> bool {
+pub(crate) fn is_initial_default(pair: Element<'_>) -> bool {
     let setting = pair.attribute("name").zip(pair.attribute("value"));
     setting.is_some_and(|(name, value)| pair.xml_id() == Some(&id(name, value)))
 }

@@ -86,6 +86,8 @@ pub fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
     entries
         .filter(|(_, entry)| entry.attribute("op-status") == Some("-1"))
         .filter_map(|(state, entry)| entry.attribute("operation_key").zip(state.attribute("uname")))
+        // A start whose wait was cancelled has no key.
+        .filter(|(key, _)| !key.is_empty())
         .map(|(key, node)| Pending::InFlight { key: key.to_owned(), node: node.to_owned() })
 }
 

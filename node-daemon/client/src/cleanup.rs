@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::{Document, Element};
+use cib_model::settings::Settings;
+use cib_model::{Document, Element, self_healing};
 
 use crate::controller::{Controller, Request};
 use crate::fencer::element;
@@ -73,7 +74,17 @@ impl Cleanup {
         let covered: Vec<_> = histories(before.cib())
             .filter(|h| covers(h.resource, h.node) && !keeps_lock(*h))
             .collect();
-        let erased: Vec<_> = covered.iter().copied().filter(|h| self.erases(*h)).collect();
+        // A retry erases failed operations, and may keep their fail count. That node needs a probe all the same.
+        let heals =
+            Settings::at(before.cib(), crate::now()).options().is_true(self_healing::OPTION);
+        let bans = failure_attributes(before.cib()).filter(|count| {
+            heals && !self.refresh && !self_healing::NO_FAILBACK.ends_with(count.operation)
+        });
+        let bans = BTreeSet::from_iter(bans.map(|count| (count.resource, count.node)));
+        let erases = |history: History<'_>| {
+            self.erases(history) || bans.contains(&(history.resource, history.node))
+        };
+        let erased: Vec<_> = covered.iter().copied().filter(|history| erases(*history)).collect();
         let mut pause = SchedulerPause::begin(cluster)?;
         // Histories go first, for a DC that does not pause. A reset lets the resource start, and erasing
         // the history of that start would leave its failure counted but not listed.
@@ -91,7 +102,7 @@ impl Cleanup {
         let cleaned = covered.into_iter().map(|history| Cleaned {
             resource: history.resource.to_owned(),
             node: history.node.to_owned(),
-            erased: self.erases(history),
+            erased: erases(history),
         });
         Ok(cleaned.collect())
     }

@@ -28,7 +28,7 @@ pub fn set_together(cx: &mut Context, node: &str, values: &[(&str, &str)]) {
     send(cx, message);
 }
 
-/// Gives an existing attribute of a cluster node or remote node its former value, or deletes it.
+/// Sets or deletes an attribute of a cluster node or remote node.
 pub fn restore(cx: &mut Context, node: &str, name: &str, former: Option<&str>) {
     let mut pairs = vec![("task", "update"), ("attr_name", name), ("attr_host", node)];
     pairs.extend(former.map(|value| ("attr_value", value)));

@@ -154,3 +154,23 @@ fn a_process_that_outlives_the_stop_gets_its_node_fenced() {
     });
     assert!(!holder.is_on());
 }
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn cancelled_waits_for_health_share_one_startup_time() {
+    let site = site();
+    let holder = site.address_holder();
+    apply(
+        &site,
+        r#"sed -i '/^meta.health-check/a meta.health-check-startup = "30s"' service.toml"#,
+    );
+    holder.run("chmod 0 /var/www/html; systemctl kill nginx");
+    // Each edit cancels the wait.
+    holder.until(&format!(
+        "crm_resource -r shop-ip --meta -p note -v $(date +%s); sleep 3
+         crm_failcount -q -G -r shop-web -N {} | grep INFINITY",
+        holder.name()
+    ));
+    holder.run("journalctl -u understudy | grep 'no longer waiting for shop-web'");
+    assert_eq!(site.lab.fence_device().targets(), [""; 0]);
+}

@@ -12,6 +12,7 @@
 pub mod constraint;
 mod criteria;
 pub mod demand;
+pub(crate) mod dependencies;
 pub mod excerpt;
 pub mod fencing;
 pub mod history;

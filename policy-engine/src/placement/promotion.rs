@@ -139,6 +139,32 @@ fn sort(placement: &mut Placement<'_, '_>, c: ResourceId) {
         }
     });
     placement.of_mut(c).children = positions.into_iter().map(|i| instances[i]).collect();
+    prevent_failback(placement, c);
+}
+
+/// Ranks the replicas that self-healing has brought back after the healthy primaries, unless one must be promoted.
+fn prevent_failback(placement: &mut Placement<'_, '_>, c: ResourceId) {
+    if !placement.cluster.options.self_healing {
+        return;
+    }
+    let mut instances = placement.children(c).to_vec();
+    let is_primary = |instance: &ResourceId| placement.current_role_of(*instance) == Role::Promoted;
+    let last_primary = instances.iter().rposition(|instance| {
+        is_primary(instance)
+            && placement.of(*instance).promotion_priority >= Score::ZERO
+            && placement.leaves(*instance).into_iter().all(|leaf| {
+                !placement.has_failed(leaf)
+                    && placement.assigned_node(leaf) == placement.current_node(leaf)
+            })
+    });
+    instances[..last_primary.map_or(0, |index| index + 1)].sort_by_cached_key(|instance| {
+        !is_primary(instance)
+            && placement.of(*instance).promotion_priority < Score::INFINITY
+            && placement
+                .assigned_node(*instance)
+                .is_some_and(|node| placement.cluster.is_retried_replica(*instance, node))
+    });
+    placement.of_mut(c).children = instances.into();
 }
 
 fn consider_dependents(placement: &mut Placement<'_, '_>, c: ResourceId) {

@@ -5,6 +5,7 @@ mod agents;
 pub(crate) mod attributes;
 mod execute;
 pub(crate) mod faults;
+mod healing;
 mod inject;
 pub(crate) mod membership;
 mod opspec;

@@ -1,6 +1,7 @@
 //! The loop of a simulation: schedule, execute, and schedule again.
 
 use super::agents::Agents;
+use super::healing::Healing;
 use super::inject::{self, Injections};
 use super::membership::Membership;
 use super::places::Places;
@@ -46,6 +47,7 @@ pub struct Run {
     pub agents: Agents,
     /// Keep the traces that explanations need.
     pub trace: bool,
+    healing: Healing,
     rounds: Vec<Round>,
     skipped: Vec<String>,
     /// States seen, by signature: the round that began there.
@@ -64,6 +66,7 @@ impl Run {
     pub fn new(working: Working, now: DateTime, model: Arc<dyn Model>) -> Run {
         Run {
             membership: Membership::new(working.document(), model),
+            healing: Healing::new(working.document(), now),
             working,
             agents: Agents::default(),
             trace: false,
@@ -173,6 +176,7 @@ impl Run {
         bounds: &Bounds,
         observe: &mut dyn FnMut(Turn<'_, '_>),
     ) -> Option<(Ending, Places)> {
+        self.healing.before_scheduling(&mut self.working);
         let snapshot = self.working.snapshot();
         let generated = generate(&snapshot);
         let (trace, live) = (self.trace, self.working.is_live());
@@ -186,6 +190,10 @@ impl Run {
         let (graph, actions) = (selected.graph(), real_actions(&transition));
         let summary = Summary::of(graph);
         if let Some(ending) = self.ending(&snapshot, actions, bounds) {
+            let is_idle = matches!(ending, Ending::Stable | Ending::Stuck);
+            if is_idle && cluster.options.self_healing && self.healing.wait(&mut self.working) {
+                return None;
+            }
             observe(Turn {
                 graph,
                 places: &places,

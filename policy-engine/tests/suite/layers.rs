@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 20] = [
+const LAYERS: [&str; 21] = [
     "model",
     "options",
     "cluster",
@@ -19,6 +19,7 @@ const LAYERS: [&str; 20] = [
     "explain",
     "lint",
     "plan",
+    "healing",
     "simulate",
     "survey",
     "forecast",

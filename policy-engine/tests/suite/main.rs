@@ -4,6 +4,7 @@ mod advice;
 mod answers;
 mod damaged;
 mod explain;
+mod healing;
 mod layers;
 mod policy;
 mod properties;

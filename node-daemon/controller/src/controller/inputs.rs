@@ -124,6 +124,11 @@ impl Controller {
                     self.share_fencing_history();
                 }
             }
+            ToController::CancelWait(resource) => {
+                if self.cx.dc == Some(from.node) {
+                    self.cx.out.send(cluster_mailbox::internal::ToExecutor::CancelWait(resource));
+                }
+            }
             ToController::ProbeDeleted(resource) => {
                 self.resources.probe_deleted(&mut self.cx, from.node, resource, state);
             }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use cib_model::self_healing::{Kind, Record};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
+use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
 
-use super::healing::backoff;
 use super::{Leader, Timer};
 use crate::context::{Call, Context, Phase};
 use crate::status::{delete_all, modify_status};

@@ -21,6 +21,7 @@ pub(super) struct Unfinished {
     pub adopted: Option<TransitionKey>,
     /// Whether the resources and their relations are known to be the same as when it was scheduled.
     pub has_same_configuration: bool,
+    pub is_retry: bool,
 }
 
 /// The unfinished actions at a scheduler run, with that run's input.
@@ -124,7 +125,17 @@ impl InFlight {
         let mut causes = BTreeMap::new();
         for work @ Unfinished { action, has_same_configuration, .. } in &self.actions {
             let own = self.sets_of(action).pop();
-            open.push(own.filter(|_| *has_same_configuration).unwrap_or(Part::All));
+            // An edit may replace a resource by another, which must wait for its stop. Retries never end, so they hold up
+            // all resources only if they do delay a stop.
+            let delays_stop = || {
+                actions().any(|other| {
+                    matches!(task(other), Task::Stop | Task::Demote)
+                        && self.sets_of(other).pop() == own
+                })
+            };
+            let is_harmless = *has_same_configuration
+                || work.is_retry && task(action) == Task::Start && !delays_stop();
+            open.push(own.filter(|_| is_harmless).unwrap_or(Part::All));
             open.extend(nodes(action).filter_map(|node| self.set(node)));
             // The reason for such fencing may pass: an old failure whose recovery a pending entry hides, or a
             // connection that cannot be placed yet. A lost node has no unfinished actions.
@@ -145,6 +156,10 @@ impl InFlight {
 }
 
 impl Waiting<'_> {
+    pub fn holds(&self, action: &GraphAction) -> bool {
+        self.causes.contains_key(&Part::Action(action.head.id))
+    }
+
     /// The action that a resource waits for.
     pub fn cause(&self, resource: &str) -> Option<&Unfinished> {
         let parts = self.in_flight.set(resource).into_iter().chain([Part::All]);

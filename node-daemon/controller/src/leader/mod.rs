@@ -3,6 +3,7 @@
 
 mod actions;
 mod adoption;
+mod announcements;
 mod fencing;
 mod healing;
 mod independence;
@@ -18,6 +19,7 @@ mod run;
 mod schedule;
 mod stage;
 mod stale_history;
+mod start_waits;
 mod transition;
 mod trial;
 mod unrecovered;
@@ -94,6 +96,8 @@ enum Timer {
     ControllerReturn,
     /// Self-healing is due to read the CIB.
     Review,
+    /// Starts that hold up other work may still be in flight.
+    CancelWaits,
     /// The pause after failed fencing.
     Fencing,
 }
@@ -235,6 +239,7 @@ impl Leader {
             Some(Timer::Released) => self.schedule_released(cx),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Review) => self.request_review(cx),
+            Some(Timer::CancelWaits) => self.cancel_waits(cx),
             Some(Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(

@@ -1,4 +1,4 @@
-//! Lets the recovery of a lost node overtake slow actions.
+//! Lets the recovery of a lost node overtake slow actions, and any work overtake a retry or a start that only waits.
 //!
 //! A transition that delays the next one is set aside and finishes on its own. Until then, new transitions act
 //! only on independent resources. Its expected results abort nothing: two clones would otherwise interrupt each other
@@ -14,6 +14,7 @@ use super::independence::{Unfinished, fenced_guest};
 use super::repeated_starts::RepeatedStarts;
 use super::run::{Budget, Run, base, task};
 use super::stage::{Planning, Stage};
+use super::start_waits::{StartWaits, may_wait};
 use super::{Leader, Timer};
 use crate::context::Context;
 use crate::task::Task;
@@ -30,6 +31,7 @@ pub(super) struct Failover {
     /// Their unfinished actions when the scheduler last ran.
     unfinished: Vec<Unfinished>,
     pub repeated_starts: RepeatedStarts,
+    pub start_waits: StartWaits,
     /// The transitions with nothing else in flight that were to send the notifications about a saved state.
     pub recovery_attempts: u32,
     /// The resources that were active on the lost nodes.
@@ -62,6 +64,7 @@ impl Failover {
                     action: action.clone(),
                     adopted: run.adopted.clone(),
                     has_same_configuration,
+                    is_retry: false,
                 },
             )
         });
@@ -90,9 +93,23 @@ impl Failover {
 
 impl Leader {
     fn is_delayed(&self) -> bool {
-        let delays =
-            |run: &Run| !run.is_over() && !run.is_fencing() && (run.is_aborted() || self.wanted);
-        self.failover.is_active && self.run.as_ref().is_some_and(delays)
+        let delays = |run: &Run| {
+            let delays_own_shutdown = run.shutdown && run.executor.under_way().any(may_wait);
+            !run.is_over()
+                && !run.is_fencing()
+                && (run.is_aborted() || self.wanted || delays_own_shutdown)
+        };
+        self.run.as_ref().is_some_and(|run| {
+            delays(run) && (self.failover.is_active || self.yielding(run).next().is_some())
+        })
+    }
+
+    /// The numbers of the actions in flight that any other work may overtake.
+    fn yielding(&self, run: &Run) -> impl Iterator<Item = u32> {
+        let actions = run.executor.under_way();
+        actions
+            .filter(|action| may_wait(action) || self.healing.is_part_of_retry(action))
+            .map(|action| action.head.id)
     }
 
     pub(super) fn watch_for_delay(&mut self, cx: &Context) {
@@ -106,10 +123,13 @@ impl Leader {
     pub(super) fn overtake(&mut self, cx: &Context) {
         let is_delayed = self.is_delayed();
         let Some(mut run) = self.run.take_if(|_| is_delayed) else { return };
+        self.failover.is_active = true;
+        let yielding = Vec::from_iter(self.yielding(&run));
+        run.before_loss.extend(yielding);
         let slow: Vec<_> =
             run.executor.under_way().map(|action| &*action.head.operation_key).collect();
         log::info!(
-            "controller: recovering from a failure without waiting for transition {} (in flight: {})",
+            "controller: scheduling without waiting for transition {} (in flight: {})",
             run.id,
             slow.join(", ")
         );

@@ -101,7 +101,7 @@ impl Leader {
         let link = cib_model::self_healing::Kind::DeadLink.tag();
         if patch.changes.iter().any(|change| change.path().contains(link) || creates(change, link))
         {
-            self.review_now(cx);
+            self.review_in(cx, Duration::ZERO);
         }
         for change in &patch.changes {
             let path = change.path();
@@ -279,6 +279,9 @@ impl Leader {
         if overtaken.is_some() {
             let is_first =
                 self.confirm_overtaken(cx, &key, never_ran || rc != key.target_rc && !ignore);
+            if never_ran {
+                self.failover.abort("Action cancelled");
+            }
             if rc == key.target_rc && (is_first || !recurring) {
                 return;
             }

@@ -37,7 +37,7 @@ pub(super) struct Run {
     /// The maximum number of actions in flight; 0 for no limit.
     pub batch: usize,
     pub over: bool,
-    /// The actions that were in flight when the last node left.
+    /// The actions that were in flight when the last node left, or that give way. They count against no limit.
     pub before_loss: BTreeSet<u32>,
     /// Whether an action has completed since this was last reset.
     pub has_advanced: bool,

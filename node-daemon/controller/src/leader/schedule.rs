@@ -165,13 +165,18 @@ impl Leader {
         if self.pause_for_trial(cx, &cib) {
             return;
         }
-        self.prepare_healing(cx, &mut cib);
+        if !self.review_input(cx, &mut cib) {
+            return self.want_calculation();
+        }
         let rules = self.start_rules(cx, &cib);
         cx.tenures.startup_fencing = rules.startup_fencing();
         self.refusals.read_nodes(&cib);
         cx.project();
         claim_feature_set(cx, &cib);
-        let actions = self.failover.snapshot(cx);
+        let mut actions = self.failover.snapshot(cx);
+        actions
+            .iter_mut()
+            .for_each(|work| work.is_retry = self.healing.is_part_of_retry(&work.action));
         self.deleted_history = stale_history::delete(cx, &mut cib, &actions);
         projection::apply(cx, &mut cib);
         redefined::probe_deleted(cx, &cib);
@@ -266,6 +271,7 @@ impl Leader {
                 }
                 self.enter(cx, Stage::Executing);
                 self.failover.note_displaced(&transition);
+                let transition = self.give_way(cx, transition, input.in_flight.as_ref());
                 let failover = &mut self.failover;
                 let run = passes::prepare(cx, transition, &input, &rules, answer.input, failover);
                 self.load(cx, run, rules);

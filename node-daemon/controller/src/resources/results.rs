@@ -6,7 +6,7 @@ use cluster_mailbox::{
 use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};
 
 use super::acknowledge::acknowledgement;
-use super::history::{CANCELLED, DONE, Entry, INVALID, Known, history_document, id_of};
+use super::history::{CANCELLED, DONE, Entry, INVALID, Known, TIMEOUT, history_document, id_of};
 use super::{Resources, acknowledge, delete_record};
 use crate::alerts;
 use crate::context::Context;
@@ -100,8 +100,19 @@ impl Resources {
                 let (resource, action) = (&end.resource, &end.action);
                 self.forget_recurring(cx, place, resource, action, end.interval_ms);
             } else {
-                if let Some(known) = self.places.known(place, &end.resource) {
-                    known.pending.remove(&key);
+                if let Some(known) = self.places.known(place, &end.resource)
+                    && let Some(mut entry) = known.pending.remove(&key)
+                    && end.action == "start"
+                    && !end.deleted
+                {
+                    // The resource may be active. The scheduler repeats a pending start, or stops the resource.
+                    log::info!(resource = &*end.resource; "controller: no longer waiting for {} to come up, because other actions are due", end.resource);
+                    // No result will follow. Commands, and the DCs of all releases, wait only for an entry with a key.
+                    entry.retain(|(name, _)| name != TIMEOUT && name != "operation_key");
+                    let update =
+                        [&entry[..], &[("operation_key".to_owned(), String::new())]].concat();
+                    record(cx, place, &end.resource, &known.agent, &[&update], None);
+                    known.last = Some(entry);
                 }
                 // Also after a cleanup: otherwise a queued stop times out, and the node is fenced.
                 acknowledge::end(cx, place, &end);

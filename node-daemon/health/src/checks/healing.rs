@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cib_model::self_healing::{Kind, OPTION, dead_links};
-use policy_engine::status::{NodeState, Resource, without_number};
+use cib_model::self_healing::{Kind, NO_FAILBACK, OPTION, dead_links};
+use policy_engine::healing::{FailureAttribute, failure_attributes};
+use policy_engine::status::{NodeState, Resource, Role, without_number};
 
 use super::resources::last_failure;
 use super::{Cluster, listed};
@@ -24,6 +25,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         }
     }
     out.extend(holds(cluster));
+    out.extend(retried_replicas(cluster));
     out.extend(links(cluster));
     out.extend(alerts(cluster));
     out.extend(offer(cluster));
@@ -49,26 +51,38 @@ pub(super) fn fencing_retry(cluster: &Cluster<'_>, node: &str) -> Option<String>
 }
 
 fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
-    if Kind::FailedStop
-        .read(cluster.cib)
-        .any(|first| first.subject == without_number(&finding.subject))
+    let mut records = Kind::FailedStop.read(cluster.cib);
+    if let Some(record) = records.find(|record| record.subject == without_number(&finding.subject))
     {
-        if cluster.status.facts.fencing_enabled {
-            finding.reason += " Its node is not fenced, because a stop has failed on another node too, so all may share the fault.";
-        }
+        finding.reason += match (cluster.status.facts.fencing_enabled, record.text.is_empty()) {
+            (false, _) => "",
+            (true, true) => {
+                " Its node is not fenced yet, because a related stop has just failed too, so all nodes may share the fault."
+            }
+            (true, false) => " Its node is not fenced, because the stop was part of a retry.",
+        };
         finding.reason += " The stop is repeated until it succeeds.";
     }
 }
 
 fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
     let parts = cluster.typed.resource(&finding.subject).into_iter().flat_map(Resource::instances);
-    let waiting = parts.filter(|part| part.managed && part.pending.is_none());
+    let waiting = parts.filter(|part| part.managed);
     let retries = Kind::Retry
         .read(cluster.cib)
         .filter(|retry| waiting.clone().any(|part| part.primitive == retry.subject));
     let Some(retry) = retries.min_by_key(|retry| retry.time.unwrap_or(i64::MAX)) else { return };
     match retry.time {
         Some(_) if finding.code == Code::OperationFailed => {}
+        Some(_) if !retry.text.is_empty() => {
+            if finding.code == Code::ResourceStopped {
+                finding.severity = Critical;
+            }
+            finding.reason += " It has failed before, and is being retried.";
+            finding
+                .reason
+                .extend(last_failure(cluster, &retry.subject).map(|failure| format!(" {failure}")));
+        }
         Some(time) => {
             // The scheduler's reason is only that failures ban the resource.
             finding.reason = last_failure(cluster, &retry.subject)
@@ -90,6 +104,22 @@ fn holds(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     all.into_iter().map(|(id, node)| {
         let reason = "After failures on another node, it does not move back by itself. `resource move` moves it.";
         Finding::new(Note, Code::OperationFailed, &id, format!("Resource {id} stays on {node}"), reason)
+    })
+}
+
+fn retried_replicas(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
+    let counts = failure_attributes(cluster.cib).filter(|count| count.name.ends_with(NO_FAILBACK));
+    counts.filter_map(|FailureAttribute { primitive: id, node, .. }| {
+        let mut instances = cluster.typed.resource(id)?.instances();
+        instances.find(|part| {
+            part.runs_as(Role::Unpromoted) && part.nodes.iter().any(|on| on == node)
+        })?;
+        let (title, reason) = (
+            format!("Resource {id} does not fail back to {node}"),
+            "It has failed there, so that replica is promoted only by a failover or a move.",
+        );
+        let finding = Finding::new(Note, Code::OperationFailed, id, title, reason);
+        Some(finding.fix("To allow it", &[cluster.facts.program, "resource", "cleanup", id]))
     })
 }
 

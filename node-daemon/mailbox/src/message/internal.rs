@@ -115,6 +115,8 @@ pub enum ToController {
     TestAlerts(String),
     /// From the DC to all, for their records: it is about to be fenced because of its node attribute `terminate`.
     DcTerminates,
+    /// From the DC: pass on [`ToExecutor::CancelWait`].
+    CancelWait(String),
 }
 
 /// The result of an alert agent.
@@ -148,6 +150,8 @@ pub enum ToExecutor {
     Decided { key: String, refusal: Option<Refusal> },
     /// The remote nodes that need a watchdog, each with the value of `fencing-watchdog-timeout`.
     RemoteWatchdogs(BTreeMap<String, String>),
+    /// Cancel the start of this resource, if it only waits for a health check or a unit.
+    CancelWait(String),
 }
 
 #[derive(Debug, Clone)]
@@ -269,6 +273,7 @@ impl ToController {
             | Self::DcState(_)
             | Self::TestAlerts(_)
             | Self::DcTerminates
+            | Self::CancelWait(_)
             | Self::ProbeDeleted(_) => sender == Room::Controller,
             Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
         }
@@ -278,7 +283,9 @@ impl ToController {
 impl ToExecutor {
     pub(super) fn may_come_from(&self, sender: Room) -> bool {
         match self {
-            Self::Execute { .. } | Self::RemoteWatchdogs(_) => sender == Room::Controller,
+            Self::Execute { .. } | Self::RemoteWatchdogs(_) | Self::CancelWait(_) => {
+                sender == Room::Controller
+            }
             Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
         }
     }

@@ -60,6 +60,8 @@ enum Wire {
     Alerted(Delivery),
     TestAlerts(String),
     DcTerminates,
+    CancelWait(String),
+    CancelLocalWait(String),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -126,6 +128,8 @@ impl Message {
             Message::Controller(ToController::Alerted(delivery)) => Wire::Alerted(delivery),
             Message::Controller(ToController::TestAlerts(id)) => Wire::TestAlerts(id),
             Message::Controller(ToController::DcTerminates) => Wire::DcTerminates,
+            Message::Controller(ToController::CancelWait(resource)) => Wire::CancelWait(resource),
+            Message::Executor(ToExecutor::CancelWait(resource)) => Wire::CancelLocalWait(resource),
             Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
             Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
             Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
@@ -229,6 +233,8 @@ impl Wire {
             Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
             Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
             Wire::DcTerminates => ToController::DcTerminates.into(),
+            Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
+            Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
             Wire::Lease(state) => ToFencer::Lease(state).into(),
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),

@@ -46,6 +46,12 @@ pub trait LocalExecutor {
         interval: Interval,
     ) -> Result<(), CancelError>;
 
+    /// Cancels the start of a resource, if it only waits for a health check or a unit.
+    #[doc(hidden)]
+    fn cancel_wait(&mut self, now: Now, resource: &str) {
+        let _ = (now, resource);
+    }
+
     /// Requests an agent's metadata.
     ///
     /// # Errors
@@ -225,6 +231,10 @@ impl LocalExecutor for RealExecutor {
         interval: Interval,
     ) -> Result<(), CancelError> {
         self.driver.cancel(resource, action, interval).map(drop)
+    }
+
+    fn cancel_wait(&mut self, _: Now, resource: &str) {
+        self.driver.cancel_wait(resource);
     }
 
     fn metadata(

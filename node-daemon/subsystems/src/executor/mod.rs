@@ -166,6 +166,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 self.admit(now, Asked { place, request, terms }, out);
             }
             ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
+            ToExecutor::CancelWait(resource) => self.local.cancel_wait(now, &resource),
             ToExecutor::Progress(stamp) => {
                 self.gate.progress(stamp);
             }

@@ -1,6 +1,6 @@
 //! The real executor core, running simulated resource agents.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -39,6 +39,8 @@ struct Work {
     killed: bool,
     /// The exit code, once the action has taken effect.
     done: Option<i32>,
+    /// For how much longer a failed health check is repeated, if the call has one.
+    health_wait: Option<Duration>,
 }
 
 /// Lets the attributes that an agent sets reach the attribute manager before the agent exits.
@@ -53,6 +55,8 @@ pub struct VirtualExecutor {
     core: Executor,
     reality: Arc<Mutex<Reality>>,
     work: Vec<Work>,
+    /// The time that is left of each cancelled wait, by resource.
+    cancelled_waits: BTreeMap<String, Duration>,
     events: VecDeque<Event>,
     fences: VecDeque<FenceRequest>,
 }
@@ -64,6 +68,7 @@ impl VirtualExecutor {
             core: Executor::new(Config::default()),
             reality,
             work: Vec::new(),
+            cancelled_waits: BTreeMap::new(),
             events: VecDeque::new(),
             fences: VecDeque::new(),
         }
@@ -91,7 +96,7 @@ impl VirtualExecutor {
         if reality.sluggish && reality.random.u8(0..8) == 0 {
             delay.before_ms *= 80;
         }
-        let (mut call, mut traced) = (None, None);
+        let (mut call, mut traced, mut health_wait) = (None, None, None);
         if let Task::Resource { key, agent, parameters } = task {
             let begun = call.insert(Call {
                 node: self.node,
@@ -106,6 +111,12 @@ impl VirtualExecutor {
                 let received = reality.notified.entry((self.node, begun.resource.clone()));
                 received.or_default().push(format!("{phase}-{action}"));
             }
+            let startup = parameters.get("CRM_meta_health_check_startup");
+            let left = self.cancelled_waits.remove(&begun.resource);
+            health_wait = startup.map(|millis| match &*begun.action {
+                "start" => left.unwrap_or(Duration::from_millis(millis.parse().unwrap())),
+                _ => Duration::ZERO,
+            });
             traced = reality.recorder.began(now, begun, parameters);
             reality.begin(now, begun);
             delay = reality.delay_of(now, begun, delay);
@@ -119,6 +130,7 @@ impl VirtualExecutor {
             stdout: if matches!(task, Task::Metadata { .. }) { RESOURCE_METADATA } else { "" },
             killed: false,
             done: None,
+            health_wait,
         });
     }
 
@@ -146,7 +158,7 @@ impl VirtualExecutor {
         result
     }
 
-    fn advance(&mut self, now: Now, work: Work) {
+    fn advance(&mut self, now: Now, mut work: Work) {
         let is_held = self.reality.lock().unwrap().recorder.holds(work.traced, work.done.is_some());
         if is_held && !work.killed {
             return self.work.push(Work { at: now.elapsed + POLL, ..work });
@@ -159,6 +171,15 @@ impl VirtualExecutor {
                 return self.work.push(Work { at, done, ..work });
             }
             reality.interrupt(now.elapsed, call);
+        }
+        if let (Some(call), Some(0), Some(left)) = (&work.call, work.done, work.health_wait)
+            && !work.killed
+            && !self.reality.lock().unwrap().is_healthy(now.elapsed, self.node, &call.resource)
+        {
+            if let health_wait @ Some(_) = left.checked_sub(POLL) {
+                return self.work.push(Work { at: now.elapsed + POLL, health_wait, ..work });
+            }
+            work.done = Some(1);
         }
         if let Some(call) = &work.call {
             let (mut reality, code) =
@@ -208,6 +229,21 @@ impl LocalExecutor for VirtualExecutor {
         interval: Interval,
     ) -> Result<(), CancelError> {
         self.with(now, |core, at| core.cancel(at, resource, action, interval)).map(drop)
+    }
+
+    fn cancel_wait(&mut self, now: Now, resource: &str) {
+        let waits = |work: &Work| {
+            let is_start = |call: &Call| call.resource == resource && call.action == "start";
+            work.call.as_ref().is_some_and(is_start)
+                && work.done == Some(0)
+                && work.health_wait.is_some()
+        };
+        let Some(index) = self.work.iter().position(waits) else { return };
+        let Work { run, traced, health_wait, .. } = self.work.remove(index);
+        self.cancelled_waits.extend(health_wait.map(|left| (resource.to_owned(), left)));
+        self.reality.lock().unwrap().recorder.ended(now.elapsed, traced, None);
+        let end = RunEnd::Answered(Outcome::cancelled(lrm::outcome::OcfExit::Ok));
+        self.with(now, |core, at| core.handle(at, Input::Ended { run, end }));
     }
 
     fn metadata(

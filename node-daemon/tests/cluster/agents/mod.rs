@@ -83,6 +83,17 @@ pub struct Reality {
     pub failing: BTreeSet<(NodeId, String)>,
     /// Actions that fail with this code until they are repaired.
     pub broken: BTreeMap<(NodeId, String, String), i32>,
+    /// Resources that die some seconds after each start.
+    pub crashing: BTreeSet<(NodeId, String)>,
+    /// Resources that fail their health check.
+    pub unhealthy: BTreeSet<(NodeId, String)>,
+    /// How long a resource runs before it passes its health check.
+    pub warm_up: BTreeMap<String, Duration>,
+    /// Clones whose start completes only while another instance is active.
+    pub needs_peer: BTreeSet<String>,
+    pub started_at: BTreeMap<(NodeId, String), Duration>,
+    /// Rises when a role is gained or lost.
+    pub changes: u64,
     /// Actions that take so long.
     pub slow: BTreeMap<(String, String), Duration>,
     /// Actions that take so long, with a chosen moment of effect.
@@ -133,6 +144,7 @@ impl Reality {
     }
 
     fn held_mut(&mut self, node: NodeId, role: Role) -> &mut BTreeSet<String> {
+        self.changes += 1;
         match role {
             Role::Active => self.active.entry(node).or_default(),
             Role::Promoted => self.promoted.entry(node).or_default(),
@@ -147,6 +159,14 @@ impl Reality {
     pub fn runs(&self, node: NodeId, resource: &str, role: Role) -> bool {
         self.holds(node, resource, role)
             && !self.pending.contains(&(node, resource.to_owned(), role))
+    }
+
+    /// Whether a running resource would pass its health check.
+    pub fn is_healthy(&self, now: Duration, node: NodeId, resource: &str) -> bool {
+        let place = (node, resource.to_owned());
+        let warm_up = self.started_at.get(&place).zip(self.warm_up.get(resource));
+        !self.unhealthy.contains(&place)
+            && warm_up.is_none_or(|(since, time)| now >= *since + *time)
     }
 
     pub fn holders(&self, resource: &str, role: Role) -> Vec<NodeId> {

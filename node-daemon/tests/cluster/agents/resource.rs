@@ -14,6 +14,7 @@ const UNIMPLEMENTED: i32 = 3;
 const NOT_RUNNING: i32 = 7;
 const RUNNING_PROMOTED: i32 = 8;
 
+const CRASHES_AFTER: Duration = Duration::from_secs(3);
 const DAY_MS: u64 = 86_400_000;
 
 /// One invocation of a resource agent.
@@ -180,14 +181,22 @@ impl Reality {
         }
         let is_promoted = self.runs(node, resource, Role::Promoted);
         let may_fail = call.action == "start" || call.action == "monitor" && is_running;
-        if may_fail && self.failing.remove(&(node, resource.to_owned())) {
+        let place = (node, resource.to_owned());
+        let has_crashed = is_running
+            && self.crashing.contains(&place)
+            && self.started_at.get(&place).is_none_or(|since| at > *since + CRASHES_AFTER);
+        if may_fail && (self.failing.remove(&place) || has_crashed && call.action == "monitor") {
             self.dies(node, resource);
             return Some(if call.action == "start" { ERROR } else { NOT_RUNNING });
         }
         Some(match call.action.as_str() {
             "start" | "monitor" if is_promoted => RUNNING_PROMOTED,
             "start" | "monitor" | "migrate_from" if is_running => SUCCESS,
+            "start" if self.needs_peer.contains(resource) && self.places(resource).len() < 2 => {
+                return None;
+            }
             "start" => {
+                self.started_at.insert(place, at);
                 self.switched.extend(self.guests.get(resource).map(|guest| (*guest, true)));
                 self.acquire(at, call, node, Role::Active)
             }

@@ -1,6 +1,5 @@
 //! Random faults that overlap and then end. `CLUSTER_SEED` replays one history.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -81,8 +80,8 @@ fn incomplete(scene: &Scene) -> Vec<&'static str> {
     RESOURCES.into_iter().filter(is_incomplete).collect()
 }
 
-/// The seconds until everything ran for good, or the exception that applies.
-fn play(seed: u64) -> Result<u32, &'static str> {
+/// The seconds until everything ran for good.
+fn play(seed: u64) -> u32 {
     let mut random = Rng::with_seed(seed);
     let members = if random.bool() { ["disk", "app", "ip"] } else { ["ip", "disk", "app"] };
     let clone = format!("<clone id='webs'>{}</clone>", primitive("web", "Dummy", ""));
@@ -115,15 +114,9 @@ fn play(seed: u64) -> Result<u32, &'static str> {
         scene.run(1.0);
     }
     scene.assert_safe();
-    let obstacles = scene.select("//understudy_retry[@time='']", "subject");
     let missing = incomplete(&scene);
-    if !missing.is_empty()
-        && missing.iter().all(|resource| obstacles.iter().any(|held| held == resource))
-    {
-        return Err("a retry would interrupt a running resource");
-    }
     assert!(needed <= LIMIT, "{needed} s: {missing:?}\n{}", scene.findings());
-    Ok(needed)
+    needed
 }
 
 #[test]
@@ -132,12 +125,10 @@ fn everything_returns_without_a_command() {
         crate::chronicle::start();
         return println!("{:?}", play(seed));
     }
-    let (mut times, mut exceptions, mut failed) =
-        (Vec::new(), BTreeMap::<_, Vec<u64>>::new(), Vec::new());
+    let (mut times, mut failed) = (Vec::new(), Vec::new());
     for seed in 1..=variable("HEALING_SEEDS").unwrap_or(10) {
         match std::panic::catch_unwind(|| play(seed)) {
-            Ok(Ok(seconds)) => times.push(seconds),
-            Ok(Err(exception)) => exceptions.entry(exception).or_default().push(seed),
+            Ok(seconds) => times.push(seconds),
             Err(_) => {
                 eprintln!("with seed {seed}");
                 failed.push(seed);
@@ -146,7 +137,7 @@ fn everything_returns_without_a_command() {
     }
     times.sort_unstable();
     println!(
-        "back in {} histories, median {:?} s, longest {:?} s; {exceptions:?}",
+        "back in {} histories, median {:?} s, longest {:?} s",
         times.len(),
         times.get(times.len() / 2),
         times.last()

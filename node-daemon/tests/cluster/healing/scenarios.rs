@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use super::{ALL, bed, primitive, start};
 use crate::chronicle::LINES;
 use crate::scene::{Bed, Scene, each_seed};
@@ -15,7 +17,13 @@ fn a_service_returns_after_an_outage_and_the_rest_of_its_group_keeps_running() {
             scene.mark();
             scene.run(300.0);
             assert!((15..25).contains(&scene.did("app", "start").len()), "{:?}", scene.changes());
-            scene.assert_finding("The next attempt is");
+            let findings = scene.findings();
+            assert!(
+                ["The next attempt is", "is being retried"]
+                    .iter()
+                    .any(|text| findings.contains(text)),
+                "{findings}"
+            );
             scene.world.mend();
             scene.run(30.0);
             assert_eq!(scene.place("app"), scene.place("disk"));
@@ -27,7 +35,8 @@ fn a_service_returns_after_an_outage_and_the_rest_of_its_group_keeps_running() {
             );
             let [down, back] = &scene.summaries()[..] else { panic!("{:?}", scene.summaries()) };
             assert!(down.starts_with("shop is down: ") && back.starts_with("shop is back on node"));
-            assert!(!scene.findings().contains("fail"), "{}", scene.findings());
+            // `disk` is a service here, so the bans that keep it in place stay. A fatal error has left none.
+            assert_eq!(scene.findings().contains("Fail count"), code != 6, "{}", scene.findings());
             scene.assert_safe();
         }
     });
@@ -49,7 +58,7 @@ fn a_crash_loop_moves_and_returns_only_when_no_other_node_is_left() {
         scene.mark();
         scene.run(900.0);
         assert_eq!(scene.changes(), [""; 0]);
-        scene.assert_finding("Resource d stays on node");
+        scene.assert_finding("allowing it on node2 again would interrupt d");
         scene.outage("d", &[1, 3]);
         scene.run(20.0);
         assert_eq!(scene.place("d"), id(2));
@@ -96,6 +105,26 @@ fn a_replica_returns_without_a_failback() {
 }
 
 #[test]
+fn a_failover_does_not_wait_for_the_retry_of_a_replica() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        let check = "<meta_attributes id='s-meta'><nvpair id='check' name='health-check' value='80'/></meta_attributes>";
+        scene.world.modify(id(1), 0, "resources", check);
+        let primary = scene.promoted()[0];
+        let replica = scene.other_than(&[primary]);
+        scene.outage("s", &[replica.get()]);
+        scene.run(20.0);
+        scene.world.mend();
+        scene.reality().unhealthy.insert((replica, "s".into()));
+        scene.run(17.0);
+        assert!(scene.places("s").contains(&replica));
+        scene.world.fault(Fault::Standby(primary, true));
+        scene.run(2.0);
+        assert!(matches!(scene.promoted()[..], [node] if node != primary));
+    });
+}
+
+#[test]
 fn what_an_administrator_has_chosen_stays() {
     each_seed(|seed| {
         for choice in ["stop", "block", "off"] {
@@ -119,7 +148,7 @@ fn a_stop_that_fails_everywhere_costs_one_node() {
         let mut scene = start(&bed(&["app"]), seed);
         scene.outage("d", ALL);
         scene.breaks("d", &["stop"], ALL, 1);
-        scene.run(400.0);
+        scene.run(90.0);
         scene.assert_finding("The stop is repeated until it succeeds");
         scene.world.mend();
         scene.run(30.0);
@@ -135,21 +164,203 @@ fn a_stop_that_fails_everywhere_costs_one_node() {
 }
 
 #[test]
-fn stops_that_fail_together_fence_one_node_unless_the_configuration_demands_more() {
+fn related_stops_that_fail_together_fence_one_node_for_two_minutes() {
     each_seed(|seed| {
-        let plain = bed(&["app"]).service("other", id(3));
+        let unrelated = bed(&["app"]).service("other", id(3));
+        let mut plain = unrelated.clone();
+        plain.constraints += "<rsc_order id='o1' first='s-clone' then='d' kind='Optional'/>\
+                              <rsc_order id='o2' first='s-clone' then='other' kind='Optional'/>";
         let mut with_ticket = plain.clone();
         with_ticket.constraints += "<rsc_ticket id='t' rsc='shop' ticket='site'/>";
-        for (bed, count) in
-            [(plain.clone(), 1), (plain.on_fail("d-stop", "fence"), 2), (with_ticket, 2)]
-        {
+        for (bed, count) in [
+            (plain.clone(), 1),
+            (plain.on_fail("d-stop", "fence"), 2),
+            (with_ticket, 2),
+            (unrelated, 2),
+        ] {
             let mut scene = start(&bed, seed);
             scene.breaks("d", &["monitor", "stop"], &[2], 1);
             scene.breaks("other", &["monitor", "stop"], &[3], 1);
             scene.breaks("d", &["start"], ALL, 1);
             scene.breaks("other", &["start"], ALL, 1);
-            scene.run(200.0);
-            assert_eq!(std::collections::BTreeSet::from_iter(scene.fenced()).len(), count);
+            for (seconds, count) in [(100.0, count), (40.0, 2)] {
+                scene.run(seconds);
+                assert_eq!(std::collections::BTreeSet::from_iter(scene.fenced()).len(), count);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_stop_that_fails_in_a_retry_causes_fencing_only_for_another_service() {
+    each_seed(|seed| {
+        for address_fails in [false, true] {
+            let mut scene = start(&bed(&["ip", "db", "app"]), seed);
+            scene.outage("app", ALL);
+            scene.run(30.0);
+            let node = scene.place("db");
+            scene.mark();
+            scene.breaks("app", &["stop"], &[node.get()], 1);
+            scene.run(160.0);
+            scene.assert_finding("the stop was part of a retry");
+            assert_eq!((scene.did("db", "stop"), scene.fenced()), (vec![], vec![]));
+            if address_fails {
+                scene.reality().dies(node, "ip");
+                scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
+            }
+            scene.world.mend();
+            scene.run(30.0);
+            assert_eq!(
+                (scene.places("app").len(), scene.fenced().len()),
+                (1, usize::from(address_fails))
+            );
+        }
+    });
+}
+
+#[test]
+fn a_new_dc_continues_a_retry() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        scene.outage("d", ALL);
+        scene.run(40.0);
+        scene.reality().slow.insert(("d".into(), "start".into()), Duration::from_secs(10));
+        scene.until("an attempt", |world| !world.reality.lock().unwrap().pending.is_empty());
+        scene.breaks("d", &["stop"], ALL, 1);
+        let dc = scene.dc();
+        scene.world.kill(dc);
+        scene.run(200.0);
+        assert_eq!(scene.fenced(), [format!("node{dc}")]);
+    });
+}
+
+fn with_rival() -> Bed {
+    let mut bed = bed(&["app"]).service("rival", id(1));
+    bed.constraints += "<rsc_colocation id='apart' rsc='d' with-rsc='rival' score='-INFINITY'/>";
+    bed
+}
+
+#[test]
+fn a_crash_loop_moves_to_a_free_node_and_displaces_nothing() {
+    each_seed(|seed| {
+        let mut scene = start(&with_rival(), seed);
+        scene.reality().crashing.extend(ALL.iter().map(|node| (id(*node), "d".to_owned())));
+        scene.run(120.0);
+        assert!(scene.did("d", "start").contains(&id(3)));
+        assert_eq!(scene.did("rival", "stop"), []);
+    });
+}
+
+#[test]
+fn a_copy_that_was_started_by_hand_is_adopted_on_any_node() {
+    each_seed(|seed| {
+        for index in 0..2 {
+            let mut scene = start(&with_rival(), seed);
+            scene.outage("d", ALL);
+            scene.run(40.0);
+            scene.set_meta("target-role", "Stopped");
+            scene.run(5.0);
+            let node = ALL
+                .iter()
+                .copied()
+                .map(id)
+                .filter(|node| *node != scene.place("rival"))
+                .nth(index)
+                .unwrap();
+            scene.reality().active.entry(node).or_default().insert("d".into());
+            scene.mark();
+            scene.set_meta("target-role", "Started");
+            scene.run(30.0);
+            assert_eq!((scene.places("d"), scene.changes()), (vec![node], vec![]));
+        }
+    });
+}
+
+#[test]
+fn a_copy_that_is_started_by_hand_during_a_slow_retry_is_found() {
+    each_seed(|seed| {
+        for succeeds in [false, true] {
+            let mut scene = start(&bed(&["app"]), seed);
+            scene.outage("d", ALL);
+            scene.run(40.0);
+            scene.reality().slow.insert(("d".into(), "start".into()), Duration::from_secs(10));
+            scene.until("an attempt", |world| !world.reality.lock().unwrap().pending.is_empty());
+            scene.reality().broken.retain(|(node, ..), _| *node == id(2) && !succeeds);
+            scene.reality().active.entry(id(3)).or_default().insert("d".into());
+            scene.run(40.0);
+            assert_eq!(scene.places("d").len(), 1);
+            crate::assert_sound(&scene.world);
+        }
+    });
+}
+
+/// `d` has crashed, and its restart waits 50 s for the health check. `next` starts after it.
+fn warming_up(seed: u64, option: &'static str) -> Scene {
+    let bed = bed(&["app"]).meta("health-check", "8080").option("understudy-self-healing", option);
+    let mut bed = bed.service("next", id(2));
+    bed.constraints += "<rsc_order id='order' first='d' then='next'/>";
+    let mut scene = bed.meta("resource-stickiness", "100").settled(seed);
+    scene.reality().warm_up.insert("d".into(), Duration::from_secs(50));
+    scene.reality().dies(id(2), "d");
+    scene.run(12.0);
+    scene.mark();
+    scene
+}
+
+#[test]
+fn a_wait_for_health_gives_way_without_a_stop() {
+    each_seed(|seed| {
+        for option in ["true", "false"] {
+            let mut scene = warming_up(seed, option);
+            let node = scene.place("app");
+            scene.reality().dies(node, "app");
+            scene.world.modify(
+                id(1),
+                0,
+                "resources",
+                &format!("<resources>{}</resources>", primitive("new", "Dummy", "")),
+            );
+            scene.run(7.0);
+            assert_eq!((scene.places("app").len(), scene.places("new").len()), (1, 1));
+            let leaving = if scene.dc() == id(2) { id(1) } else { scene.dc() };
+            scene.world.fault(Fault::Shutdown(leaving));
+            scene.run(5.0);
+            assert!(!scene.world.nodes.contains_key(&leaving));
+            assert_eq!(scene.places("next"), []);
+            scene.run(45.0);
+            assert_eq!(scene.places("next"), [id(2)]);
+            assert_eq!((scene.did("d", "stop"), scene.places("d")), (vec![], vec![id(2)]));
+            scene.finish();
+        }
+    });
+}
+
+#[test]
+fn maintenance_cancels_a_wait_for_health() {
+    each_seed(|seed| {
+        let mut scene = warming_up(seed, "true");
+        scene.set_option("maintenance-mode", "true");
+        scene.run(3.0);
+        assert!(scene.world.is_stable());
+        assert_eq!(cluster_census::in_flight(scene.world.nodes[&id(1)].cib.document()).count(), 0);
+        scene.set_option("maintenance-mode", "false");
+        scene.run(55.0);
+        assert_eq!(scene.changes(), ["start d node2", "start next node2"]);
+    });
+}
+
+#[test]
+fn a_wait_for_health_is_cancelled_for_a_stop_and_for_new_parameters() {
+    each_seed(|seed| {
+        for (set, name, value) in [("meta", "target-role", "Stopped"), ("instance", "state", "2")] {
+            let mut scene = warming_up(seed, "true");
+            let edit = format!(
+                "<primitive id='d'><{set}_attributes id='set'><nvpair id='pair' name='{name}' value='{value}'/></{set}_attributes></primitive>"
+            );
+            scene.world.modify(id(1), 0, "resources", &edit);
+            scene.run(2.0);
+            assert_eq!(scene.did("d", "stop"), [id(2)], "{name}");
+            assert_eq!(scene.attribute(id(2), "fail-count-d#start_0"), None);
         }
     });
 }
@@ -169,21 +380,18 @@ fn a_fenced_remote_node_may_boot_slowly() {
 }
 
 #[test]
-fn old_failures_block_neither_a_start_nor_the_escape_from_a_dead_link() {
+fn old_failures_do_not_block_the_escape_from_a_dead_link() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app", "ip"]), seed);
-        scene.outage("d", ALL);
         for _ in 0..2 {
             scene.outage("app", &[scene.place("app").get()]);
             scene.run(10.0);
         }
-        scene.set_meta("target-role", "Stopped");
         scene.world.mend();
         let last = scene.place("ip");
         scene.unplug(&[last.get()]);
         scene.run(6.0);
         assert_ne!(scene.place("ip"), last);
-        assert_eq!(scene.select("//nvpair[starts-with(@name, 'fail-count-d#')]", "id"), [""; 0]);
     });
 }
 
@@ -288,7 +496,7 @@ fn an_address_moves_only_to_a_working_link() {
         }
         assert_eq!(moves(&[1, 2], 2.5), [3]);
         assert_eq!(moves(ALL, 60.0), [0; 0]);
-        assert_eq!(moves(&[1, 3], 15.0), [2]);
+        assert_eq!(moves(&[1, 3], 17.0), [2]);
         assert_eq!(moves(&[], 30.0), [1]);
         assert_eq!(scene.select("//understudy_link_ban | //understudy_dead_link", "id"), [""; 0]);
         assert_eq!(

@@ -66,20 +66,20 @@ fn a_rollback_clears_failures_and_ends_a_trial() {
 
 #[test]
 #[ignore = "needs root"]
-fn a_healed_resource_returns_to_its_preferred_node_only_by_a_move() {
+fn a_healed_resource_returns_to_its_preferred_node_only_by_a_cleanup() {
     let cluster = shop().settled();
     let node = &cluster.nodes()[0];
     node.run("node-daemon self-healing on");
     cluster.agents().inject("app.start", Fault::Exit(1));
     node.run("crm_resource -r app --fail -N node1");
     node.until("(node-daemon status --json || true) | grep 'The next attempt'");
-    node.run("crm_standby -N node1 -v on");
-    cluster.settle();
+    cluster.agents().inject("app.start@node1", Fault::Exit(1));
     cluster.agents().clear("app.start");
-    node.until("(node-daemon status --json || true) | grep 'Resource app stays on'");
-    node.run("node-daemon node online node1");
+    node.until("(node-daemon status --json || true) | grep 'Resource app has recorded failures'");
+    cluster.settle();
+    cluster.agents().clear("app.start@node1");
     assert_ne!(cluster.agents().places("app"), ["node1"]);
-    node.run("node-daemon resource move app node1");
+    node.run("node-daemon resource cleanup app");
     assert_eq!(cluster.agents().places("app"), ["node1"]);
 
     // The DC's own record is lost with it.

@@ -1,6 +1,7 @@
 //! Computes the node scores that are known before any resource is placed. Reordering the steps in this module changes
 //! the result.
 
+mod default_threshold;
 mod discovery;
 pub(super) mod locations;
 mod locks;
@@ -20,6 +21,7 @@ pub(super) fn apply(cluster: &mut Cluster<'_>) {
         locks::apply(cluster);
     }
     locations::apply_all(cluster);
+    default_threshold::apply(cluster);
     stickiness::apply(cluster);
     let is_exclusive = |top: &ResourceId| cluster.resource(*top).flags.exclusive_discovery;
     let exclusive: Vec<ResourceId> = cluster.order.iter().copied().filter(is_exclusive).collect();

@@ -25,6 +25,7 @@ pub mod status {
     pub const NOT_INSTALLED: i32 = 7;
     /// The executor cannot be reached.
     pub const NOT_CONNECTED: i32 = 8;
+    pub const INVALID: i32 = 9;
     /// No fence device is able to fence the target node.
     pub const NO_FENCE_DEVICE: i32 = 10;
     /// Secret parameters are not available.

@@ -201,6 +201,10 @@ fn note_pending<'d>(cluster: &mut Cluster<'d>, reading: &mut Reading<'d>, entry:
         "start" => {
             cluster.resource_mut(r).flags.start_pending = true;
             set_active(cluster, r);
+            // This entry has replaced that of the stop. A second recovery would end a slow start.
+            if cluster.start_may_wait(r) {
+                success::clear_failure(cluster, reading);
+            }
         }
         "promote" => cluster.resource_mut(r).current_role = Role::Promoted,
         "migrate_to" if cluster.node(node).unclean => {

@@ -60,7 +60,7 @@ fn by_task<'d>(cluster: &mut Cluster<'d>, reading: &mut Reading<'d>, entry: &Ent
     clears
 }
 
-fn clear_failure(cluster: &mut Cluster<'_>, reading: &mut Reading<'_>) {
+pub(super) fn clear_failure(cluster: &mut Cluster<'_>, reading: &mut Reading<'_>) {
     let resource = cluster.resource_mut(reading.resource);
     let clearable = match reading.level {
         OnFail::Block

@@ -2,7 +2,7 @@
 
 use cib_model::Score;
 use cib_model::scalar::parse_timeout_ms;
-use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
+use cib_model::self_healing::{Kind, NO_FAILBACK, Record, UNIT_LIMIT};
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
@@ -15,9 +15,7 @@ use crate::model::texts::Texts;
 
 /// The id of the location constraints that stand for dead links. No configured one has a space in its id.
 pub(crate) const DEAD_LINK: &str = "dead link";
-const NO_FAILBACK: &str = "\"no failback\" of self-healing";
-/// Outweighs ordinary preferences, and yields to mandatory ones.
-const HOLD_SCORE: i32 = 100_000;
+const HOLD: &str = "\"no failback\" of self-healing";
 /// The times of a health check, with their defaults in milliseconds.
 const TIMEOUT: (&str, i64) = ("health-check-timeout", 5_000);
 const STARTUP: (&str, i64) = ("health-check-startup", 60_000);
@@ -29,66 +27,66 @@ pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
     let bans = Kind::LinkBan.read(cluster.document).filter_map(|ban| {
         let (address, node) =
             (cluster.resource_named(&ban.subject)?, cluster.find_node(None, Some(&ban.node))?);
-        Some(location(
-            DEAD_LINK,
-            cluster.top(address),
-            Role::Unknown,
-            (node, Score::MINUS_INFINITY),
-        ))
+        Some((DEAD_LINK, cluster.top(address), node, Score::MINUS_INFINITY))
     });
-    let mut all = Vec::from_iter(bans);
-    for hold in
-        Kind::NoFailback.read(cluster.document).filter_map(|hold| no_failback(cluster, &hold))
-    {
-        if !all.iter().any(|known| (known.resource, &known.nodes) == (hold.resource, &hold.nodes)) {
-            all.push(hold);
-        }
-    }
-    for location in all {
-        cluster.add_location(location);
-    }
-}
-
-fn location(
-    id: &'static str,
-    resource: ResourceId,
-    role: Role,
-    score: (NodeId, Score),
-) -> Location<'static> {
-    Location { id: id.into(), resource, role, probe: ProbeMode::Always, nodes: vec![score] }
-}
-
-/// A preference for the present node would override an agent that withdraws its promotion score. So for a primary, the
-/// other node is banned instead, for as long as nothing asks the primary to leave.
-fn no_failback(cluster: &Cluster<'_>, hold: &Record) -> Option<Location<'static>> {
-    let (top, present) =
-        (cluster.resource_named(&hold.subject)?, cluster.find_node(None, Some(&hold.text))?);
-    let leaves = cluster.leaves(top).into_iter().map(|leaf| cluster.resource(leaf));
-    let mut active = leaves.clone().filter(|leaf| leaf.active_on.contains(&present));
-    if !cluster.resource(top).flags.promotable {
-        let has_stayed = leaves.flat_map(|leaf| &leaf.active_on).all(|node| *node == present);
-        return has_stayed.then(|| {
-            location(NO_FAILBACK, top, Role::Unknown, (present, Score::from(HOLD_SCORE)))
+    // A hold gives the present node as much as the fixed preference for the other one.
+    let holds = Kind::NoFailback.read(cluster.document).filter_map(|hold| {
+        let (top, home) = cluster
+            .held_resource(&hold)
+            .filter(|(top, _)| !cluster.resource(*top).flags.promotable)?;
+        let preferences = cluster.lookups.locations().filter_map(|location| {
+            let resource = cluster.resource_named(location.attribute("rsc")?)?;
+            let score = Score::parse(location.attribute("score")?).ok()?;
+            let applies =
+                cluster.top(resource) == top && location.attribute("node") == Some(&hold.node);
+            (applies && score > Score::ZERO && score < Score::INFINITY).then_some(score)
+        });
+        Some((HOLD, top, home, preferences.sum()))
+    });
+    for (id, resource, node, score) in Vec::from_iter(bans.chain(holds)) {
+        let (role, probe) = (Role::Unknown, ProbeMode::Always);
+        cluster.add_location(Location {
+            id: id.into(),
+            resource,
+            role,
+            probe,
+            nodes: vec![(node, score)],
         });
     }
-    let node = cluster.node(present);
-    let is_available = node.online
-        && !(node.unclean || node.standby || node.shutdown)
-        && Kind::LinkBan.read(cluster.document).all(|ban| ban.node != hold.text);
-    let mut constraints =
-        cluster.document.root().child("configuration")?.child("constraints")?.children();
-    let is_moved = constraints.any(|constraint| {
-        constraint.attribute("rsc") == Some(&hold.subject)
-            && constraint.xml_id().is_some_and(|id| id.starts_with("cli-prefer-"))
-    });
-    let ban = (cluster.find_node(None, Some(&hold.node))?, Score::MINUS_INFINITY);
-    (is_available
-        && !is_moved
-        && active.any(|leaf| leaf.current_role == Role::Promoted && !leaf.flags.failed))
-    .then(|| location(NO_FAILBACK, top, Role::Promoted, ban))
 }
 
 impl<'d> Cluster<'d> {
+    /// The resource and the node of a [`Kind::NoFailback`], unless the resource or its primary has moved.
+    pub(crate) fn held_resource(&self, hold: &Record) -> Option<(ResourceId, NodeId)> {
+        let (top, home) =
+            (self.resource_named(&hold.subject)?, self.find_node(None, Some(&hold.text))?);
+        let leaves = self.leaves(top).into_iter().map(|leaf| self.resource(leaf));
+        let located =
+            leaves.filter(|leaf| leaf.instance.is_none() || leaf.current_role == Role::Promoted);
+        located.flat_map(|leaf| &leaf.active_on).all(|node| *node == home).then_some((top, home))
+    }
+
+    /// Whether a retry has brought this instance of a promotable clone back to the node, and its failure still counts.
+    pub(crate) fn is_retried_replica(&self, instance: ResourceId, node: NodeId) -> bool {
+        let has_count = |leaf| {
+            let name = format!("fail-count-{}{NO_FAILBACK}", self.resource(leaf).base_id);
+            self.node(node).attributes.contains_key(&*name)
+        };
+        let is_held = |hold: Record| {
+            hold.node == self.node(node).name
+                && self.held_resource(&hold).is_some_and(|(top, _)| top == self.top(instance))
+        };
+        self.options.self_healing
+            && (self.leaves(instance).into_iter().any(has_count)
+                || Kind::NoFailback.read(self.document).any(is_held))
+    }
+
+    /// Whether a start may wait for a health check or a unit. The DC can cancel that wait.
+    pub(crate) fn start_may_wait(&self, resource: ResourceId) -> bool {
+        self.heals_unit(resource)
+            || self.switches.live && self.resource(resource).meta("health-check").is_some()
+    }
+
     /// Whether a failed stop on this node blocks instead of causing fencing, because all nodes may share the fault.
     pub(in crate::cluster) fn spares_node(&self, resource: ResourceId, node: NodeId) -> bool {
         let (id, node) = (&*self.resource(resource).base_id, &*self.node(node).name);

@@ -28,7 +28,7 @@ pub(super) struct InputFacts {
     active: redefined::Active,
     forgotten: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
-    in_flight: Option<InFlight>,
+    pub in_flight: Option<InFlight>,
 }
 
 impl InputFacts {

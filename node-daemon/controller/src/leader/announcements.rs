@@ -3,16 +3,18 @@
 //! Only good news waits: each failure doubles the time for which a resource must run before it is announced as back.
 //! So a resource that keeps failing is announced as down once.
 
+use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::self_healing::{Kind, Record, dead_links};
+use cib_model::settings::Settings;
+use cib_model::{DateTime, Document};
 use cluster_incident::event::{Failure, agent_text};
 use cluster_incident::report::Cause;
-use policy_engine::status::{Instance, NodeState, Resource, Role};
+use policy_engine::status::{Instance, NodeState, Resource, Role, Status};
 
-use super::view::View;
-use super::{SOON, publish};
+use super::healing::{SOON, publish};
 use crate::context::Context;
 
 /// A recovery that is faster gets one message and not two.
@@ -47,8 +49,67 @@ struct Watched {
     incidents: u32,
 }
 
+/// The CIB of one review.
+struct View<'c> {
+    cib: &'c Document,
+    date: DateTime,
+    now: Duration,
+    settings: Settings<'c>,
+    status: Status,
+    failures: Vec<cluster_census::Failure<'c>>,
+    sets: OnceCell<BTreeMap<String, usize>>,
+    next_review: Cell<Option<Duration>>,
+}
+
+impl<'c> View<'c> {
+    fn review_in(&self, pause: Duration) {
+        self.next_review
+            .set(Some(self.next_review.get().map_or(pause, |earlier| earlier.min(pause))));
+    }
+
+    /// Whether this time has come. If not, there will be a review then.
+    fn is_past(&self, time: Duration) -> bool {
+        if time > self.now {
+            self.review_in(time - self.now);
+        }
+        time <= self.now
+    }
+
+    fn is_online(&self, node: &str) -> bool {
+        self.status.node(node).is_some_and(|node| node.state == NodeState::Online)
+    }
+
+    fn set_of(&self, id: &str) -> Option<usize> {
+        self.sets
+            .get_or_init(|| policy_engine::related_resources(self.cib, self.date))
+            .get(id)
+            .copied()
+    }
+
+    fn attribute(&self, failure: &cluster_census::Failure<'_>, name: &str) -> &'c str {
+        self.cib.element(failure.element).attribute(name).unwrap_or_default()
+    }
+}
+
 impl Announcements {
-    pub fn review(&mut self, cx: &mut Context, view: &View<'_>) {
+    /// Returns the time until the next review, if one is needed.
+    pub fn review(&mut self, cx: &mut Context, cib: &Document) -> Option<Duration> {
+        let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
+        let view = View {
+            cib,
+            date,
+            now: cx.now.elapsed,
+            settings: Settings::at(cib, date),
+            status: Status::of_current(cib, date),
+            failures: cluster_census::failures(cib).collect(),
+            sets: OnceCell::new(),
+            next_review: Cell::new(None),
+        };
+        self.announce(cx, &view);
+        view.next_review.get()
+    }
+
+    fn announce(&mut self, cx: &mut Context, view: &View<'_>) {
         let known =
             self.known.replace(view.failures.iter().map(|failure| failure.id.clone()).collect());
         let new = view
@@ -56,14 +117,14 @@ impl Announcements {
             .iter()
             .filter(|failure| known.as_ref().is_some_and(|known| !known.contains(&failure.id)));
         let new = Vec::from_iter(
-            new.filter(|failure| failure.counts && view.on_fail(failure) != "ignore"),
+            new.filter(|failure| failure.counts && failure.on_fail(&view.settings) != "ignore"),
         );
         let mut announced = BTreeMap::from_iter(
             Kind::Announced.read(view.cib).map(|record| (record.subject.clone(), record)),
         );
         let (mut earlier, mut records) = (std::mem::take(&mut self.resources), BTreeSet::new());
         let dead = dead_links(view.cib, view.date);
-        for resource in view.status().resources().filter(|resource| is_watched(view, resource)) {
+        for resource in view.status.resources().filter(|resource| is_watched(view, resource)) {
             let (id, state) = (&resource.id, state(resource, &dead));
             let first = || Record::new(id, "", None, if state == DOWN { "" } else { &state });
             let (mut last, mut watched) = (
@@ -93,9 +154,9 @@ impl Announcements {
         }
         // A resource that was stopped for its repair is still announced when it is back.
         records.extend(
-            announced.into_values().filter(|last| {
-                last.text == DOWN && view.status().resource(&last.subject).is_some()
-            }),
+            announced
+                .into_values()
+                .filter(|last| last.text == DOWN && view.status.resource(&last.subject).is_some()),
         );
         publish(cx, view.cib, Kind::Announced, &records);
     }
@@ -123,7 +184,7 @@ impl Watched {
         let (id, is_looping) = (&resource.id, self.failures >= CRASH_LOOP && last != DOWN);
         let [from, to] = [last, &self.state].map(|state| Vec::from_iter(nodes(state)).join(", "));
         if self.state == DOWN || is_looping {
-            let mut related = view.status().instances().filter(|part| part.pending.is_some());
+            let mut related = view.status.instances().filter(|part| part.pending.is_some());
             let is_busy = related.any(|part| view.set_of(&part.primitive) == view.set_of(id));
             if is_busy {
                 view.review_in(SOON);
@@ -226,7 +287,7 @@ fn describe(view: &View<'_>, failure: &cluster_census::Failure<'_>) -> String {
 
 /// What has happened to the cluster, or to a node on which the resource was `last` announced.
 fn node_cause(cx: &Context, view: &View<'_>, id: &str, last: &str) -> Option<String> {
-    if !view.status().has_quorum() {
+    if !view.status.has_quorum() {
         return Some(format!(
             "{} (as seen from {}; another may take over)",
             Cause::QuorumLost,
@@ -234,7 +295,7 @@ fn node_cause(cx: &Context, view: &View<'_>, id: &str, last: &str) -> Option<Str
         ));
     }
     nodes(last).find_map(|name| {
-        let node = view.status().node(name)?;
+        let node = view.status.node(name)?;
         let mut links = dead_links(view.cib, view.date).into_iter();
         Some(match node.state {
             NodeState::Unclean => format!("node {name} failed"),

@@ -1,0 +1,134 @@
+//! Makes starts give way that only wait for a health check or a unit.
+//!
+//! A cancelled wait stops nothing and is no failure. The start stays pending in the history, so the next transition
+//! repeats it beside the other work, or stops the resource.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cluster_mailbox::internal::ToController;
+use policy_engine::transition::{GraphAction, Transition};
+
+use super::independence::{InFlight, Unfinished};
+use super::passes::precautions::with_followers;
+use super::passes::without;
+use super::run::{base, is_probe, node, task};
+use super::{Leader, Timer};
+use crate::context::Context;
+use crate::task::Task;
+
+/// A start whose agent still runs ignores a cancellation, so that is repeated.
+const REPEAT: Duration = Duration::from_millis(500);
+const HEALTH_CHECK: &str = "CRM_meta_health_check";
+
+#[derive(Default)]
+pub(super) struct StartWaits {
+    /// The starts in flight that hold up other work.
+    in_the_way: Vec<GraphAction>,
+    /// The primitives whose waits were cancelled since the DC was last idle.
+    cancelled: BTreeSet<String>,
+}
+
+/// A remote node's executor cannot cancel a start.
+pub(super) fn may_wait(action: &GraphAction) -> bool {
+    task(action) == Task::Start
+        && action.head.router_node.is_none()
+        && [HEALTH_CHECK, "CRM_meta_unit_timeout"]
+            .iter()
+            .any(|name| action.attributes.get(name).is_some())
+}
+
+fn is_same_instance(one: &GraphAction, other: &GraphAction) -> bool {
+    (base(one), node(&one.head)) == (base(other), node(&other.head))
+}
+
+/// The scheduler repeats a pending action that is still wanted.
+fn repeats(action: &GraphAction, pending: &GraphAction) -> bool {
+    task(action) == task(pending) && is_same_instance(action, pending)
+}
+
+/// The starts in flight that are no longer wanted, as in maintenance, or hold up an action that need not follow them.
+fn in_the_way(transition: &Transition, in_flight: &InFlight) -> Vec<GraphAction> {
+    // The settings of an adopted start are unknown. Its executor ignores the cancellation unless it waits.
+    let starts = Vec::from_iter(in_flight.actions.iter().filter(|work| {
+        may_wait(&work.action) || work.adopted.is_some() && task(&work.action) == Task::Start
+    }));
+    if starts.is_empty() {
+        return Vec::new();
+    }
+    let waiting = in_flight.waiting(transition);
+    let expected = with_followers(transition, |step| {
+        in_flight
+            .actions
+            .iter()
+            .any(|work| work.has_same_configuration && repeats(&step.action, &work.action))
+    });
+    let actions = || transition.synapses().iter().map(|step| &step.action);
+    let held = Vec::from_iter(actions().filter(|action| {
+        let matters = match task(action) {
+            Task::Fence | Task::ShutDown => true,
+            Task::Start | Task::Stop | Task::Promote | Task::Demote | Task::MigrateTo => {
+                action.resource.is_some()
+            }
+            _ => is_probe(action),
+        };
+        matters && waiting.holds(action) && !expected.contains(&action.head.id)
+    }));
+    let set = |action: &GraphAction| in_flight.sets.get(base(action)?);
+    let needed = starts.into_iter().filter(
+        |Unfinished { action: start, has_same_configuration, is_retry, .. }| {
+            let is_wanted =
+                actions().any(|action| task(action) == Task::Start && base(action) == base(start));
+            // After a cleanup, a probe would replace the wait, and take a slow start for complete or failed.
+            let is_erased =
+                actions().any(|action| is_probe(action) && is_same_instance(action, start));
+            let holds_up = |action: &&GraphAction| {
+                !has_same_configuration || set(action).is_none() || set(action) == set(start)
+            };
+            !is_wanted || (*is_retry || !is_erased) && held.iter().any(holds_up)
+        },
+    );
+    needed.map(|work| work.action.clone()).collect()
+}
+
+impl Leader {
+    /// Cancels the waits that hold up a transition, and removes the starts that would hold up the shutdown of the DC.
+    pub(super) fn give_way(
+        &mut self,
+        cx: &mut Context,
+        transition: Transition,
+        in_flight: Option<&InFlight>,
+    ) -> Transition {
+        self.failover.start_waits.in_the_way =
+            in_flight.map_or_else(Vec::new, |work| in_the_way(&transition, work));
+        self.cancel_waits(cx);
+        // The DC has to outlast the whole transition, so it leaves the cancelled starts to its successor.
+        let mut actions = transition.synapses().iter().map(|step| &step.action);
+        let shutdown = actions
+            .find(|action| task(action) == Task::ShutDown && node(&action.head) == Some(&cx.name));
+        let Some(shutdown) = shutdown.map(|action| action.head.id) else { return transition };
+        let cancelled = &self.failover.start_waits.cancelled;
+        let left = with_followers(&transition, |step| {
+            task(&step.action) == Task::Start
+                && base(&step.action).is_some_and(|id| cancelled.contains(id))
+        });
+        without(transition, |number| left.contains(&number) && !left.contains(&shutdown))
+    }
+
+    pub(super) fn cancel_waits(&mut self, cx: &mut Context) {
+        let (waits, runs) = (&mut self.failover.start_waits, &self.failover.overtaken);
+        waits.in_the_way.retain(|start| {
+            runs.iter()
+                .flat_map(|run| run.executor.under_way())
+                .any(|action| action.head == start.head)
+        });
+        for start in &waits.in_the_way {
+            let host = node(&start.head).and_then(|name| cx.peers.by_name(name));
+            if let Some((resource, host)) = start.resource.as_ref().zip(host) {
+                cx.out.send_to(host, ToController::CancelWait(resource.id.clone()));
+                waits.cancelled.extend(base(start).filter(|_| may_wait(start)).map(str::to_owned));
+                self.timers.arm(Timer::CancelWaits, cx.now.elapsed + REPEAT);
+            }
+        }
+    }
+}

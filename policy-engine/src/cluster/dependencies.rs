@@ -1,0 +1,186 @@
+//! Which primitives restart or move with each other. All instances of a clone count as one primitive.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::Score;
+use cib_model::agents::AgentKind;
+
+use super::Cluster;
+use super::constraint::{Kind, Ordered, Ordering};
+use super::demand::Demand;
+use super::resource::Variant;
+use super::situation::Situation;
+use crate::model::ids::ResourceId;
+use crate::model::role::Role;
+use crate::model::task::Task;
+
+pub(crate) type Primitives<'c> = BTreeSet<&'c str>;
+
+/// What one primitive is to another.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Relation {
+    StartsAfter,
+    MustRunWith,
+    /// The reverse of `MustRunWith`.
+    Hosts,
+    MayFollow,
+    MayEvade,
+}
+
+pub(crate) struct Dependencies<'c> {
+    /// The primitives within each resource.
+    parts: Vec<Primitives<'c>>,
+    edges: BTreeMap<(&'c str, Relation), Primitives<'c>>,
+    kinds: BTreeMap<&'c str, AgentKind>,
+}
+
+impl<'c> Dependencies<'c> {
+    /// `cluster` must have its constraints.
+    pub fn of(cluster: &'c Cluster<'_>) -> Self {
+        let leaves =
+            (0..cluster.resources.len()).map(|index| cluster.leaves(index.into()).into_iter());
+        let parts = leaves
+            .map(|leaves| leaves.map(|leaf| &*cluster.resource(leaf).base_id).collect())
+            .collect();
+        let mut all = Dependencies { parts, edges: BTreeMap::new(), kinds: BTreeMap::new() };
+        for (index, resource) in cluster.resources.iter().enumerate() {
+            let kind = if resource.class == "ocf" {
+                AgentKind::of(resource.agent)
+            } else {
+                AgentKind::Service
+            };
+            all.kinds.insert(&resource.base_id, kind);
+            if let Some(launcher) = resource.launcher {
+                all.add(index.into(), Relation::StartsAfter, launcher);
+            }
+            let Variant::Group(group) = &resource.variant else { continue };
+            for pair in resource.children.windows(2) {
+                if group.ordered {
+                    all.add(pair[1], Relation::StartsAfter, pair[0]);
+                }
+                // A failure bans a cloned group as a whole.
+                let pulls = cluster.resource(pair[1]).flags.critical || resource.instance.is_some();
+                if group.colocated {
+                    all.colocate(pair[1], pair[0], Score::INFINITY, pulls);
+                }
+            }
+        }
+        for colocation in &cluster.colocations {
+            let is_cloned = cluster.resource(cluster.top(colocation.primary)).is_clone();
+            let pulls =
+                colocation.influence && (!is_cloned || colocation.primary_role == Role::Promoted);
+            all.colocate(colocation.dependent, colocation.primary, colocation.score, pulls);
+        }
+        for demand in &cluster.demands {
+            if let Demand::Ordering(ordering) = demand {
+                all.order(ordering);
+            }
+        }
+        all
+    }
+
+    fn add(&mut self, subject: ResourceId, relation: Relation, object: ResourceId) {
+        for object in &self.parts[object.index()] {
+            self.edges.entry((object, relation)).or_default().extend(&self.parts[subject.index()]);
+        }
+    }
+
+    fn colocate(&mut self, dependent: ResourceId, primary: ResourceId, score: Score, pulls: bool) {
+        let relation = if score < Score::ZERO { Relation::MayEvade } else { Relation::MayFollow };
+        self.add(dependent, relation, primary);
+        if pulls {
+            self.add(primary, relation, dependent);
+        }
+        if score == Score::INFINITY {
+            self.add(dependent, Relation::MustRunWith, primary);
+            self.add(primary, Relation::Hosts, dependent);
+        }
+    }
+
+    fn order(&mut self, ordering: &Ordering<'_>) {
+        let mut order = |kind, (first, before), (then, after)| {
+            let activates = |task| matches!(task, Task::Start | Task::Promote);
+            if kind == Kind::Mandatory && activates(before) && activates(after) {
+                self.add(then, Relation::StartsAfter, first);
+            }
+        };
+        let sets = match &ordering.ordered {
+            Ordered::Pair { first, then, .. } => return order(ordering.kind, *first, *then),
+            Ordered::Sets(sets) => sets,
+        };
+        for (index, set) in sets.iter().enumerate() {
+            for pair in set.members.windows(2).filter(|_| set.sequential) {
+                order(set.kind, (pair[0], set.task), (pair[1], set.task));
+            }
+            let Some(next) = sets.get(index + 1).filter(|_| set.require_all) else { continue };
+            for first in &set.members {
+                next.members
+                    .iter()
+                    .for_each(|then| order(ordering.kind, (*first, set.task), (*then, next.task)));
+            }
+        }
+    }
+
+    fn closure(
+        &self,
+        first: impl IntoIterator<Item = &'c str>,
+        relations: &[Relation],
+    ) -> Primitives<'c> {
+        let (mut found, mut open) = (Primitives::new(), Vec::from_iter(first));
+        while let Some(id) = open.pop() {
+            if found.insert(id) {
+                open.extend(
+                    relations
+                        .iter()
+                        .filter_map(|relation| self.edges.get(&(id, *relation)))
+                        .flatten(),
+                );
+            }
+        }
+        found
+    }
+
+    /// The primitive, and those that its restart interrupts.
+    pub fn restarted_with(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::StartsAfter])
+    }
+
+    /// The primitive, and those that cannot run without it.
+    pub fn dependents(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::StartsAfter, Relation::MustRunWith])
+    }
+
+    /// The primitive, and those that have to be on its node.
+    pub fn companions(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::MustRunWith])
+    }
+
+    /// The primitive, and those that its move may interrupt.
+    pub fn moved_with(&self, id: &'c str) -> Primitives<'c> {
+        self.closure(
+            self.closure([id], &[Relation::MayFollow, Relation::MayEvade]),
+            &[Relation::StartsAfter],
+        )
+    }
+
+    /// The same for a move to a node that has none of the resources that they avoid.
+    pub fn taken_along(&self, id: &'c str) -> Primitives<'c> {
+        self.closure(self.closure([id], &[Relation::MayFollow]), &[Relation::StartsAfter])
+    }
+
+    pub fn is_service(&self, id: &str) -> bool {
+        self.kinds.get(id).is_none_or(|kind| *kind == AgentKind::Service)
+    }
+
+    /// Whether this is an address, file system or volume on which services depend, and all of those are down. The clients
+    /// of a service also depend on an address that follows it.
+    pub fn is_idle(&self, id: &'c str, is_down: impl Fn(&str) -> bool) -> bool {
+        if self.is_service(id) {
+            return false;
+        }
+        let hosts = self.edges.get(&(id, Relation::Hosts)).filter(|_| self.kinds[id].is_address());
+        let users = self.dependents(id).into_iter().chain(hosts.into_iter().flatten().copied());
+        let mut services = users.filter(|user| self.is_service(user)).peekable();
+        services.peek().is_some() && services.all(is_down)
+    }
+}

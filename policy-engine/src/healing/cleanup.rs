@@ -1,0 +1,138 @@
+//! Which failures may be cleared, and the steps that clear them.
+
+use std::collections::BTreeSet;
+
+use cib_model::self_healing::NO_FAILBACK;
+
+use super::view::View;
+use super::{Decision, Step, per_node};
+use crate::model::role::Role;
+use crate::status::without_number;
+use crate::transition::ActionResource;
+
+/// Primitives with nodes.
+pub(super) type Places = BTreeSet<(String, String)>;
+
+/// Failures stay until their recovery is complete, and where an administrator has chosen another reaction.
+pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
+    let is_kept = view.entries_of(id).any(|failure| match failure.on_fail(&view.settings) {
+        "stop" => true,
+        _ if failure.node != node => false,
+        "block" | "standby" | "ignore" => true,
+        _ => matches!(failure.operation, "stop" | "migrate_to" | "migrate_from"),
+    });
+    !is_kept
+        && view.online_node(node).is_some()
+        && view
+            .instances_on(id, node)
+            .all(|instance| !instance.flags.failed && instance.flags.managed)
+        && view
+            .instances(id)
+            .any(|instance| instance.flags.managed && instance.reconnect_interval_ms == 0)
+}
+
+fn set_count(resource: &str, operation: &str, node: &str, value: &'static str) -> Step {
+    let name = format!("fail-count-{resource}{operation}");
+    Step::SetAttribute { node: node.to_owned(), name, value: Some(value) }
+}
+
+pub(super) fn ban(resource: &str, node: &str) -> Step {
+    set_count(resource, "#start_0", node, "INFINITY")
+}
+
+pub(super) fn clear(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
+    let Some((_, failures)) = view.failures_of(id).find(|(on, _)| *on == node) else {
+        return Vec::new();
+    };
+    let entries =
+        BTreeSet::from_iter(failures.entries.iter().map(|failure| failure.resource)).into_iter();
+    let entries = entries.map(|resource| Step::RemoveFailure {
+        resource: resource.to_owned(),
+        node: node.to_owned(),
+    });
+    let counts = failures.attributes.iter().map(|count| Step::SetAttribute {
+        node: node.to_owned(),
+        name: count.name.to_owned(),
+        value: None,
+    });
+    entries.chain(counts).collect()
+}
+
+/// Clears the failures of a primitive that needs no start.
+pub(super) fn forget(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
+    let mut steps = clear(view, id, node);
+    steps.push(Step::Report(Decision::Forget { resource: id.to_owned(), node: node.to_owned() }));
+    steps
+}
+
+/// Has the scheduler probe these places, as far as nothing is active there. Except in the `allowed` ones, a ban by a hard
+/// error becomes a fail count, because it would go with the history.
+pub(super) fn probe(view: &View<'_>, places: &Places, allowed: &Places) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (node, history) in per_node(view.cib, "lrm_resource") {
+        let text = |name| history.attribute(name).unwrap_or_default().to_owned();
+        let name = text("id");
+        let (id, place) =
+            (without_number(&name), (without_number(&name).to_owned(), node.to_owned()));
+        if !places.contains(&place)
+            || view
+                .instances_on(id, node)
+                .any(|instance| !instance.flags.unique || *instance.id == *name)
+            || !is_clearable(view, id, node)
+        {
+            continue;
+        }
+        if !allowed.contains(&place)
+            && view.entries_of(id).any(|failure| failure.node == node && failure.is_hard)
+        {
+            steps.push(ban(&name, node));
+        }
+        let provider = history.attribute("provider").map(str::to_owned);
+        let resource = ActionResource {
+            id: name,
+            long_id: None,
+            class: text("class"),
+            provider,
+            agent: text("type"),
+        };
+        steps.push(Step::Probe { resource, node: node.to_owned() });
+    }
+    steps
+}
+
+/// The steps that allow a primitive on these nodes again, and the places that they probe. The primitives that start or
+/// move with it are included, unless they serve.
+pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<Step>, Places) {
+    let (mut allowed, mut probed, own) =
+        (Places::new(), Places::new(), view.dependencies.dependents(id));
+    for member in
+        view.dependencies.moved_with(id).into_iter().filter(|member| !view.is_disabled(member))
+    {
+        let place = |node: &str| (member.to_owned(), node.to_owned());
+        if view.serves(member)
+            && (!own.contains(member) || view.instances(member).all(|part| view.runs(part)))
+        {
+            continue;
+        }
+        // A dependent that is broken too must not ride on this retry to nodes that would disturb others.
+        if member == id || !view.serves(member) && !view.is_tied(member) {
+            let clearable = nodes.iter().filter(|node| is_clearable(view, member, node));
+            allowed.extend(clearable.map(|node| place(node)));
+        }
+        let may_run_twice =
+            view.serves(member) && view.instances(member).all(|instance| !instance.flags.unique);
+        let all = view.cluster.nodes.iter().map(|node| &*node.name);
+        probed.extend(all.filter(|node| !may_run_twice || nodes.contains(node)).map(place));
+    }
+    let mut steps = probe(view, &probed, &allowed);
+    let mut cleared =
+        Vec::from_iter(allowed.iter().flat_map(|(member, node)| clear(view, member, node)));
+    if view.instances(id).any(|instance| instance.current_role == Role::Promoted) {
+        steps.extend(nodes.iter().map(|node| set_count(id, NO_FAILBACK, node, "1")));
+        cleared.retain(
+            |step| !matches!(step, Step::SetAttribute { name, .. } if name.ends_with(NO_FAILBACK)),
+        );
+    }
+    steps.extend(cleared);
+    (steps, probed)
+}
