@@ -103,6 +103,10 @@ fn outstanding(status: &Status) -> Result<Vec<Pending>> {
     let cib = status.upgraded()?;
     let mut pending = scheduled(&cib, crate::now());
     pending.extend(in_flight(&cib));
+    let retried = policy_engine::healing::retried(&cib, crate::now());
+    pending.retain(|action| {
+        action.action() == Some("stop") || action.primitive().is_none_or(|id| !retried.contains(id))
+    });
     // ACLs hide all attributes of the root, or none.
     let may_see_dc = cib.root().attribute("epoch").is_some();
     let has_dc = || status.dc().and_then(|dc| status.node(dc)).is_some_and(Node::is_online);

@@ -125,9 +125,14 @@ impl Plan {
         let Some(planned) = &self.forecast else { return Ok(applied) };
         applied.later_transitions = planned.transitions().saturating_sub(1);
         let current = store.query()?;
+        applied.retried = self.retried(&current);
+        applied.required.resources.retain(|resource| !applied.retried.contains(&resource.resource));
         applied.account.announce(planned);
         record(&mut applied.account, &current, self.proposal.now())?;
-        let departures = departures(planned, &self.replan(&current)?.forecast);
+        let unsteady = [&self.current, &current]
+            .map(|cib| policy_engine::healing::retried(cib, self.proposal.now()));
+        let departures =
+            departures(planned, &self.replan(&current)?.forecast, &(&unsteady[0] | &unsteady[1]));
         if !departures.is_empty() {
             return Err(Error::OtherEffects(departures));
         }

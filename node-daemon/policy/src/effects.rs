@@ -146,13 +146,24 @@ impl Effects {
 }
 
 /// How `actual` departs from the plan. Progress with changes that were already due is no departure.
-pub(crate) fn departures(planned: &Forecast, actual: &Forecast) -> Vec<String> {
+/// The `retried` primitives change their nodes all the time, so they do not count.
+pub(crate) fn departures(
+    planned: &Forecast,
+    actual: &Forecast,
+    retried: &BTreeSet<String>,
+) -> Vec<String> {
     let [old, new] = [planned, actual].map(|forecast| {
         let fenced = forecast.fenced.iter().map(|node| (format!("fence {node}"), true));
-        let changes = forecast.changes.iter().map(|it| (it.to_string(), it.kind.interrupts()));
+        let changes = forecast.changes.iter().filter(|change| !retried.contains(&change.resource));
+        let changes = changes.map(|change| (change.to_string(), change.kind.interrupts()));
         BTreeSet::from_iter(fenced.chain(changes))
     });
-    if planned.after == actual.after && new.difference(&old).all(|(_, interrupts)| !interrupts) {
+    let [planned_places, actual_places] = [planned, actual].map(|forecast| {
+        let mut places = forecast.after.clone();
+        places.running.retain(|id, _| !retried.contains(id));
+        places
+    });
+    if planned_places == actual_places && new.difference(&old).all(|(_, interrupts)| !interrupts) {
         return Vec::new();
     }
     let added = new.difference(&old).map(|(step, _)| format!("now {step}"));

@@ -33,6 +33,8 @@ pub struct Applied {
     pub(crate) later_transitions: usize,
     /// The failures that end with this change.
     pub(crate) cleared: Failures,
+    /// The primitives whose retries are not waited for.
+    pub(crate) retried: BTreeSet<String>,
     pub(crate) account: Account,
 }
 
@@ -91,6 +93,7 @@ impl Applied {
             utc_offset,
             later_transitions: 0,
             cleared: Failures::new(),
+            retried: BTreeSet::new(),
             account: Account::default(),
         }
     }
@@ -239,7 +242,8 @@ impl Applied {
             return Ok((outcome, false));
         }
         let mut upgraded = for_scheduler(cib)?;
-        let pending = pending(&upgraded, self.now(), activity);
+        let mut pending = pending(&upgraded, self.now(), activity);
+        pending.retain(|action| action.primitive().is_none_or(|id| !self.retried.contains(id)));
         let outcome = match self.deadline.and_then(|deadline| trial::Outcome::read(cib, deadline)) {
             Some(trial::Outcome::Reverted(cause)) => {
                 // A resource that an incomplete revert keeps stopped is missing, not disabled.

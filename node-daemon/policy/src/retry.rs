@@ -13,7 +13,7 @@ use policy_engine::status::{NodeState, Status};
 pub(crate) enum Retry {
     /// None, for a store that cannot clear them.
     Never,
-    /// Those of the resources whose agent, parameters or operations change.
+    /// Those of the resources whose agent, parameters, health check or operations change.
     Redefined,
     /// Also those of the resources that run nowhere, because a rollback cannot know which change has broken them.
     RedefinedOrDown,
@@ -50,6 +50,7 @@ fn definition<'d>(settings: &Settings<'d>, id: &str, node: &str) -> impl Partial
     });
     (
         settings.agent(id),
+        settings.meta(id).get("health-check"),
         BTreeSet::from_iter(settings.parameters(id, Some(node)).iter()),
         BTreeSet::from_iter(timeouts),
     )

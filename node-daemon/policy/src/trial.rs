@@ -8,6 +8,7 @@ use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
 use cib_model::{Document, Element, Version};
 use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
+use policy_engine::healing;
 use policy_engine::status::{InstanceKind, Resource, Status};
 
 use crate::assume::recorded;
@@ -61,7 +62,8 @@ impl Plan {
         {
             return Err(Error::NoTrial("part of it takes effect only after maintenance"));
         }
-        let mut required = self.expected.clone();
+        let (mut required, retried) = (self.expected.clone(), self.retried(current));
+        required.resources.retain(|resource| !retried.contains(&resource.resource));
         for resource in &mut required.resources {
             resource.active += usize::from(
                 self.stranded.iter().any(|stranded| stranded.resource == resource.resource),
@@ -82,6 +84,20 @@ impl Plan {
         Ok(trial)
     }
 
+    /// The primitives that self-healing is retrying, and that this change does not concern. Their starts and failures go
+    /// on with or without it.
+    pub(crate) fn retried(&self, current: &Document) -> BTreeSet<String> {
+        let now = self.proposal.now();
+        let mut retried = &healing::retried(&self.current, now) | &healing::retried(current, now);
+        if !retried.is_empty() {
+            let edited = self.edited(current);
+            retried.retain(|id| {
+                !edited.contains(&&**id) && self.cleared.keys().all(|(cleared, _)| cleared != id)
+            });
+        }
+        retried
+    }
+
     /// The resources that ran when the plan was made, and so before any stop stage.
     pub(crate) fn running(&self) -> Result<Census, Error> {
         let mut running = census(&for_scheduler(&self.current)?, self.proposal.now());
@@ -95,7 +111,8 @@ impl Plan {
         proposed: &Document,
     ) -> Result<Baseline, Error> {
         let mut baseline = Baseline::new(current, self.rendered.renames.clone());
-        let mut failing = BTreeSet::new();
+        let retried = self.retried(current);
+        let mut failing = BTreeSet::from_iter(retried.iter().map(String::as_str));
         for failure in failures(current) {
             failing.extend(failure.counts.then_some(failure.primitive));
             baseline.failures.insert(failure.id);

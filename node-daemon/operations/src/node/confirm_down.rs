@@ -30,7 +30,7 @@ pub fn confirm_down(
             pipeline.note(format!("this partition gets quorum without {listed}; do not start a node that cannot reach it"));
         }
         let forecast = pipeline.settle(without(pipeline.status.cib(), &nodes))?;
-        pipeline.affects(forecast.changes.iter().map(|it| &*it.resource));
+        pipeline.affects_unless_retried(forecast.changes.iter().map(|it| &*it.resource));
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }

@@ -37,7 +37,7 @@ pub fn fence(
         } else if !forecast.fenced.contains(&name) {
             forecast.fenced.push(name.clone());
         }
-        pipeline.affects(forecast.changes.iter().map(|it| &*it.resource));
+        pipeline.affects_unless_retried(forecast.changes.iter().map(|it| &*it.resource));
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }

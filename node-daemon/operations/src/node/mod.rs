@@ -36,7 +36,7 @@ pub fn drain(
     pipeline::run(options, events, |pipeline| {
         let (node, status) = (pipeline.node(name)?, pipeline.status.clone());
         let name = &node.name;
-        pipeline.affects(
+        pipeline.affects_unless_retried(
             status.typed().instances().filter(|it| it.nodes.contains(name)).map(Instance::name),
         );
         let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);

@@ -20,6 +20,7 @@ use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_numb
 use cluster_infrastructure::Environment;
 use cluster_policy::Simulation;
 use policy_engine::forecast::{self, Forecast};
+use policy_engine::healing::retried;
 use policy_engine::nearest;
 use policy_engine::status::{self, Node, Resource};
 
@@ -173,6 +174,15 @@ impl Pipeline<'_> {
         self.affected.extend(primitives.into_iter().map(|id| without_number(id).to_owned()));
     }
 
+    /// Leaves out what self-healing is retrying, which may never come up.
+    pub(crate) fn affects_unless_retried<'n>(
+        &mut self,
+        primitives: impl IntoIterator<Item = &'n str>,
+    ) {
+        let retried = retried(self.status.cib(), now());
+        self.affects(primitives.into_iter().filter(|id| !retried.contains(without_number(id))));
+    }
+
     pub fn note(&mut self, text: impl Into<String>) {
         (self.events)(Event::Note(text.into()));
     }
@@ -204,10 +214,11 @@ impl Pipeline<'_> {
         let due = self.forecast(&[])?;
         let is_due = BTreeSet::from_iter(due.operations.iter().map(ToString::to_string));
         let caused = forecast.operations.iter().filter(|it| !is_due.contains(&it.to_string()));
-        self.affects(caused.map(|it| &*it.resource));
+        self.affects_unless_retried(caused.map(|operation| &*operation.resource));
         self.busy =
             self.pending()?.iter().filter_map(Pending::primitive).map(str::to_owned).collect();
         self.busy.extend(due.operations.iter().map(|it| without_number(&it.resource).to_owned()));
+        self.busy.extend(retried(self.status.cib(), now()));
         (self.events)(Event::Forecast(forecast));
         if self.options.dry_run {
             return Ok(false);
@@ -334,8 +345,10 @@ fn upgraded(mut cib: Document) -> Result<Document, Error> {
     Ok(cib)
 }
 
-/// Records the expected result for each operation in flight. A forecast would otherwise wait for it for ever.
+/// Records the expected result for each operation in flight. A forecast would otherwise wait for it for ever. The
+/// start of a retry counts as not begun, because the resource serves nobody.
 fn complete_pending(cib: &mut Document) {
+    let retried = retried(cib, now());
     let calls = cib.elements().filter_map(|it| it.attribute("call-id")?.parse::<i32>().ok());
     let call = calls.max().unwrap_or(0).saturating_add(1).to_string();
     let pending = cib.elements().filter(|it| it.attribute("op-status") == Some("-1"));
@@ -343,6 +356,13 @@ fn complete_pending(cib: &mut Document) {
         Some((it.id(), it.attribute("transition-key")?.split(':').nth(2)?.to_owned()))
     });
     for (entry, expected) in Vec::from_iter(pending) {
+        let started = cib
+            .element(entry)
+            .attribute("operation_key")
+            .and_then(|key| key.strip_suffix("_start_0"));
+        if started.is_some_and(|id| retried.contains(without_number(id))) {
+            cib.set_attribute(entry, "operation", "stop");
+        }
         for (name, value) in [("op-status", "0"), ("rc-code", &expected), ("call-id", &call)] {
             cib.set_attribute(entry, name, value);
         }
