@@ -102,6 +102,14 @@ impl Draft {
     fn nodes(&mut self) {
         // Both would otherwise depend on the host.
         self.set("options", "node-action-limit = 4\nload-threshold = '9000%'");
+        // The defaults of `init`.
+        if self.case.seed.is_multiple_of(2) {
+            self.set(
+                "options",
+                "understudy-self-healing = true\nunderstudy-fence-race-delay = '10s'",
+            );
+            self.set("resource-defaults", "resource-stickiness = 1\nmigration-threshold = 3");
+        }
         for node in self.machines.clone() {
             let table = &format!("node.node{node}");
             self.set(table, &format!("attributes.rack = {}", rack(node)));

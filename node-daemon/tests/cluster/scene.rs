@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cib_model::Document;
+use cib_model::configuration::initial;
 use cib_model::xpath::XPath;
 use node_daemon::subsystem::{
     Body, CibOperation, CibRequest, CibUpdate, FenceAnswer, FenceRequest, FencingResult,
@@ -193,6 +195,23 @@ impl Bed {
         scene.mark();
         scene
     }
+}
+
+/// Adds the defaults of `init` to a CIB, as far as it has no values of its own.
+pub fn with_init_defaults(xml: &str) -> String {
+    let mut cib = Document::parse(xml).unwrap();
+    let defaults = initial::missing_in(&cib);
+    let configuration = cib.root().child("configuration").unwrap().id();
+    for set in defaults.root().children().flat_map(|section| section.children()) {
+        let name = set.parent().unwrap().name();
+        let section = cib.element(configuration).child(name).map(|section| section.id());
+        let section = section.unwrap_or_else(|| cib.append_element(configuration, name));
+        match cib.element(section).child(set.name()).map(|known| known.id()) {
+            Some(known) => set.children().for_each(|pair| _ = cib.copy_subtree(known, pair)),
+            None => _ = cib.copy_subtree(section, set),
+        }
+    }
+    cib.to_xml()
 }
 
 /// A story under way.

@@ -9,7 +9,7 @@ use quorum::options::TieBreaker;
 use serde::{Deserialize, Serialize};
 
 use super::settings::{Setting, Settings};
-use crate::scene::Bed;
+use crate::scene::{Bed, with_init_defaults};
 use crate::variable;
 use crate::world::{World, id, name};
 
@@ -52,10 +52,12 @@ pub enum Feature {
     IdleNodes,
     /// The VM of the guest node migrates live.
     GuestMigration,
+    /// Self-healing, and the other defaults of `init`.
+    InitDefaults,
 }
 use Feature::*;
 
-const FEATURES: [Feature; 19] = [
+const FEATURES: [Feature; 20] = [
     Remote,
     Guest,
     Group,
@@ -75,6 +77,7 @@ const FEATURES: [Feature; 19] = [
     AsIfLarge,
     IdleNodes,
     GuestMigration,
+    InitDefaults,
 ];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -93,7 +96,8 @@ impl Shape {
             let nodes = random.choice([2, 2, 3, 3, 3, 3, 4, 4, 5, 6, 7]).unwrap();
             let nodes = variable("CLUSTER_NODES").map_or(nodes, |nodes| nodes as u32);
             let is_wanted = |feature: &Feature| wanted.contains(&format!("{feature:?}"));
-            let rarity = |feature: &Feature| if *feature == Migration { 2 } else { 4 };
+            let rarity =
+                |feature: &Feature| if matches!(feature, Migration | InitDefaults) { 2 } else { 4 };
             let is_drawn = |one: &Feature| random.u8(0..rarity(one)) == 0 || is_wanted(one);
             let features = FEATURES.into_iter().filter(is_drawn).collect();
             let mut shape = Shape { nodes, features, settings: Settings::default() };
@@ -170,11 +174,15 @@ impl Shape {
                 AsIfLarge => world.large_above = 0,
                 PacketLoss => world.loss = 0.01,
                 Promotable | Migration | Utilization | Ticket | Rules | Topology | IdleNodes
-                | GuestMigration => {}
+                | GuestMigration | InitDefaults => {}
             }
         }
         drop(reality);
-        world.configure(&self.cib());
+        world.configure(&if self.has(InitDefaults) {
+            with_init_defaults(&self.cib())
+        } else {
+            self.cib()
+        });
         world.start_all();
         world
     }

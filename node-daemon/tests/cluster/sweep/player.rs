@@ -14,7 +14,7 @@ use node_daemon::subsystem::{
 use super::Failure;
 use crate::agents::{self, Reality};
 use crate::oracle::Policy;
-use crate::scene::Bed;
+use crate::scene::{Bed, with_init_defaults};
 use crate::world::{Fault, ROOMS, World, id, name};
 
 const AGENT: &str = "class='ocf' provider='virtual' type='Virtual'";
@@ -38,7 +38,7 @@ fn wait(world: &mut World, seconds: u64, condition: impl FnMut(&World) -> bool) 
 }
 
 impl Player {
-    /// A cluster that has a DC and only a fence device.
+    /// A cluster that has a DC and only a fence device. Half of the seeds give it the defaults of `init`.
     pub fn new(history: &History, seed: u64) -> Player {
         let mut world = World::new(history.nodes() as u32, seed);
         world.machines.extend(history.layout.remote.map(|_| id(REMOTE)));
@@ -57,7 +57,12 @@ impl Player {
         let entry = |node: &NodeId| format!("<node id='{node}' uname='{}'/>", name(*node));
         let nodes: String = world.everyone.iter().map(entry).collect();
         let device = Bed::device("power", &hosts.join(" "), None);
-        world.configure(&cib::document(&cib::pairs("option", &OPTIONS), &nodes, &device, ""));
+        let cib = cib::document(&cib::pairs("option", &OPTIONS), &nodes, &device, "");
+        world.configure(&if fastrand::Rng::with_seed(seed).bool() {
+            with_init_defaults(&cib)
+        } else {
+            cib
+        });
         world.mend();
         assert!(wait(&mut world, 60, World::is_stable), "the cluster does not form");
         let dc = world.nodes[&id(1)].controller.dc().unwrap().get();
