@@ -24,6 +24,7 @@ mod predictions;
 mod scene;
 mod stories;
 mod sweep;
+mod twin;
 mod why;
 mod world;
 

@@ -1,0 +1,150 @@
+//! Plays each history twice, with a feature on and off, and requires that the feature harms nothing.
+//!
+//! `TWIN_SEEDS=2000` plays that many histories, from `CLUSTER_FIRST`. `CLUSTER_SEED=N` replays one with both logs.
+
+mod history;
+mod judge;
+mod player;
+
+use std::collections::BTreeMap;
+
+use cib_model::Document;
+use cib_model::configuration::initial;
+
+use crate::{chronicle, variable};
+use history::Defect::{CrashLoop, FailedStart, SlowFailedStart, Unhealthy};
+use history::Event::{
+    self, AddResource, Break, Crash, Hang, Prefer, Repair, Restart, Shutdown, StartByHand,
+};
+use history::{History, NODES};
+use judge::Verdict;
+
+/// The `configuration` of each twin.
+struct Feature {
+    on: String,
+    off: String,
+}
+
+impl Feature {
+    fn self_healing() -> Feature {
+        let mut defaults = initial::missing_in(&Document::new("cib"));
+        let on = defaults.to_xml();
+        for name in [cib_model::self_healing::OPTION, "migration-threshold"] {
+            let pair = defaults.elements().find(|pair| pair.attribute("name") == Some(name));
+            defaults.remove(pair.unwrap().id());
+        }
+        Feature { on, off: defaults.to_xml() }
+    }
+
+    fn compare(&self, history: &History, seed: u64) -> Verdict {
+        let [on, off] = [&self.on, &self.off].map(|twin| player::play(history, seed, twin));
+        judge::judge(history, &on, &off)
+    }
+}
+
+#[test]
+fn self_healing_harms_nothing_in_random_histories() {
+    let first = variable("CLUSTER_FIRST").unwrap_or(1);
+    let mut seeds = first..first + variable("TWIN_SEEDS").unwrap_or(4);
+    if let Some(seed) = variable("CLUSTER_SEED") {
+        chronicle::start();
+        seeds = seed..seed + 1;
+    }
+    let (mut harmful, mut exceptions) = (Vec::new(), BTreeMap::<_, usize>::new());
+    for seed in seeds.clone() {
+        let history = history::draw(seed);
+        let verdict = Feature::self_healing().compare(&history, seed);
+        if !verdict.harms.is_empty() {
+            println!("seed {seed}: {history:?}\n  {}", verdict.harms.join("\n  "));
+            harmful.push(seed);
+        }
+        verdict
+            .exceptions
+            .into_iter()
+            .for_each(|reason| *exceptions.entry(reason).or_default() += 1);
+    }
+    println!(
+        "{} histories, {} with harm; exceptions: {exceptions:?}",
+        seeds.count(),
+        harmful.len()
+    );
+    assert_eq!(harmful, [0; 0]);
+}
+
+#[track_caller]
+fn assert_harmless(history: &[(Event, u64)]) {
+    crate::scene::each_seed(|seed| {
+        let verdict = Feature::self_healing().compare(&history.to_vec(), seed);
+        assert!(verdict.harms.is_empty() && verdict.exceptions.is_empty(), "{verdict:?}");
+    });
+}
+
+#[test]
+fn a_retry_finds_what_was_started_or_mounted_by_hand() {
+    for (broken, started, node) in
+        [("d", "d", 1), ("d", "d", 2), ("disk", "disk", 3), ("disk", "app", 3)]
+    {
+        assert_harmless(&[
+            (Break(broken, FailedStart, NODES), 48),
+            (Repair(broken, NODES), 0),
+            (StartByHand(started, node), 30),
+        ]);
+    }
+}
+
+#[test]
+fn a_wait_for_health_delays_no_recovery_and_no_command() {
+    for event in
+        [Crash("db"), Crash("api"), AddResource, Restart("report"), Shutdown(1), Shutdown(3)]
+    {
+        assert_harmless(&[(Break("report", Unhealthy, NODES), 215), (event, 10)]);
+    }
+}
+
+#[test]
+fn a_failed_stop_does_not_limit_the_fencing_for_another_resource() {
+    assert_harmless(&[
+        (Hang("batch"), 0),
+        (Break("batch", FailedStart, NODES), 40),
+        (Hang("d"), 30),
+    ]);
+}
+
+#[test]
+fn a_crashing_worker_does_not_move_its_database() {
+    assert_harmless(&[(Break("worker", CrashLoop, NODES), 120)]);
+}
+
+#[test]
+fn an_idle_file_system_does_not_hold_its_group_on_a_broken_node() {
+    for node in NODES.chunks(1) {
+        assert_harmless(&[(Break("app", FailedStart, NODES), 20), (Repair("app", node), 0)]);
+    }
+}
+
+#[test]
+fn a_clone_that_needs_its_peers_returns() {
+    assert_harmless(&[(Break("store", FailedStart, NODES), 30), (Repair("store", NODES), 0)]);
+}
+
+#[test]
+fn a_new_preference_applies_after_a_recovery() {
+    assert_harmless(&[
+        (Break("d", FailedStart, NODES), 20),
+        (Repair("d", &[3]), 70),
+        (Repair("d", NODES), 0),
+        (Prefer(1), 0),
+    ]);
+}
+
+#[test]
+fn slow_retries_do_not_starve_a_shutdown() {
+    for node in NODES {
+        assert_harmless(&[
+            (Break("app", SlowFailedStart(24), NODES), 0),
+            (Break("batch", SlowFailedStart(31), NODES), 0),
+            (Break("report", SlowFailedStart(38), NODES), 170),
+            (Shutdown(*node), 0),
+        ]);
+    }
+}
