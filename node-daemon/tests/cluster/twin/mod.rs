@@ -144,7 +144,7 @@ fn slow_retries_do_not_starve_a_shutdown() {
             (Break("app", SlowFailedStart(24), NODES), 0),
             (Break("batch", SlowFailedStart(31), NODES), 0),
             (Break("report", SlowFailedStart(38), NODES), 170),
-            (Shutdown(*node), 0),
+            (Shutdown(*node), 10),
         ]);
     }
 }

@@ -12,6 +12,7 @@ use crate::world::{Fault, id};
 
 const TICK: Duration = Duration::from_millis(100);
 const BOOT: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long `api` runs before it passes its health check.
 const WARM_UP: Duration = Duration::from_secs(20);
 /// How long a command may take. A service may have to fail its health check on each node first.
@@ -71,6 +72,8 @@ pub fn play(history: &History, seed: u64, configuration: &str) -> Outcome {
     scene.reality().clones.insert("store".to_owned());
     scene.world.start_all();
     scene.settle();
+    // The player boots fenced nodes too. After a random time, a node could beat the failover in only one twin.
+    scene.world.nodes_stay_off = true;
     scene.world.modify(id(1), 0, "configuration", configuration);
     scene.run(20.0);
     scene.reality().needs_peer.insert("store".to_owned());
@@ -86,8 +89,12 @@ pub fn play(history: &History, seed: u64, configuration: &str) -> Outcome {
             ..Episode::default()
         });
         player.execute(*event);
-        player.wait(Duration::from_secs(*seconds), |_| false);
-        player.wait(COMMAND_LIMIT, |player| player.scene.world.nodes.len() == NODES.len());
+        if *seconds > 0 {
+            // Fencing may wait for a start. The next event must find the same nodes up in both twins.
+            player.wait(START_TIMEOUT, |player| player.hung.is_empty());
+            player.wait(COMMAND_LIMIT, |player| player.scene.world.nodes.len() == NODES.len());
+            player.wait(Duration::from_secs(*seconds), |_| false);
+        }
         player.wait(WARM_UP, |player| {
             let is_warm =
                 |node| player.scene.reality().is_healthy(player.scene.world.now, node, "api");
@@ -247,7 +254,15 @@ impl Player {
     fn execute(&mut self, event: Event) {
         match event {
             Event::Break(service, defect, nodes) => {
+                let began = self.scene.world.now;
                 nodes.iter().for_each(|node| self.inject(service, defect, *node));
+                // The twins' monitors are out of phase. The fault's duration counts from its detection, so that a
+                // repair comes after equally many failed starts in both.
+                self.wait(Duration::from_secs(6), |player| {
+                    let reality = player.scene.reality();
+                    let mut calls = reality.deeds.iter().rev().take_while(|call| call.at > began);
+                    calls.any(|call| call.resource == service && call.action == "stop")
+                });
             }
             Event::Repair(service, nodes) => {
                 nodes.iter().for_each(|node| self.repair(service, *node))
