@@ -13,7 +13,6 @@ use super::view::{Change, Verb, View};
 use super::{
     CONTINUATION, Decision, EXPIRY, INCIDENT, LONG_PAUSE, Review, SHORT_PAUSE, Step, backoff, stops,
 };
-use crate::cluster::options::PlacementStrategy;
 
 #[derive(Debug, Default)]
 pub(super) struct Retries(BTreeMap<String, Failed>);
@@ -276,20 +275,19 @@ fn is_missing(view: &View<'_>, id: &str) -> bool {
 }
 
 /// Whether the scheduler may take the primitive from node to node as its starts fail. Only the first start is tried on a
-/// copy of the CIB, so nothing that serves may depend on its placement. Otherwise it is allowed on one node at a time.
+/// copy of the CIB, and only that one waits for other work. So nothing that serves may be related to it, or move to
+/// balance it. Otherwise it is allowed on one node at a time.
 fn may_roam<'c>(view: &View<'c>, id: &'c str) -> bool {
-    let is_balanced = view.cluster.resources.iter().any(|other| {
-        let shares_capacity = view.cluster.options.placement_strategy != PlacementStrategy::Default
-            && view.are_related(id, &other.base_id);
-        (shares_capacity || other.instance.is_none() && other.stickiness <= Score::ZERO)
-            && view.serves(&other.base_id)
+    let may_disturb = view.cluster.resources.iter().any(|other| {
+        let is_balanced = other.instance.is_none() && other.stickiness <= Score::ZERO;
+        (is_balanced || view.are_related(id, &other.base_id)) && view.serves(&other.base_id)
     });
     // These would only repeat their login to the same host.
     let logs_in = view
         .instances(id)
         .any(|instance| instance.flags.fence_device || instance.flags.remote_connection);
     let is_cloned = view.instances(id).any(|instance| instance.instance.is_some());
-    is_cloned || !(logs_in || is_balanced || view.is_tied(id))
+    is_cloned || !(logs_in || may_disturb)
 }
 
 /// The ways to clear failures, best first. Each attempt begins with another node.

@@ -148,3 +148,8 @@ fn slow_retries_do_not_starve_a_shutdown() {
         ]);
     }
 }
+
+#[test]
+fn a_retry_does_not_go_on_to_the_next_node_during_a_related_recovery() {
+    assert_harmless(&[(Break("report", SlowFailedStart(15), NODES), 97), (Hang("worker"), 40)]);
+}
