@@ -13,9 +13,6 @@ use crate::{DateTime, Document, Element};
 pub const OPTION: &str = "understudy-self-healing";
 /// A new value of this transient attribute makes every node send a test to each alert.
 pub const ALERT_TEST: &str = "understudy-alert-test";
-/// The end of the name of the fail count that a retried replica keeps. It bans nothing, but that replica does not take
-/// the role from a healthy primary.
-pub const NO_FAILBACK: &str = "#failback_0";
 /// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
 pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 
@@ -32,7 +29,7 @@ pub enum Kind {
     /// `text` lists the nodes on which the stop was part of a retry.
     FailedStop,
     /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
-    /// Only release 0.4.0 writes it.
+    /// `lead` is how far the scores favoured `node` at the retry. Release 0.4.0 omits it, and holds any resource, not only a primary.
     NoFailback,
     /// The address `subject` may not run on `node`, because of its link there.
     LinkBan,
@@ -55,11 +52,13 @@ pub struct Record {
     /// In seconds since 1970.
     pub time: Option<i64>,
     pub text: String,
+    pub lead: Option<i64>,
 }
 
 impl Record {
     pub fn new(subject: &str, node: &str, time: Option<i64>, text: &str) -> Record {
-        Record { subject: subject.to_owned(), node: node.to_owned(), time, text: text.to_owned() }
+        let [subject, node, text] = [subject, node, text].map(str::to_owned);
+        Record { subject, node, time, text, lead: None }
     }
 }
 
@@ -88,7 +87,8 @@ impl Kind {
     pub fn read(self, cib: &Document) -> impl Iterator<Item = Record> {
         self.elements(cib).map(|element| {
             let text = |name| element.attribute(name).unwrap_or_default();
-            Record::new(text("subject"), text("node"), text("time").parse().ok(), text("text"))
+            let [time, lead] = ["time", "lead"].map(|name| text(name).parse().ok());
+            Record { lead, ..Record::new(text("subject"), text("node"), time, text("text")) }
         })
     }
 
@@ -99,13 +99,16 @@ impl Kind {
     }
 
     pub fn element(self, record: &Record) -> Document {
-        let Record { subject, node, time, text } = record;
+        let Record { subject, node, time, text, lead } = record;
         let (id, time) = (self.id(record), time.map(|time| time.to_string()).unwrap_or_default());
         let mut element = Document::new(self.tag());
         for (name, value) in
             [("id", &id), ("subject", subject), ("node", node), ("time", &time), ("text", text)]
         {
             element.set_attribute(element.root_id(), name, value);
+        }
+        if let Some(lead) = lead {
+            element.set_attribute(element.root_id(), "lead", &lead.to_string());
         }
         element
     }

@@ -77,9 +77,7 @@ impl Cleanup {
         // A retry erases failed operations, and may keep their fail count. That node needs a probe all the same.
         let heals =
             Settings::at(before.cib(), crate::now()).options().is_true(self_healing::OPTION);
-        let bans = failure_attributes(before.cib()).filter(|count| {
-            heals && !self.refresh && !self_healing::NO_FAILBACK.ends_with(count.operation)
-        });
+        let bans = failure_attributes(before.cib()).filter(|_| heals && !self.refresh);
         let bans = BTreeSet::from_iter(bans.map(|count| (count.resource, count.node)));
         let erases = |history: History<'_>| {
             self.erases(history) || bans.contains(&(history.resource, history.node))

@@ -2,11 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::self_healing::NO_FAILBACK;
-
 use super::view::View;
-use super::{Decision, Step, per_node};
-use crate::model::role::Role;
+use super::{Decision, Step, holds, per_node};
 use crate::status::without_number;
 use crate::transition::ActionResource;
 
@@ -31,13 +28,9 @@ pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
             .any(|instance| instance.flags.managed && instance.reconnect_interval_ms == 0)
 }
 
-fn set_count(resource: &str, operation: &str, node: &str, value: &'static str) -> Step {
-    let name = format!("fail-count-{resource}{operation}");
-    Step::SetAttribute { node: node.to_owned(), name, value: Some(value) }
-}
-
 pub(super) fn ban(resource: &str, node: &str) -> Step {
-    set_count(resource, "#start_0", node, "INFINITY")
+    let name = format!("fail-count-{resource}#start_0");
+    Step::SetAttribute { node: node.to_owned(), name, value: Some("INFINITY") }
 }
 
 pub(super) fn clear(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
@@ -125,14 +118,7 @@ pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<St
         probed.extend(all.filter(|node| !may_run_twice || nodes.contains(node)).map(place));
     }
     let mut steps = probe(view, &probed, &allowed);
-    let mut cleared =
-        Vec::from_iter(allowed.iter().flat_map(|(member, node)| clear(view, member, node)));
-    if view.instances(id).any(|instance| instance.current_role == Role::Promoted) {
-        steps.extend(nodes.iter().map(|node| set_count(id, NO_FAILBACK, node, "1")));
-        cleared.retain(
-            |step| !matches!(step, Step::SetAttribute { name, .. } if name.ends_with(NO_FAILBACK)),
-        );
-    }
-    steps.extend(cleared);
+    steps.extend(holds::for_retry(view, id, nodes));
+    steps.extend(allowed.iter().flat_map(|(member, node)| clear(view, member, node)));
     (steps, probed)
 }

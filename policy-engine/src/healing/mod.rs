@@ -6,6 +6,7 @@
 mod attempt;
 mod cleanup;
 mod failures;
+mod holds;
 mod links;
 mod retries;
 mod step;
@@ -127,10 +128,7 @@ fn decide(view: &View<'_>, Memory { retries, links }: &mut Memory, review: &mut 
         return;
     }
     links.review(view, review);
-    // Release 0.4.0 wrote these. Each lasts until its resource moves.
-    let holds =
-        Kind::NoFailback.read(view.cib).filter(|hold| view.cluster.held_resource(hold).is_some());
-    review.record(view.cib, Kind::NoFailback, holds.collect());
+    review.record(view.cib, Kind::NoFailback, holds::current(view));
     if !review.steps.is_empty() {
         // A retry is tried on a copy of the CIB, which lacks these steps.
         review.review_by(view.now.elapsed + CONTINUATION);

@@ -162,7 +162,7 @@ fn prevent_failback(placement: &mut Placement<'_, '_>, c: ResourceId) {
             && placement.of(*instance).promotion_priority < Score::INFINITY
             && placement
                 .assigned_node(*instance)
-                .is_some_and(|node| placement.cluster.is_retried_replica(*instance, node))
+                .is_some_and(|node| placement.cluster.is_held_back(*instance, node))
     });
     placement.of_mut(c).children = instances.into();
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cib_model::self_healing::{Kind, NO_FAILBACK};
+use cib_model::self_healing::Kind;
 use cib_model::{DateTime, Document};
 
 use super::working::Working;
@@ -77,9 +77,7 @@ impl Healing {
         });
         review.steps.retain(|step| match step {
             Step::Record(kind, _) => *kind != Kind::Retry,
-            Step::SetAttribute { name, .. } => {
-                may_help && (name.contains("#monitor_") || name.ends_with(NO_FAILBACK))
-            }
+            Step::SetAttribute { name, .. } => may_help && name.contains("#monitor_"),
             _ => false,
         });
         if !review.steps.is_empty() {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cib_model::self_healing::{Kind, NO_FAILBACK, OPTION, dead_links};
-use policy_engine::healing::{FailureAttribute, failure_attributes};
-use policy_engine::status::{NodeState, Resource, Role, without_number};
+use cib_model::self_healing::{Kind, OPTION, Record, dead_links};
+use cib_model::settings::Settings;
+use policy_engine::status::{NodeState, Resource, without_number};
 
 use super::resources::last_failure;
 use super::{Cluster, listed};
@@ -25,7 +25,6 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         }
     }
     out.extend(holds(cluster));
-    out.extend(retried_replicas(cluster));
     out.extend(links(cluster));
     out.extend(alerts(cluster));
     out.extend(offer(cluster));
@@ -98,29 +97,23 @@ fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
 }
 
 fn holds(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let all = BTreeMap::from_iter(
-        Kind::NoFailback.read(cluster.cib).map(|hold| (hold.subject, hold.text)),
-    );
+    let holds = Kind::NoFailback.read(cluster.cib).filter(|hold| is_preferred(cluster, hold));
+    let all = BTreeMap::from_iter(holds.map(|hold| (hold.subject, hold.text)));
     all.into_iter().map(|(id, node)| {
         let reason = "After failures on another node, it does not move back by itself. `resource move` moves it.";
         Finding::new(Note, Code::OperationFailed, &id, format!("Resource {id} stays on {node}"), reason)
     })
 }
 
-fn retried_replicas(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let counts = failure_attributes(cluster.cib).filter(|count| count.name.ends_with(NO_FAILBACK));
-    counts.filter_map(|FailureAttribute { primitive: id, node, .. }| {
-        let mut instances = cluster.typed.resource(id)?.instances();
-        instances.find(|part| {
-            part.runs_as(Role::Unpromoted) && part.nodes.iter().any(|on| on == node)
-        })?;
-        let (title, reason) = (
-            format!("Resource {id} does not fail back to {node}"),
-            "It has failed there, so that replica is promoted only by a failover or a move.",
-        );
-        let finding = Finding::new(Note, Code::OperationFailed, id, title, reason);
-        Some(finding.fix("To allow it", &[cluster.facts.program, "resource", "cleanup", id]))
-    })
+/// Whether the replica of a hold would take the primary's role without it.
+fn is_preferred(cluster: &Cluster<'_>, hold: &Record) -> bool {
+    let attributes = Settings::at(cluster.cib, cluster.facts.now).node(&hold.node);
+    let parts = cluster.typed.resource(&hold.subject).into_iter().flat_map(Resource::instances);
+    let scores = parts
+        .filter(|part| part.nodes.contains(&hold.node))
+        .filter_map(|part| attributes.score(&format!("master-{}", part.name())));
+    let score = scores.map(|score| i64::from(score.value())).reduce(|sum, score| sum + score);
+    hold.lead.is_none_or(|lead| score.is_some_and(|score| lead.saturating_add(score) > 0))
 }
 
 fn is_online(cluster: &Cluster<'_>, node: &str) -> bool {

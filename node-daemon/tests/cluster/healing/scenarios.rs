@@ -105,6 +105,43 @@ fn a_replica_returns_without_a_failback() {
 }
 
 #[test]
+fn a_retried_replica_is_promoted_once_a_score_shifts_in_its_favour() {
+    each_seed(|seed| {
+        for cause in ["preference", "connectivity", "agent"] {
+            let mut bed = bed(&["app"]);
+            bed.constraints += "<rsc_location id='home' rsc='s-clone' role='Promoted' node='node1' score='100'/>\
+                <rsc_location id='never' rsc='s-clone' role='Promoted' node='node3' score='-INFINITY'/>\
+                <rsc_location id='net' rsc='shop'><rule id='r' score-attribute='pingd'>\
+                <expression id='e' attribute='pingd' operation='defined'/></rule></rsc_location>\
+                <rsc_colocation id='c' rsc='shop' with-rsc='s-clone' with-rsc-role='Promoted' score='INFINITY'/>";
+            let mut scene = start(&bed, seed);
+            let report = |scene: &mut Scene, node, name: &str, value: &str| {
+                scene.reality().said.push((id(node), name.to_owned(), Some(value.to_owned())));
+                scene.run(10.0);
+            };
+            [1, 2].into_iter().for_each(|node| report(&mut scene, node, "pingd", "1000"));
+            scene.outage("s", &[1]);
+            scene.run(30.0);
+            scene.world.mend();
+            scene.run(900.0);
+            assert_eq!((scene.places("s").len(), scene.promoted()), (3, vec![id(2)]));
+            scene.assert_finding("s-clone stays on node2");
+            match cause {
+                "preference" => {
+                    let raised = "<rsc_location id='home' score='5000'/>";
+                    scene.world.modify(id(1), 0, "constraints", raised);
+                }
+                "connectivity" => report(&mut scene, 2, "pingd", "0"),
+                _ => drop(scene.reality().scores.insert(id(2), 1)),
+            }
+            scene.run(20.0);
+            assert_eq!(scene.promoted(), [id(1)], "{cause}");
+            assert_eq!(scene.select("//understudy_no_failback", "id"), [""; 0]);
+        }
+    });
+}
+
+#[test]
 fn a_failover_does_not_wait_for_the_retry_of_a_replica() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);

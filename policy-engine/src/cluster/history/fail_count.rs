@@ -8,7 +8,6 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use cib_model::elements::Op;
 use cib_model::scalar::{ms_to_seconds, parse_integer};
-use cib_model::self_healing::NO_FAILBACK;
 use cib_model::{Element, Score};
 use std::ops::Bound;
 
@@ -104,7 +103,7 @@ fn attributes<'c>(
         .attributes
         .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
         .map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, &**value)))
-        .filter(move |(key, _)| names(key, name, unique) && !key.ends_with(NO_FAILBACK))
+        .filter(move |(key, _)| names(key, name, unique))
         .map(|(_, value)| value)
 }
 

@@ -1,11 +1,14 @@
 //! What self-healing and health checks add to the scheduler's input. Without their settings, nothing here has an effect.
 
+use std::collections::BTreeSet;
+
 use cib_model::Score;
 use cib_model::scalar::parse_timeout_ms;
-use cib_model::self_healing::{Kind, NO_FAILBACK, Record, UNIT_LIMIT};
+use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
+use crate::cluster::dependencies::Dependencies;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
@@ -29,7 +32,7 @@ pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
             (cluster.resource_named(&ban.subject)?, cluster.find_node(None, Some(&ban.node))?);
         Some((DEAD_LINK, cluster.top(address), node, Score::MINUS_INFINITY))
     });
-    // A hold gives the present node as much as the fixed preference for the other one.
+    // A hold of release 0.4.0 gives the present node as much as the fixed preference for the other one.
     let holds = Kind::NoFailback.read(cluster.document).filter_map(|hold| {
         let (top, home) = cluster
             .held_resource(&hold)
@@ -63,22 +66,42 @@ impl<'d> Cluster<'d> {
         let leaves = self.leaves(top).into_iter().map(|leaf| self.resource(leaf));
         let located =
             leaves.filter(|leaf| leaf.instance.is_none() || leaf.current_role == Role::Promoted);
-        located.flat_map(|leaf| &leaf.active_on).all(|node| *node == home).then_some((top, home))
+        let nodes = Vec::from_iter(located.flat_map(|leaf| &leaf.active_on));
+        (nodes.is_empty() || nodes.contains(&&home)).then_some((top, home))
     }
 
-    /// Whether a retry has brought this instance of a promotable clone back to the node, and its failure still counts.
-    pub(crate) fn is_retried_replica(&self, instance: ResourceId, node: NodeId) -> bool {
-        let has_count = |leaf| {
-            let name = format!("fail-count-{}{NO_FAILBACK}", self.resource(leaf).base_id);
-            self.node(node).attributes.contains_key(&*name)
+    /// How far the location constraints of a promotable clone and its companions favour `node` over `home`, less the
+    /// promotion score on `home`. That on `node` is left out, because a replica gets it only after its retry.
+    pub(crate) fn lead(&self, top: ResourceId, node: NodeId, home: NodeId) -> i64 {
+        let names =
+            |resource| self.leaves(resource).into_iter().map(|leaf| &*self.resource(leaf).base_id);
+        let (own, dependencies) = (BTreeSet::from_iter(names(top)), Dependencies::of(self));
+        let companions = BTreeSet::from_iter(own.iter().flat_map(|id| dependencies.companions(id)));
+        let preference = |node: NodeId| {
+            let locations = self.locations.iter();
+            locations
+                .filter(|location| names(location.resource).any(|id| companions.contains(id)))
+                .flat_map(|location| &location.nodes)
+                .filter_map(|(on, score)| (*on == node).then_some(i64::from(score.value())))
+                .sum::<i64>()
         };
-        let is_held = |hold: Record| {
+        let promotion_scores = own.iter().filter_map(|id| {
+            let score = self.node_attribute(home, &format!("master-{id}"), None)?;
+            Some(i64::from(Score::parse(score).ok()?.value()))
+        });
+        preference(node) - preference(home) - promotion_scores.sum::<i64>()
+    }
+
+    /// Whether a retry has brought this replica back to the node, and no score has shifted in its favour since.
+    pub(crate) fn is_held_back(&self, instance: ResourceId, node: NodeId) -> bool {
+        let mut holds = Kind::NoFailback.read(self.document);
+        holds.any(|hold| {
             hold.node == self.node(node).name
-                && self.held_resource(&hold).is_some_and(|(top, _)| top == self.top(instance))
-        };
-        self.options.self_healing
-            && (self.leaves(instance).into_iter().any(has_count)
-                || Kind::NoFailback.read(self.document).any(is_held))
+                && self.held_resource(&hold).is_some_and(|(top, home)| {
+                    top == self.top(instance)
+                        && hold.lead.is_none_or(|lead| self.lead(top, node, home) <= lead)
+                })
+        })
     }
 
     /// Whether a start may wait for a health check or a unit. The DC can cancel that wait.
