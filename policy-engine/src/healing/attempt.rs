@@ -13,6 +13,8 @@ use super::{SHORT_PAUSE, Step};
 pub(super) struct Attempt {
     /// Those that it has probed, less those that serve by now.
     pub places: Places,
+    /// Those of them that were active at the last review.
+    active: Places,
     /// When it began, in seconds since 1970.
     epoch: i64,
     /// The nodes whose failures it has cleared.
@@ -29,6 +31,7 @@ impl Attempt {
             view.failures_of(id).map(|(node, _)| node).filter(|node| nodes.contains(node));
         Attempt {
             places,
+            active: Places::new(),
             epoch: view.now.date.epoch(),
             cleared: cleared.map(str::to_owned).collect(),
             is_optional: view.is_up(id),
@@ -54,21 +57,14 @@ impl Attempt {
         Attempt { cleared, ..Attempt::new(view, &record.subject, &[], places.collect()) }
     }
 
-    pub fn observe<'c>(
-        &mut self,
-        view: &View<'c>,
-        id: &'c str,
-        has_failed_start: bool,
-    ) -> Vec<Step> {
+    pub fn observe<'c>(&mut self, view: &View<'c>, id: &'c str) -> Vec<Step> {
         let mut steps = self.adopt(view, id);
         self.places.retain(|(id, node)| {
             !(view.serves(id) && view.instances_on(id, node).any(|part| view.runs(part)))
         });
+        steps.extend(self.confine_fatal_probes(view, id));
         steps.extend(self.give_way(view, id));
-        // Someone may have started it elsewhere during a slow start.
-        if has_failed_start && view.now.elapsed > self.probed_at + SHORT_PAUSE {
-            steps.extend(self.probe_again(view));
-        }
+        steps.extend(self.probe_after_stop(view));
         steps
     }
 
@@ -80,7 +76,7 @@ impl Attempt {
                 return None;
             }
             self.is_confirmed = true;
-            steps.extend(self.probe_again(view));
+            steps.extend(self.probe_again(view, &Places::new()));
         }
         Some(self.probed_at + SHORT_PAUSE)
     }
@@ -102,16 +98,49 @@ impl Attempt {
         let bans =
             self.cleared.iter().filter(|other| *other != node).map(|other| cleanup::ban(id, other));
         let steps = Vec::from_iter(bans.chain(cleanup::clear(view, id, node)));
-        let changes = view.changes_after(&steps);
-        let helps = !changes.iter().any(is_stop)
-            && !changes.difference(view.scheduled()).any(|change| view.is_harm(change));
-        if helps { steps } else { Vec::new() }
+        view.if_it_helps(steps, |changes| !changes.iter().any(is_stop))
+    }
+
+    /// A probe with a fatal error bans the primitive from all nodes, and would do so in each attempt. Once it is stopped
+    /// on that node, it is banned only from there.
+    fn confine_fatal_probes(&mut self, view: &View<'_>, id: &str) -> Vec<Step> {
+        let failed = Vec::from_iter(view.entries_of(id).filter(|failure| {
+            (failure.operation == "probe" && failure.is_hard)
+                && view.instances_on(id, failure.node).next().is_none()
+                && cleanup::is_clearable(view, id, failure.node)
+        }));
+        let steps = failed.iter().flat_map(|failure| {
+            [cleanup::ban(failure.resource, failure.node), cleanup::remove(failure)]
+        });
+        let steps = view.if_it_helps(steps.collect(), |changes| {
+            changes.difference(view.scheduled()).any(|change| change.subject == id)
+        });
+        for failure in failed.iter().filter(|_| !steps.is_empty()) {
+            self.places.remove(&(id.to_owned(), failure.node.to_owned()));
+        }
+        steps
+    }
+
+    /// Someone may have started a copy during a slow start or stop, so the next start needs new probes.
+    fn probe_after_stop(&mut self, view: &View<'_>) -> Vec<Step> {
+        let is_active =
+            |(id, node): &(String, String)| view.instances_on(id, node).next().is_some();
+        let (active, idle): (Places, Places) = self.places.iter().cloned().partition(is_active);
+        let stopped = &std::mem::replace(&mut self.active, active) & &idle;
+        let is_own_start = |change: &Change| {
+            change.verb == Verb::Start
+                && idle.contains(&(change.subject.clone(), change.node.clone()))
+        };
+        let is_needed = !stopped.is_empty()
+            && view.now.elapsed > self.probed_at + SHORT_PAUSE
+            && view.scheduled().iter().any(is_own_start);
+        if is_needed { self.probe_again(view, &stopped) } else { Vec::new() }
     }
 
     /// Probes the resources that must not run twice.
-    fn probe_again(&mut self, view: &View<'_>) -> Vec<Step> {
+    fn probe_again(&mut self, view: &View<'_>, except: &Places) -> Vec<Step> {
         self.probed_at = view.now.elapsed;
-        let exclusive = self.places.iter().filter(|(id, _)| {
+        let exclusive = self.places.difference(except).filter(|(id, _)| {
             view.instances(id).any(|part| {
                 part.flags.unique && !part.flags.fence_device && !part.flags.remote_connection
             })

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::view::View;
-use super::{Decision, Step, holds, per_node};
+use super::{Decision, Failure, Step, holds, per_node};
 use crate::status::without_number;
 use crate::transition::ActionResource;
 
@@ -33,16 +33,17 @@ pub(super) fn ban(resource: &str, node: &str) -> Step {
     Step::SetAttribute { node: node.to_owned(), name, value: Some("INFINITY") }
 }
 
+pub(super) fn remove(failure: &Failure<'_>) -> Step {
+    Step::RemoveFailure { resource: failure.resource.to_owned(), node: failure.node.to_owned() }
+}
+
 pub(super) fn clear(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
     let Some((_, failures)) = view.failures_of(id).find(|(on, _)| *on == node) else {
         return Vec::new();
     };
-    let entries =
-        BTreeSet::from_iter(failures.entries.iter().map(|failure| failure.resource)).into_iter();
-    let entries = entries.map(|resource| Step::RemoveFailure {
-        resource: resource.to_owned(),
-        node: node.to_owned(),
-    });
+    // A history can hold the same failure under two ids.
+    let entries = failures.entries.chunk_by(|one, next| one.resource == next.resource);
+    let entries = entries.map(|same| remove(&same[0]));
     let counts = failures.attributes.iter().map(|count| Step::SetAttribute {
         node: node.to_owned(),
         name: count.name.to_owned(),

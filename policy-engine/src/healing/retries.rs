@@ -141,12 +141,7 @@ impl Failed {
         let earlier = std::mem::replace(&mut self.seen, all);
         let has_failed = !self.seen.is_subset(&earlier);
         if let State::Retrying(attempt) = &mut self.state {
-            let mut starts = view.entries_of(id).filter(|failure| failure.operation == "start");
-            review.steps.extend(attempt.observe(
-                view,
-                id,
-                starts.any(|failure| !earlier.contains(&failure.id)),
-            ));
+            review.steps.extend(attempt.observe(view, id));
         } else if has_failed {
             self.attempts = if now < self.since + INCIDENT { self.attempts } else { 0 };
             (self.state, self.rejected) = Default::default();

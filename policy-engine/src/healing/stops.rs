@@ -7,7 +7,7 @@ use std::time::Duration;
 use cib_model::Element;
 use cib_model::self_healing::{Kind, Record};
 
-use super::cleanup::ban;
+use super::cleanup::{ban, remove};
 use super::view::{Change, Verb, View};
 use super::{Failure, INCIDENT, LONG_PAUSE, Review, Step};
 use crate::model::role::Role;
@@ -153,9 +153,7 @@ pub(super) fn repeat(view: &View<'_>, id: &str, last: &mut Duration, review: &mu
         }
         if is_resolved(view, failure) {
             // The entry could get the node fenced later. The fail count stays, and prevents a failback.
-            review
-                .steps
-                .push(Step::RemoveFailure { resource: resource.to_owned(), node: node.to_owned() });
+            review.steps.push(remove(failure));
         } else if view
             .instances_on(id, node)
             .any(|instance| instance.flags.blocked && instance.pending.is_none())

@@ -242,6 +242,20 @@ impl<'c> View<'c> {
         self.scheduled.get_or_init(|| self.changes_after(&[]))
     }
 
+    /// The steps if they harm nothing and the scheduler's changes after them are as wanted; otherwise none.
+    pub fn if_it_helps(
+        &self,
+        steps: Vec<Step>,
+        are_wanted: impl FnOnce(&BTreeSet<Change>) -> bool,
+    ) -> Vec<Step> {
+        if steps.is_empty() {
+            return steps;
+        }
+        let changes = self.changes_after(&steps);
+        let harms = changes.difference(self.scheduled()).any(|change| self.is_harm(change));
+        if !harms && are_wanted(&changes) { steps } else { Vec::new() }
+    }
+
     pub fn changes_after(&self, steps: &[Step]) -> BTreeSet<Change> {
         let mut cib = self.cib.clone();
         steps.iter().for_each(|step| step.apply(&mut cib));

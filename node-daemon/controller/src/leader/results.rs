@@ -11,6 +11,7 @@ use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::CompletionAction;
 
+use super::run::task;
 use super::{Leader, Timer};
 use crate::attributes;
 use crate::context::{Call, Context};
@@ -274,9 +275,17 @@ impl Leader {
         let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
+        let is_stop_of_retry = action.as_ref().or(overtaken).is_some_and(|action| {
+            task(action) == Task::Stop && self.healing.is_part_of_retry(action)
+        });
+        let is_overtaken = overtaken.is_some();
+        if is_stop_of_retry {
+            // Self-healing may have to probe again before the start that follows.
+            self.restart_transition(cx, "Stop during a retry");
+        }
         // A cleanup cancels queued actions. What follows them in the transition must not run.
         let never_ran = status == CANCELLED && !recurring;
-        if overtaken.is_some() {
+        if is_overtaken {
             let is_first =
                 self.confirm_overtaken(cx, &key, never_ran || rc != key.target_rc && !ignore);
             if never_ran {

@@ -331,6 +331,45 @@ fn a_copy_that_is_started_by_hand_during_a_slow_retry_is_found() {
     });
 }
 
+#[test]
+fn a_copy_that_is_started_by_hand_during_a_slow_stop_gets_no_second_one() {
+    each_seed(|seed| {
+        for node in [id(1), id(3)] {
+            let mut scene = start(&bed(&["app"]), seed);
+            scene.outage("d", ALL);
+            scene.run(40.0);
+            scene.reality().slow.insert(("d".into(), "stop".into()), Duration::from_secs(10));
+            scene.mark();
+            while !scene.did("d", "stop").contains(&id(2)) {
+                scene.run(0.5);
+            }
+            scene.run(3.0);
+            scene.reality().broken.clear();
+            scene.reality().active.entry(node).or_default().insert("d".into());
+            scene.mark();
+            scene.run(40.0);
+            assert_eq!((scene.places("d"), scene.changes()), (vec![node], vec![]));
+        }
+    });
+}
+
+#[test]
+fn a_fatal_probe_on_one_node_does_not_prevent_a_retry_on_the_others() {
+    each_seed(|seed| {
+        let mut bed = bed(&["app"]);
+        bed.constraints += "<rsc_location id='never' rsc='d' node='node3' score='-INFINITY'/>";
+        let mut scene = start(&bed, seed);
+        scene.outage("d", ALL);
+        scene.breaks("d", &["monitor"], &[3], 6);
+        scene.run(40.0);
+        scene.reality().broken.retain(|(node, ..), _| *node == id(3));
+        scene.run(20.0);
+        scene.mark();
+        scene.run(700.0);
+        assert_eq!((scene.places("d").len(), scene.changes()), (1, vec![]));
+    });
+}
+
 /// `d` has crashed, and its restart waits 50 s for the health check. `next` starts after it.
 fn warming_up(seed: u64, option: &'static str) -> Scene {
     let bed = bed(&["app"]).meta("health-check", "8080").option("understudy-self-healing", option);
