@@ -95,6 +95,8 @@ pub enum Event {
     AddResource,
     /// `d` is cleaned up, and gets a strong preference for a node.
     Prefer(u32),
+    /// A move of the primary has left its constraint behind, whose lifetime has ended.
+    ExpiredMove,
 }
 
 /// Events, each with the seconds until the next.

@@ -14,7 +14,8 @@ use cib_model::configuration::initial;
 use crate::{chronicle, variable};
 use history::Defect::{CrashLoop, FailedStart, SlowFailedStart, Unhealthy};
 use history::Event::{
-    self, AddResource, Break, Crash, Hang, Prefer, Repair, Restart, Shutdown, StartByHand,
+    self, AddResource, Break, Crash, ExpiredMove, Hang, Prefer, Repair, Restart, Shutdown,
+    StartByHand,
 };
 use history::{History, NODES};
 use judge::Verdict;
@@ -50,7 +51,7 @@ fn self_healing_harms_nothing_in_random_histories() {
         chronicle::start();
         seeds = seed..seed + 1;
     }
-    let (mut harmful, mut exceptions) = (Vec::new(), BTreeMap::<_, usize>::new());
+    let (mut harmful, mut exceptions) = (Vec::new(), BTreeMap::<_, Vec<u64>>::new());
     for seed in seeds.clone() {
         let history = history::draw(seed);
         let verdict = Feature::self_healing().compare(&history, seed);
@@ -58,13 +59,12 @@ fn self_healing_harms_nothing_in_random_histories() {
             println!("seed {seed}: {history:?}\n  {}", verdict.harms.join("\n  "));
             harmful.push(seed);
         }
-        verdict
-            .exceptions
-            .into_iter()
-            .for_each(|reason| *exceptions.entry(reason).or_default() += 1);
+        for reason in verdict.exceptions {
+            exceptions.entry(reason).or_default().push(seed);
+        }
     }
     println!(
-        "{} histories, {} with harm; exceptions: {exceptions:?}",
+        "{} histories, {} with harm; seeds with exceptions: {exceptions:?}",
         seeds.count(),
         harmful.len()
     );
@@ -134,6 +134,15 @@ fn a_new_preference_applies_after_a_recovery() {
         (Repair("d", &[3]), 70),
         (Repair("d", NODES), 0),
         (Prefer(1), 0),
+    ]);
+}
+
+#[test]
+fn an_expired_move_does_not_keep_a_replica_down() {
+    assert_harmless(&[
+        (ExpiredMove, 5),
+        (Break("s", FailedStart, &[3]), 20),
+        (Repair("s", &[3]), 0),
     ]);
 }
 

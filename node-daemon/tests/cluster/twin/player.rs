@@ -304,6 +304,12 @@ impl Player {
                 self.modify("resources", &primitive(&name, "Dummy"));
                 self.await_command(|scene| !scene.places(&name).is_empty());
             }
+            Event::ExpiredMove => self.modify(
+                "constraints",
+                "<rsc_location id='cli-prefer-s-clone' rsc='s-clone'><rule id='move' role='Promoted' score='INFINITY'>\
+                 <expression id='move-node' attribute='#uname' operation='eq' value='node1'/>\
+                 <date_expression id='move-end' operation='lt' end='1970-01-01'/></rule></rsc_location>",
+            ),
             Event::Prefer(node) => {
                 self.modify(
                     "constraints",
