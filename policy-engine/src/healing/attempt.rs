@@ -1,6 +1,6 @@
 //! A retry, from its cleanup until the scheduler has nothing more to do for it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::self_healing::Record;
@@ -13,8 +13,8 @@ use super::{SHORT_PAUSE, Step};
 pub(super) struct Attempt {
     /// Those that it has probed, less those that serve by now.
     pub places: Places,
-    /// Those of them that were active at the last review.
-    active: Places,
+    /// Those of them that were active at the last review, each with whether it ran.
+    active: BTreeMap<(String, String), bool>,
     /// When it began, in seconds since 1970.
     epoch: i64,
     /// The nodes whose failures it has cleared.
@@ -31,7 +31,7 @@ impl Attempt {
             view.failures_of(id).map(|(node, _)| node).filter(|node| nodes.contains(node));
         Attempt {
             places,
-            active: Places::new(),
+            active: BTreeMap::new(),
             epoch: view.now.date.epoch(),
             cleared: cleared.map(str::to_owned).collect(),
             is_optional: view.is_up(id),
@@ -59,24 +59,34 @@ impl Attempt {
 
     pub fn observe<'c>(&mut self, view: &View<'c>, id: &'c str) -> Vec<Step> {
         let mut steps = self.adopt(view, id);
+        steps.extend(self.probe_before_next_start(view));
         self.places.retain(|(id, node)| {
             !(view.serves(id) && view.instances_on(id, node).any(|part| view.runs(part)))
         });
-        steps.extend(self.confine_fatal_probes(view, id));
         steps.extend(self.give_way(view, id));
-        steps.extend(self.probe_after_stop(view));
         steps
+    }
+
+    pub fn has_old_probes(&self, now: Duration) -> bool {
+        now >= self.probed_at + SHORT_PAUSE
     }
 
     /// Call it while no related resource has an action. Returns when to call again, unless the attempt is over.
     pub fn finish(&mut self, view: &View<'_>, id: &str, steps: &mut Vec<Step>) -> Option<Duration> {
         // The last steps may not have reached the CIB yet.
-        if view.now.elapsed >= self.probed_at + SHORT_PAUSE {
-            if self.is_confirmed || !view.is_up(id) {
+        if self.has_old_probes(view.now.elapsed) {
+            if !view.is_up(id) {
+                // Something has prevented a start. A later one must be another retry, which probes.
+                let unused = self.cleared.iter().filter(|node| {
+                    view.instances_on(id, node).next().is_none()
+                        && view.failures_of(id).all(|(failed, _)| failed != *node)
+                });
+                steps.extend(unused.flat_map(|node| ban_instances(view, id, node)));
+                return None;
+            } else if std::mem::replace(&mut self.is_confirmed, true) {
                 return None;
             }
-            self.is_confirmed = true;
-            steps.extend(self.probe_again(view, &Places::new()));
+            steps.extend(self.probe_again(view, |_| true));
         }
         Some(self.probed_at + SHORT_PAUSE)
     }
@@ -98,62 +108,52 @@ impl Attempt {
         let bans =
             self.cleared.iter().filter(|other| *other != node).map(|other| cleanup::ban(id, other));
         let steps = Vec::from_iter(bans.chain(cleanup::clear(view, id, node)));
-        view.if_it_helps(steps, |changes| !changes.iter().any(is_stop))
+        let changes = view.changes_after(&steps);
+        let helps = !changes.iter().any(is_stop)
+            && !changes.difference(view.scheduled()).any(|change| view.is_harm(change));
+        if helps { steps } else { Vec::new() }
     }
 
-    /// A probe with a fatal error bans the primitive from all nodes, and would do so in each attempt. Once it is stopped
-    /// on that node, it is banned only from there.
-    fn confine_fatal_probes(&mut self, view: &View<'_>, id: &str) -> Vec<Step> {
-        let failed = Vec::from_iter(view.entries_of(id).filter(|failure| {
-            (failure.operation == "probe" && failure.is_hard)
-                && view.instances_on(id, failure.node).next().is_none()
-                && cleanup::is_clearable(view, id, failure.node)
+    /// Someone may have started a copy during a slow start or stop, so the starts that follow one need new probes.
+    fn probe_before_next_start(&mut self, view: &View<'_>) -> Vec<Step> {
+        let active = self.places.iter().filter_map(|place| {
+            Some((place.clone(), view.runs(view.instances_on(&place.0, &place.1).next()?)))
+        });
+        let earlier = std::mem::replace(&mut self.active, active.collect());
+        let completed = Places::from_iter(self.places.iter().cloned().filter(|place| {
+            let state = self.active.get(place);
+            state != earlier.get(place) && state != Some(&false)
         }));
-        let steps = failed.iter().flat_map(|failure| {
-            [cleanup::ban(failure.resource, failure.node), cleanup::remove(failure)]
-        });
-        let steps = view.if_it_helps(steps.collect(), |changes| {
-            changes.difference(view.scheduled()).any(|change| change.subject == id)
-        });
-        for failure in failed.iter().filter(|_| !steps.is_empty()) {
-            self.places.remove(&(id.to_owned(), failure.node.to_owned()));
+        if completed.is_empty() || !self.has_old_probes(view.now.elapsed) {
+            return Vec::new();
         }
-        steps
-    }
-
-    /// Someone may have started a copy during a slow start or stop, so the next start needs new probes.
-    fn probe_after_stop(&mut self, view: &View<'_>) -> Vec<Step> {
-        let is_active =
-            |(id, node): &(String, String)| view.instances_on(id, node).next().is_some();
-        let (active, idle): (Places, Places) = self.places.iter().cloned().partition(is_active);
-        let stopped = &std::mem::replace(&mut self.active, active) & &idle;
-        let is_own_start = |change: &Change| {
-            change.verb == Verb::Start
-                && idle.contains(&(change.subject.clone(), change.node.clone()))
+        let starts = |id: &str| {
+            view.instances(id).any(|part| part.active_on.is_empty())
+                && view.scheduled().iter().any(|change| change.activates() && change.subject == id)
         };
-        let is_needed = !stopped.is_empty()
-            && view.now.elapsed > self.probed_at + SHORT_PAUSE
-            && view.scheduled().iter().any(is_own_start);
-        if is_needed { self.probe_again(view, &stopped) } else { Vec::new() }
+        self.probe_again(view, |place| !completed.contains(place) && starts(&place.0))
     }
 
-    /// Probes the resources that must not run twice.
-    fn probe_again(&mut self, view: &View<'_>, except: &Places) -> Vec<Step> {
+    /// A probe that has failed is not repeated. It would fail again, and the scheduler would restart the resource.
+    fn probe_again(
+        &mut self,
+        view: &View<'_>,
+        is_wanted: impl Fn(&(String, String)) -> bool,
+    ) -> Vec<Step> {
         self.probed_at = view.now.elapsed;
-        let exclusive = self.places.difference(except).filter(|(id, _)| {
-            view.instances(id).any(|part| {
-                part.flags.unique && !part.flags.fence_device && !part.flags.remote_connection
-            })
+        let places = self.places.iter().filter(|place @ (id, node)| {
+            let mut failures = view.entries_of(id);
+            view.is_exclusive(id)
+                && !failures.any(|failure| failure.node == node && failure.operation == "probe")
+                && is_wanted(place)
         });
-        cleanup::probe(view, &exclusive.cloned().collect(), &Places::new())
+        cleanup::probe(view, &places.cloned().collect(), &Places::new())
     }
 
     /// Bans the primitive again where its start would hold up other work. A shutdown waits for every start, and a
     /// promotion or a dependent for those of all instances of a clone.
     fn give_way<'c>(&mut self, view: &View<'c>, id: &'c str) -> Vec<Step> {
-        let starting = view.instances(id).filter(|instance| !view.runs(instance));
-        let starting = BTreeSet::from_iter(starting.map(|instance| instance.printable_id()));
-        if starting.is_empty() || self.cleared.is_empty() {
+        if self.cleared.is_empty() || view.instances(id).all(|instance| view.runs(instance)) {
             return Vec::new();
         }
         let dependents = view.dependencies.restarted_with(id);
@@ -184,6 +184,13 @@ impl Attempt {
             None => delays_recovery || delays_shutdown,
             Some(instance) => delays_recovery && instance.flags.start_pending && can_cancel,
         });
-        banned.flat_map(|node| starting.iter().map(move |name| cleanup::ban(name, &node))).collect()
+        banned.flat_map(|node| ban_instances(view, id, &node)).collect()
     }
+}
+
+/// Bans the instances that do not run from a node.
+fn ban_instances(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
+    let stopped = view.instances(id).filter(|instance| !view.runs(instance));
+    let names = BTreeSet::from_iter(stopped.map(|instance| instance.printable_id()));
+    names.into_iter().map(|name| cleanup::ban(name, node)).collect()
 }

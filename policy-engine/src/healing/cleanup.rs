@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::view::View;
 use super::{Decision, Failure, Step, holds, per_node};
+use crate::cluster::situation::Situation;
 use crate::status::without_number;
 use crate::transition::ActionResource;
 
@@ -94,6 +95,22 @@ pub(super) fn probe(view: &View<'_>, places: &Places, allowed: &Places) -> Vec<S
     steps
 }
 
+/// The stopped primitives without a failure that may be waiting for this one: through any constraint, or for a node
+/// attribute that its agent sets.
+fn may_follow<'c>(view: &View<'c>, id: &str) -> impl Iterator<Item = &'c str> {
+    let cluster = view.cluster;
+    let conditional = cluster.locations.iter().filter(|location| {
+        cluster.lookups.location(&location.id).is_some() && !cluster.is_fixed(location)
+    });
+    let leaves = conditional.flat_map(|location| cluster.leaves(location.resource));
+    leaves.map(|leaf| &*cluster.resource(leaf).base_id).chain(view.related(id)).filter(|other| {
+        view.is_exclusive(other)
+            && !view.failures.contains_key(other)
+            && !view.is_disabled(other)
+            && view.instances(other).all(|part| part.active_on.is_empty())
+    })
+}
+
 /// The steps that allow a primitive on these nodes again, and the places that they probe. The primitives that start or
 /// move with it are included, unless they serve.
 pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<Step>, Places) {
@@ -117,6 +134,11 @@ pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<St
             view.serves(member) && view.instances(member).all(|instance| !instance.flags.unique);
         let all = view.cluster.nodes.iter().map(|node| &*node.name);
         probed.extend(all.filter(|node| !may_run_twice || nodes.contains(node)).map(place));
+    }
+    for other in may_follow(view, id) {
+        probed.extend(
+            view.cluster.nodes.iter().map(|node| (other.to_owned(), node.name.to_string())),
+        );
     }
     let mut steps = probe(view, &probed, &allowed);
     steps.extend(holds::for_retry(view, id, nodes));

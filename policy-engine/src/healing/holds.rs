@@ -1,12 +1,13 @@
 //! Keeps a replica that is retried from taking the role of a healthy primary. A fail count cannot do that, because it
 //! would keep the replica down.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::self_healing::{Kind, Record};
 
 use super::Step;
 use super::view::View;
+use crate::cluster::situation::Situation;
 use crate::model::role::Role;
 
 /// The holds whose resource has not moved.
@@ -14,24 +15,42 @@ pub(super) fn current(view: &View<'_>) -> BTreeSet<Record> {
     Kind::NoFailback.read(view.cib).filter_map(|hold| with_lead(view, hold)).collect()
 }
 
-/// Holds the primary of a primitive against its replicas on these nodes.
-pub(super) fn for_retry(view: &View<'_>, id: &str, nodes: &[&str]) -> Option<Step> {
-    let primary = view.instances(id).find(|instance| instance.current_role == Role::Promoted)?;
-    let top = &view.cluster.resource(view.cluster.top(primary.parent?)).id;
-    let home = &view.cluster.node(*primary.active_on.first()?).name;
+/// Holds the primaries that a retry of a primitive may move against their replicas on these nodes.
+pub(super) fn for_retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> Option<Step> {
+    let instances = view.dependencies.moved_with(id).into_iter().flat_map(|id| view.instances(id));
+    let homes = BTreeMap::from_iter(instances.filter_map(|instance| {
+        let home =
+            instance.active_on.first().filter(|_| instance.current_role == Role::Promoted)?;
+        let top = view.cluster.resource(view.cluster.top(instance.parent?));
+        Some((&*top.id, &*view.cluster.node(*home).name))
+    }));
     let mut holds = current(view);
-    holds.retain(|hold| *hold.subject != **top || !nodes.contains(&&*hold.node));
-    holds.extend(
-        nodes.iter().filter_map(|node| with_lead(view, Record::new(top, node, None, home))),
-    );
-    Some(Step::Record(Kind::NoFailback, holds))
+    for (top, home) in &homes {
+        // A primary that only has the broken resource as a dependent is not concerned.
+        for node in nodes.iter().filter(|node| lacks_replica(view, top, node)) {
+            holds.retain(|hold| (&*hold.subject, &*hold.node) != (top, node));
+            holds.extend(with_lead(view, Record::new(top, node, None, home)));
+        }
+    }
+    (holds != current(view)).then_some(Step::Record(Kind::NoFailback, holds))
+}
+
+fn lacks_replica(view: &View<'_>, top: &str, node: &str) -> bool {
+    let leaves =
+        view.cluster.find_resource(top).into_iter().flat_map(|top| view.cluster.leaves(top));
+    leaves
+        .map(|leaf| &view.cluster.resource(leaf).base_id)
+        .any(|id| view.instances_on(id, node).next().is_none())
 }
 
 fn with_lead(view: &View<'_>, mut hold: Record) -> Option<Record> {
     let (top, home) = view.cluster.held_resource(&hold)?;
     let node = view.cluster.find_node(None, Some(&hold.node))?;
     if hold.lead.is_none() && view.cluster.resource(top).flags.promotable {
-        hold.lead = Some(view.cluster.lead(top, node, home));
+        // The fault may have lowered an attribute of the replica's node, such as its connectivity, for a while.
+        let fixed =
+            view.cluster.lead(top, [node, home], |location| view.cluster.is_fixed(location));
+        hold.lead = Some(fixed.max(view.cluster.lead(top, [node, home], |_| true)));
     }
     Some(hold)
 }

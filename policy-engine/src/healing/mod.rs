@@ -53,6 +53,13 @@ impl Memory {
     pub fn attempts(&self) -> impl Iterator<Item = &(String, String)> {
         self.retries.attempts()
     }
+
+    /// Whether a start or stop of this primitive that completes now must be reviewed before the next action begins.
+    pub fn needs_review_after(&self, primitive: &str, elapsed: Duration) -> bool {
+        self.retries.running().any(|attempt| {
+            attempt.has_old_probes(elapsed) && attempt.places.iter().any(|(id, _)| id == primitive)
+        })
+    }
 }
 
 #[derive(Debug, Clone, Copy)]

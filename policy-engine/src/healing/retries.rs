@@ -50,12 +50,15 @@ enum Choice<'c> {
 }
 
 impl Retries {
-    pub fn attempts(&self) -> impl Iterator<Item = &(String, String)> {
-        let places = self.0.values().filter_map(|failed| match &failed.state {
-            State::Retrying(attempt) => Some(&attempt.places),
+    pub fn running(&self) -> impl Iterator<Item = &Attempt> {
+        self.0.values().filter_map(|failed| match &failed.state {
+            State::Retrying(attempt) => Some(attempt),
             _ => None,
-        });
-        places.flatten()
+        })
+    }
+
+    pub fn attempts(&self) -> impl Iterator<Item = &(String, String)> {
+        self.running().flat_map(|attempt| &attempt.places)
     }
 
     pub fn observe(&mut self, view: &View<'_>, review: &mut Review) {

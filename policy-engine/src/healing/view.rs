@@ -191,6 +191,13 @@ impl<'c> View<'c> {
         })
     }
 
+    /// Whether a second copy would do harm.
+    pub fn is_exclusive(&self, id: &str) -> bool {
+        self.instances(id).any(|part| {
+            part.flags.unique && !part.flags.fence_device && !part.flags.remote_connection
+        })
+    }
+
     /// Whether an instance runs, and is promoted if it can be.
     pub fn is_up(&self, id: &str) -> bool {
         self.instances(id).any(|instance| self.runs(instance) && !self.is_replica(instance))
@@ -240,20 +247,6 @@ impl<'c> View<'c> {
 
     pub fn scheduled(&self) -> &BTreeSet<Change> {
         self.scheduled.get_or_init(|| self.changes_after(&[]))
-    }
-
-    /// The steps if they harm nothing and the scheduler's changes after them are as wanted; otherwise none.
-    pub fn if_it_helps(
-        &self,
-        steps: Vec<Step>,
-        are_wanted: impl FnOnce(&BTreeSet<Change>) -> bool,
-    ) -> Vec<Step> {
-        if steps.is_empty() {
-            return steps;
-        }
-        let changes = self.changes_after(&steps);
-        let harms = changes.difference(self.scheduled()).any(|change| self.is_harm(change));
-        if !harms && are_wanted(&changes) { steps } else { Vec::new() }
     }
 
     pub fn changes_after(&self, steps: &[Step]) -> BTreeSet<Change> {

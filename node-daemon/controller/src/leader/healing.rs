@@ -11,11 +11,12 @@ use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Moment, Occas
 use policy_engine::transition::{ActionResource, GraphAction};
 
 use super::announcements::Announcements;
-use super::run::{base, fence_target, node};
+use super::run::{base, fence_target, node, task};
 use super::{Leader, Timer};
 use crate::context::{Call, Context};
 use crate::requests::host_of;
 use crate::status::{delete_all, modify_status, resource_removal};
+use crate::task::Task;
 
 /// From a transition to its review, so that a failover need not share the DC with it.
 pub(super) const SOON: Duration = Duration::from_secs(1);
@@ -34,6 +35,12 @@ impl Healing {
     pub fn is_part_of_retry(&self, action: &GraphAction) -> bool {
         let place = base(action).zip(node(&action.head));
         self.memory.attempts().any(|(id, node)| place == Some((id, node)))
+    }
+
+    /// Whether a retry may have to probe again before the starts that follow this action.
+    pub fn needs_review_after(&self, action: &GraphAction, now: Duration) -> bool {
+        matches!(task(action), Task::Start | Task::Stop)
+            && base(action).is_some_and(|id| self.memory.needs_review_after(id, now))
     }
 }
 

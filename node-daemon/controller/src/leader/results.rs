@@ -11,7 +11,6 @@ use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::CompletionAction;
 
-use super::run::task;
 use super::{Leader, Timer};
 use crate::attributes;
 use crate::context::{Call, Context};
@@ -275,13 +274,10 @@ impl Leader {
         let ignore = action.as_ref().or(overtaken).is_some_and(|action| {
             action.attributes.get("CRM_meta_on_fail").is_some_and(|value| value == "ignore")
         });
-        let is_stop_of_retry = action.as_ref().or(overtaken).is_some_and(|action| {
-            task(action) == Task::Stop && self.healing.is_part_of_retry(action)
-        });
         let is_overtaken = overtaken.is_some();
-        if is_stop_of_retry {
-            // Self-healing may have to probe again before the start that follows.
-            self.restart_transition(cx, "Stop during a retry");
+        let completed = action.as_ref().or(overtaken);
+        if completed.is_some_and(|action| self.healing.needs_review_after(action, cx.now.elapsed)) {
+            self.restart_transition(cx, "Slow action of a retry");
         }
         // A cleanup cancels queued actions. What follows them in the transition must not run.
         let never_ran = status == CANCELLED && !recurring;

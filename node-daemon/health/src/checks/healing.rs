@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cib_model::self_healing::{Kind, OPTION, Record, dead_links};
-use cib_model::settings::Settings;
+use cib_model::self_healing::{Kind, OPTION, dead_links};
 use policy_engine::status::{NodeState, Resource, without_number};
 
 use super::resources::last_failure;
@@ -97,23 +96,13 @@ fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
 }
 
 fn holds(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let holds = Kind::NoFailback.read(cluster.cib).filter(|hold| is_preferred(cluster, hold));
+    let holds =
+        Kind::NoFailback.read(cluster.cib).filter(|hold| hold.lead.is_none_or(|lead| lead > 0));
     let all = BTreeMap::from_iter(holds.map(|hold| (hold.subject, hold.text)));
     all.into_iter().map(|(id, node)| {
         let reason = "After failures on another node, it does not move back by itself. `resource move` moves it.";
         Finding::new(Note, Code::OperationFailed, &id, format!("Resource {id} stays on {node}"), reason)
     })
-}
-
-/// Whether the replica of a hold would take the primary's role without it.
-fn is_preferred(cluster: &Cluster<'_>, hold: &Record) -> bool {
-    let attributes = Settings::at(cluster.cib, cluster.facts.now).node(&hold.node);
-    let parts = cluster.typed.resource(&hold.subject).into_iter().flat_map(Resource::instances);
-    let scores = parts
-        .filter(|part| part.nodes.contains(&hold.node))
-        .filter_map(|part| attributes.score(&format!("master-{}", part.name())));
-    let score = scores.map(|score| i64::from(score.value())).reduce(|sum, score| sum + score);
-    hold.lead.is_none_or(|lead| score.is_some_and(|score| lead.saturating_add(score) > 0))
 }
 
 fn is_online(cluster: &Cluster<'_>, node: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Self-healing, with the defaults of `init`, and never a cleanup.
 
 mod passing_faults;
+mod probes;
 mod scenarios;
 
 use cib_model::Document;

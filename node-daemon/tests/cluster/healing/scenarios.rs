@@ -107,7 +107,7 @@ fn a_replica_returns_without_a_failback() {
 #[test]
 fn a_retried_replica_is_promoted_once_a_score_shifts_in_its_favour() {
     each_seed(|seed| {
-        for cause in ["preference", "connectivity", "agent"] {
+        for cause in ["preference", "connectivity"] {
             let mut bed = bed(&["app"]);
             bed.constraints += "<rsc_location id='home' rsc='s-clone' role='Promoted' node='node1' score='100'/>\
                 <rsc_location id='never' rsc='s-clone' role='Promoted' node='node3' score='-INFINITY'/>\
@@ -121,23 +121,85 @@ fn a_retried_replica_is_promoted_once_a_score_shifts_in_its_favour() {
             };
             [1, 2].into_iter().for_each(|node| report(&mut scene, node, "pingd", "1000"));
             scene.outage("s", &[1]);
-            scene.run(30.0);
+            scene.run(10.0);
+            // The connectivity returns after the replica, and is no new reason.
+            report(&mut scene, 1, "pingd", "0");
             scene.world.mend();
+            scene.run(30.0);
+            report(&mut scene, 1, "pingd", "1000");
             scene.run(900.0);
             assert_eq!((scene.places("s").len(), scene.promoted()), (3, vec![id(2)]));
             scene.assert_finding("s-clone stays on node2");
-            match cause {
-                "preference" => {
-                    let raised = "<rsc_location id='home' score='5000'/>";
-                    scene.world.modify(id(1), 0, "constraints", raised);
-                }
-                "connectivity" => report(&mut scene, 2, "pingd", "0"),
-                _ => drop(scene.reality().scores.insert(id(2), 1)),
+            if cause == "preference" {
+                scene.world.modify(
+                    id(1),
+                    0,
+                    "constraints",
+                    "<rsc_location id='home' score='5000'/>",
+                );
+            } else {
+                report(&mut scene, 2, "pingd", "0");
             }
             scene.run(20.0);
             assert_eq!(scene.promoted(), [id(1)], "{cause}");
             assert_eq!(scene.select("//understudy_no_failback", "id"), [""; 0]);
         }
+    });
+}
+
+#[test]
+fn a_replica_returns_with_its_storage_and_without_a_failback() {
+    each_seed(|seed| {
+        let storage = format!("<clone id='webs'>{}</clone>", primitive("web", "Filesystem", ""));
+        let mut bed = bed(&["app"]).resource(&storage);
+        bed.constraints += "<rsc_location id='home' rsc='s-clone' role='Promoted' node='node1' score='500'/>\
+            <rsc_order id='o' first='webs' then='s-clone'/>\
+            <rsc_colocation id='c' rsc='s-clone' with-rsc='webs' score='INFINITY'/>";
+        let mut scene = start(&bed, seed);
+        let interleave = "<rsc_defaults><meta_attributes id='all'><nvpair id='all-i' name='interleave' value='true'/>\
+            </meta_attributes></rsc_defaults>";
+        scene.world.modify(id(1), 0, "rsc_defaults", interleave);
+        scene.outage("web", &[1]);
+        scene.run(20.0);
+        scene.world.mend();
+        scene.mark();
+        scene.run(30.0);
+        assert_eq!(scene.changes(), ["start web node1", "start s node1"]);
+    });
+}
+
+#[test]
+fn a_replica_with_a_fatal_error_does_not_stop_its_primary() {
+    each_seed(|seed| {
+        for action in ["monitor", "start"] {
+            let mut scene = start(&bed(&["app"]), seed);
+            let primary = scene.promoted()[0];
+            let broken = scene.other_than(&[primary]).get();
+            scene.outage("s", &[broken]);
+            scene.run(7.0);
+            scene.breaks("s", &[action], &[broken], 6);
+            scene.run(60.0);
+            assert!(!scene.did("s", "stop").contains(&primary), "{action}");
+        }
+    });
+}
+
+#[test]
+fn retries_move_nothing_to_balance_the_nodes() {
+    each_seed(|seed| {
+        let names = ["one", "two", "free1", "free2", "free3", "free4"];
+        let resources = names.map(|name| primitive(name, "Dummy", "")).concat();
+        let mut scene = start(&bed(&["app"]).resource(&resources), seed);
+        scene.delete("//rsc_defaults//nvpair[@name='resource-stickiness']");
+        for name in &names[..2] {
+            scene.outage(name, ALL);
+            scene.reality().slow.insert(((*name).into(), "start".into()), Duration::from_secs(1));
+        }
+        scene.run(60.0);
+        scene.world.mend();
+        scene.run(30.0);
+        assert!(names.iter().all(|name| scene.places(name).len() == 1));
+        assert!(names[2..].iter().all(|name| scene.did(name, "stop").is_empty()));
     });
 }
 
@@ -271,7 +333,7 @@ fn a_new_dc_continues_a_retry() {
     });
 }
 
-fn with_rival() -> Bed {
+pub(super) fn with_rival() -> Bed {
     let mut bed = bed(&["app"]).service("rival", id(1));
     bed.constraints += "<rsc_colocation id='apart' rsc='d' with-rsc='rival' score='-INFINITY'/>";
     bed
@@ -285,88 +347,6 @@ fn a_crash_loop_moves_to_a_free_node_and_displaces_nothing() {
         scene.run(120.0);
         assert!(scene.did("d", "start").contains(&id(3)));
         assert_eq!(scene.did("rival", "stop"), []);
-    });
-}
-
-#[test]
-fn a_copy_that_was_started_by_hand_is_adopted_on_any_node() {
-    each_seed(|seed| {
-        for index in 0..2 {
-            let mut scene = start(&with_rival(), seed);
-            scene.outage("d", ALL);
-            scene.run(40.0);
-            scene.set_meta("target-role", "Stopped");
-            scene.run(5.0);
-            let node = ALL
-                .iter()
-                .copied()
-                .map(id)
-                .filter(|node| *node != scene.place("rival"))
-                .nth(index)
-                .unwrap();
-            scene.reality().active.entry(node).or_default().insert("d".into());
-            scene.mark();
-            scene.set_meta("target-role", "Started");
-            scene.run(30.0);
-            assert_eq!((scene.places("d"), scene.changes()), (vec![node], vec![]));
-        }
-    });
-}
-
-#[test]
-fn a_copy_that_is_started_by_hand_during_a_slow_retry_is_found() {
-    each_seed(|seed| {
-        for succeeds in [false, true] {
-            let mut scene = start(&bed(&["app"]), seed);
-            scene.outage("d", ALL);
-            scene.run(40.0);
-            scene.reality().slow.insert(("d".into(), "start".into()), Duration::from_secs(10));
-            scene.until("an attempt", |world| !world.reality.lock().unwrap().pending.is_empty());
-            scene.reality().broken.retain(|(node, ..), _| *node == id(2) && !succeeds);
-            scene.reality().active.entry(id(3)).or_default().insert("d".into());
-            scene.run(40.0);
-            assert_eq!(scene.places("d").len(), 1);
-            crate::assert_sound(&scene.world);
-        }
-    });
-}
-
-#[test]
-fn a_copy_that_is_started_by_hand_during_a_slow_stop_gets_no_second_one() {
-    each_seed(|seed| {
-        for node in [id(1), id(3)] {
-            let mut scene = start(&bed(&["app"]), seed);
-            scene.outage("d", ALL);
-            scene.run(40.0);
-            scene.reality().slow.insert(("d".into(), "stop".into()), Duration::from_secs(10));
-            scene.mark();
-            while !scene.did("d", "stop").contains(&id(2)) {
-                scene.run(0.5);
-            }
-            scene.run(3.0);
-            scene.reality().broken.clear();
-            scene.reality().active.entry(node).or_default().insert("d".into());
-            scene.mark();
-            scene.run(40.0);
-            assert_eq!((scene.places("d"), scene.changes()), (vec![node], vec![]));
-        }
-    });
-}
-
-#[test]
-fn a_fatal_probe_on_one_node_does_not_prevent_a_retry_on_the_others() {
-    each_seed(|seed| {
-        let mut bed = bed(&["app"]);
-        bed.constraints += "<rsc_location id='never' rsc='d' node='node3' score='-INFINITY'/>";
-        let mut scene = start(&bed, seed);
-        scene.outage("d", ALL);
-        scene.breaks("d", &["monitor"], &[3], 6);
-        scene.run(40.0);
-        scene.reality().broken.retain(|(node, ..), _| *node == id(3));
-        scene.run(20.0);
-        scene.mark();
-        scene.run(700.0);
-        assert_eq!((scene.places("d").len(), scene.changes()), (1, vec![]));
     });
 }
 

@@ -109,7 +109,12 @@ fn judge_code<'d>(
                 cluster.resource_mut(r).current_role = Role::Promoted;
             }
         }
-        rc::NOT_CONFIGURED => out.status = status::FATAL,
+        rc::NOT_CONFIGURED => {
+            // Retries repeat these on a broken node while the resource serves on another.
+            let is_local = cluster.options.self_healing
+                && (probe || cluster.resource(cluster.top(r)).is_clone());
+            out.status = if is_local { status::HARD } else { status::FATAL };
+        }
         rc::UNIMPLEMENTED if entry.interval_ms > 0 => out.status = status::NOT_SUPPORTED,
         rc::UNIMPLEMENTED | rc::INVALID | rc::PRIVILEGES | rc::NOT_INSTALLED => {
             if !expired {

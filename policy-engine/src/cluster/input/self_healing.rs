@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::Score;
 use cib_model::scalar::parse_timeout_ms;
 use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
+use cib_model::{Element, Score};
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
@@ -70,36 +70,46 @@ impl<'d> Cluster<'d> {
         (nodes.is_empty() || nodes.contains(&&home)).then_some((top, home))
     }
 
-    /// How far the location constraints of a promotable clone and its companions favour `node` over `home`, less the
-    /// promotion score on `home`. That on `node` is left out, because a replica gets it only after its retry.
-    pub(crate) fn lead(&self, top: ResourceId, node: NodeId, home: NodeId) -> i64 {
+    /// How far these location constraints of a promotable clone and its companions favour `node` over `home`.
+    pub(crate) fn lead(
+        &self,
+        top: ResourceId,
+        [node, home]: [NodeId; 2],
+        counts: impl Fn(&Location<'_>) -> bool,
+    ) -> i64 {
         let names =
             |resource| self.leaves(resource).into_iter().map(|leaf| &*self.resource(leaf).base_id);
         let (own, dependencies) = (BTreeSet::from_iter(names(top)), Dependencies::of(self));
         let companions = BTreeSet::from_iter(own.iter().flat_map(|id| dependencies.companions(id)));
-        let preference = |node: NodeId| {
-            let locations = self.locations.iter();
-            locations
-                .filter(|location| names(location.resource).any(|id| companions.contains(id)))
-                .flat_map(|location| &location.nodes)
-                .filter_map(|(on, score)| (*on == node).then_some(i64::from(score.value())))
-                .sum::<i64>()
-        };
-        let promotion_scores = own.iter().filter_map(|id| {
-            let score = self.node_attribute(home, &format!("master-{id}"), None)?;
-            Some(i64::from(Score::parse(score).ok()?.value()))
+        let locations = self.locations.iter().filter(|location| {
+            counts(location) && names(location.resource).any(|id| companions.contains(id))
         });
-        preference(node) - preference(home) - promotion_scores.sum::<i64>()
+        let sign = |on: NodeId| i64::from(on == node) - i64::from(on == home);
+        let scores = locations.flat_map(|location| &location.nodes);
+        scores.map(|(on, score)| sign(*on) * i64::from(score.value())).sum()
     }
 
-    /// Whether a retry has brought this replica back to the node, and no score has shifted in its favour since.
+    /// Whether a location is configured, and depends on no node attribute that an agent could set.
+    pub(crate) fn is_fixed(&self, location: &Location<'_>) -> bool {
+        self.lookups.location(&location.id).is_some_and(|constraint| {
+            let parts = self.lookups.rule_of(constraint).into_iter().flat_map(Element::descendants);
+            let mut names = parts
+                .flat_map(|part| ["attribute", "score-attribute"].map(|name| part.attribute(name)))
+                .flatten();
+            names.all(|name| name.starts_with('#'))
+        })
+    }
+
+    /// Whether a retry has brought this replica back to the node, and the constraints favour it no more than then.
     pub(crate) fn is_held_back(&self, instance: ResourceId, node: NodeId) -> bool {
         let mut holds = Kind::NoFailback.read(self.document);
         holds.any(|hold| {
             hold.node == self.node(node).name
                 && self.held_resource(&hold).is_some_and(|(top, home)| {
                     top == self.top(instance)
-                        && hold.lead.is_none_or(|lead| self.lead(top, node, home) <= lead)
+                        && hold
+                            .lead
+                            .is_none_or(|lead| self.lead(top, [node, home], |_| true) <= lead)
                 })
         })
     }
