@@ -29,6 +29,17 @@ fn bursts(outages: &[Span]) -> usize {
     outages.chunk_by(|one, next| next.began < one.began + one.length + JITTER / 4).count()
 }
 
+/// Whether the twin is down during each of these outages too, and for longer in all.
+fn are_within(on: &[Span], off: &[Span]) -> bool {
+    let contains = |outer: &Span, inner: &Span| {
+        outer.began < inner.began + JITTER
+            && inner.began + inner.length < outer.began + outer.length + JITTER
+    };
+    let total = |spans: &[Span]| spans.iter().map(|span| span.length).sum::<Duration>();
+    on.iter().all(|inner| off.iter().any(|outer| contains(outer, inner)))
+        && total(on) + JITTER < total(off)
+}
+
 fn outages(episodes: &[Episode], service: &str) -> Vec<Span> {
     episodes.iter().filter_map(|episode| episode.outages.get(service)).flatten().copied().collect()
 }
@@ -89,7 +100,10 @@ pub fn judge(history: &History, on: &Outcome, off: &Outcome) -> Verdict {
             continue;
         }
         let (on, off) = (outages(on, service), outages(off, service));
-        if on.len() > off.len() && bursts(&on) > bursts(&off) {
+        let is_more_often = on.len() > off.len() && bursts(&on) > bursts(&off);
+        if is_more_often && are_within(&on, &off) {
+            verdict.exceptions.insert("a service runs for a part of one outage of the twin");
+        } else if is_more_often {
             verdict
                 .harms
                 .push(format!("{service} is interrupted more often: {on:.1?}, not {off:.1?}"));

@@ -120,9 +120,13 @@ impl Player {
 
     fn missing(&self) -> Vec<&'static str> {
         let can_run = |service| NODES.iter().any(|node| !self.defects.contains(&(service, *node)));
+        // A start that fails may run the service for a moment.
+        let sound = |service, nodes: Vec<NodeId>| {
+            nodes.iter().filter(|node| !self.defects.contains(&(service, node.get()))).count()
+        };
         let is_missing = |service| match service {
-            "store" | "s" if self.scene.places(service).len() < NODES.len() => true,
-            _ => self.down.contains_key(service),
+            "store" | "s" if sound(service, self.scene.places(service)) < NODES.len() => true,
+            _ => sound(service, self.servers(service)) == 0,
         };
         let wanted = SERVICES.into_iter().map(|(service, _)| service);
         wanted.filter(|service| can_run(service) && is_missing(service)).collect()
