@@ -344,6 +344,8 @@ pub(super) struct Collector<'c, 'b> {
     pub migration_limit: Option<u32>,
     pub jobs: &'c mut Jobs,
     pub idle: &'c mut BTreeSet<u32>,
+    /// See [`Run::before_loss`].
+    pub exempt: &'c BTreeSet<u32>,
     pub fired: Vec<GraphAction>,
     /// The number of ready actions that were held back by a concurrency limit.
     pub held: u32,
@@ -398,7 +400,9 @@ impl Driver for Collector<'_, '_> {
         }
         if waits {
             add_job(self.jobs, action);
-            if let Some((budget, _)) = &mut self.failover {
+            if let Some((budget, _)) = &mut self.failover
+                && !self.exempt.contains(&head.id)
+            {
                 budget.add(action);
             }
         }
@@ -443,6 +447,7 @@ mod tests {
                 migration_limit: None,
                 jobs: &mut run.jobs,
                 idle: &mut run.idle,
+                exempt: &run.before_loss,
                 fired: Vec::new(),
                 held: 0,
                 local: "a",

@@ -273,7 +273,9 @@ impl Leader {
                 self.failover.note_displaced(&transition);
                 let transition = self.give_way(cx, transition, input.in_flight.as_ref());
                 let failover = &mut self.failover;
-                let run = passes::prepare(cx, transition, &input, &rules, answer.input, failover);
+                let mut run =
+                    passes::prepare(cx, transition, &input, &rules, answer.input, failover);
+                run.before_loss = self.starts_that_give_way(run.executor.transition());
                 self.load(cx, run, rules);
             }
             Err(error) => {

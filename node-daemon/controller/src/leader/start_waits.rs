@@ -115,6 +115,18 @@ impl Leader {
         without(transition, |number| left.contains(&number) && !left.contains(&shutdown))
     }
 
+    /// The numbers of the starts that continue a cancelled wait, or may wait as part of a retry. Under load, one of them
+    /// would take the only place that the limits leave.
+    pub(super) fn starts_that_give_way(&self, transition: &Transition) -> BTreeSet<u32> {
+        let cancelled = &self.failover.start_waits.cancelled;
+        let starts = transition.synapses().iter().map(|step| &step.action).filter(|action| {
+            (base(action).is_some_and(|id| cancelled.contains(id))
+                || self.healing.is_part_of_retry(action))
+                && may_wait(action)
+        });
+        starts.map(|action| action.head.id).collect()
+    }
+
     pub(super) fn cancel_waits(&mut self, cx: &mut Context) {
         let (waits, runs) = (&mut self.failover.start_waits, &self.failover.overtaken);
         waits.in_the_way.retain(|start| {

@@ -317,6 +317,7 @@ impl Run {
                 migration_limit,
                 jobs: &mut self.jobs,
                 idle: &mut self.idle,
+                exempt: &self.before_loss,
                 fired: Vec::new(),
                 held: 0,
                 local: &cx.name,

@@ -392,6 +392,18 @@ fn a_wait_for_health_gives_way_without_a_stop() {
 }
 
 #[test]
+fn a_wait_for_health_that_gives_way_counts_against_no_limit() {
+    each_seed(|seed| {
+        let mut scene = warming_up(seed, "true");
+        scene.set_option("batch-limit", "1");
+        let new = format!("<resources>{}</resources>", primitive("new", "Dummy", ""));
+        scene.world.modify(id(1), 0, "resources", &new);
+        scene.run(5.0);
+        assert_eq!((scene.places("new").len(), scene.places("next")), (1, vec![]));
+    });
+}
+
+#[test]
 fn maintenance_cancels_a_wait_for_health() {
     each_seed(|seed| {
         let mut scene = warming_up(seed, "true");
