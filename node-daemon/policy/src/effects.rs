@@ -170,17 +170,25 @@ pub(crate) fn departures(
     added.chain(old.difference(&new).map(|(step, _)| format!("no longer {step}"))).collect()
 }
 
-/// The harm in `actual` that is neither planned nor `due` without the change. Another choice of nodes is none.
-pub(crate) fn unplanned_harm(planned: &Forecast, due: &Forecast, actual: &Forecast) -> Vec<String> {
+/// The harm in `actual` that is neither planned nor `due` without the change. Another choice of nodes is none, and
+/// neither is what becomes of the `retried` primitives.
+pub(crate) fn unplanned_harm(
+    planned: &Forecast,
+    due: &Forecast,
+    actual: &Forecast,
+    retried: &BTreeSet<String>,
+) -> Vec<String> {
     let interrupted = planned.changes.iter().chain(&due.changes).filter(|it| it.kind.interrupts());
-    let interrupted = BTreeSet::from_iter(interrupted.map(|it| &it.resource));
+    let interrupted = BTreeSet::from_iter(interrupted.map(|it| &it.resource).chain(retried));
     let further = actual
         .changes
         .iter()
         .filter(|it| it.kind.interrupts() && !interrupted.contains(&it.resource));
     let changed = BTreeSet::from_iter(planned.changes.iter().map(|it| &it.resource));
     let runs = |forecast: &Forecast, id: &str| !forecast.after.nodes_of(id).is_empty();
-    let stranded = changed.into_iter().filter(|id| runs(planned, id) && !runs(actual, id));
+    let stranded = changed
+        .into_iter()
+        .filter(|id| !retried.contains(*id) && runs(planned, id) && !runs(actual, id));
     further
         .map(|it| format!("now {it}"))
         .chain(stranded.map(|id| format!("{id} would not run")))

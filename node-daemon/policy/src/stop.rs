@@ -81,7 +81,12 @@ impl Plan {
             let stopped = self.with_planned_attributes(store.query()?);
             let facts = self.proposal.environment.clone().assumptions();
             let due = settle(&for_scheduler(&stopped)?, self.proposal.now(), &facts)?;
-            match unplanned_harm(planned, &due, &self.replan(&stopped)?.forecast) {
+            match unplanned_harm(
+                planned,
+                &due,
+                &self.replan(&stopped)?.forecast,
+                &self.retried(&stopped),
+            ) {
                 harm if harm.is_empty() => finish(store),
                 harm => Err(Error::OtherEffects(harm)),
             }
@@ -108,7 +113,9 @@ impl Plan {
         let running = Vec::from_iter(active(cib, now, &stop.resources));
         if running.is_empty() {
             let changes = planned.changes.iter().filter(|it| it.transition < stop.transitions);
-            let affected = Vec::from_iter(changes.map(|it| &it.resource).chain(&stop.resources));
+            let retried = self.retried(cib);
+            let changed = changes.map(|it| &it.resource).filter(|id| !retried.contains(*id));
+            let affected = Vec::from_iter(changed.chain(&stop.resources));
             pending.retain(|action| {
                 let (Pending::Scheduled { key, .. } | Pending::InFlight { key, .. }) = action
                 else {

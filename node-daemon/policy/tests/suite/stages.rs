@@ -2,7 +2,9 @@
 
 use cib_model::Document;
 use cib_model::configuration::stage::Stage;
+use cib_model::self_healing::{Kind, Record};
 use cluster_policy::{Error, Plan};
+use policy_engine::healing::Step;
 
 use crate::cluster::Cluster;
 
@@ -68,6 +70,40 @@ fn a_plan_that_no_longer_holds_is_refused_or_undone() {
     let mut cluster = Cluster { after_commit: Some(standby), ..Cluster::new(STACK) };
     assert!(matches!(cluster.apply(&moved.replace("web", "www")), Err(Error::OtherEffects(_))));
     assert_eq!(cluster.commits, [["stop web on a"], ["start web on a"]]);
+}
+
+#[test]
+fn a_retry_that_fails_between_the_stages_does_not_undo_a_rename() {
+    /// With no `time`, the record is that of a resource that is not retried.
+    fn fail(cluster: &mut Cluster, time: Option<i64>) {
+        for node in ["a", "b"] {
+            let name = "fail-count-bad#start_0".to_owned();
+            Step::SetAttribute { node: node.into(), name, value: Some("INFINITY") }
+                .apply(&mut cluster.cib);
+        }
+        Kind::Retry.write(&mut cluster.cib, [&Record::new("bad", "", time, "")]);
+    }
+    let file = format!("{STACK}resource.bad.agent = 'lsb:bad'");
+    let events: [fn(&mut Cluster); 2] =
+        [|cluster| fail(cluster, Some(0)), |cluster| fail(cluster, None)];
+    for (event, is_applied) in events.into_iter().zip([true, false]) {
+        let mut cluster = Cluster::new(&file);
+        for node in [1, 2] {
+            let attributes = format!(
+                "<node_state id='{node}'><transient_attributes id='{node}'>\
+                <instance_attributes id='t{node}'/></transient_attributes></node_state>"
+            );
+            cluster.merge("status", &attributes);
+        }
+        let history = cluster.cib.elements().filter(|element| element.name() == "lrm_resource");
+        let history = history.filter(|element| element.xml_id() == Some("bad"));
+        Vec::from_iter(history.map(|element| element.id()))
+            .into_iter()
+            .for_each(|id| cluster.cib.remove(id));
+        cluster.after_commit = Some(event);
+        let result = cluster.apply(&file.replace("web", "www"));
+        assert_eq!(result.is_ok(), is_applied, "{result:?}");
+    }
 }
 
 #[test]
