@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::Score;
 use cib_model::model::CibVersion;
 use cib_model::self_healing::{Kind, Record};
 
@@ -273,13 +272,10 @@ fn is_missing(view: &View<'_>, id: &str) -> bool {
 }
 
 /// Whether the scheduler may take the primitive from node to node as its starts fail. Only the first start is tried on a
-/// copy of the CIB, and only that one waits for other work. So nothing that serves may be related to it, or move to
-/// balance it. Otherwise it is allowed on one node at a time.
+/// copy of the CIB, and only that one waits for other work. So nothing that serves may be related to it. Otherwise it is
+/// allowed on one node at a time.
 fn may_roam<'c>(view: &View<'c>, id: &'c str) -> bool {
-    let may_disturb = view.cluster.resources.iter().any(|other| {
-        let is_balanced = other.instance.is_none() && other.stickiness <= Score::ZERO;
-        (is_balanced || view.are_related(id, &other.base_id)) && view.serves(&other.base_id)
-    });
+    let may_disturb = view.related(id).any(|other| view.serves(other));
     // These would only repeat their login to the same host.
     let logs_in = view
         .instances(id)

@@ -142,7 +142,7 @@ pub fn primitive() -> Vec<Described> {
         option("maintenance", Kind::Boolean, "false",
             "Neither start, stop nor monitor the resource"),
         option("resource-stickiness", Kind::Score, "",
-            "How much the resource prefers to stay where it is. By default 1 for instances of clones, otherwise 0"),
+            "How much the resource prefers to stay where it is. By default 1 for instances of clones and with self-healing, otherwise 0"),
         option("requires", Kind::Select(NEEDS), "",
             "What must hold before the resource starts. By default quorum for fence devices and remote \
              connections; for others unfencing if a device provides it, else fencing if that is enabled, else quorum"),

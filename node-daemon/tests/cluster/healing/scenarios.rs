@@ -186,20 +186,35 @@ fn a_replica_with_a_fatal_error_does_not_stop_its_primary() {
 
 #[test]
 fn retries_move_nothing_to_balance_the_nodes() {
+    let names = ["one", "two", "free1", "free2", "free3", "free4"];
+    let resources = names.map(|name| primitive(name, "Dummy", "")).concat();
+    let zero = "<rsc_defaults><meta_attributes id='all'><nvpair id='zero' name='resource-stickiness' value='0'/>\
+        </meta_attributes></rsc_defaults>";
     each_seed(|seed| {
-        let names = ["one", "two", "free1", "free2", "free3", "free4"];
-        let resources = names.map(|name| primitive(name, "Dummy", "")).concat();
-        let mut scene = start(&bed(&["app"]).resource(&resources), seed);
-        scene.delete("//rsc_defaults//nvpair[@name='resource-stickiness']");
-        for name in &names[..2] {
-            scene.outage(name, ALL);
-            scene.reality().slow.insert(((*name).into(), "start".into()), Duration::from_secs(1));
+        for is_zero in [false, true] {
+            let mut scene = start(&bed(&["app"]).resource(&resources), seed);
+            scene.delete("//rsc_defaults//nvpair[@name='resource-stickiness']");
+            if is_zero {
+                scene.world.modify(id(1), 0, "rsc_defaults", zero);
+            }
+            let has_moved =
+                |scene: &Scene| names[2..].iter().any(|name| !scene.did(name, "stop").is_empty());
+            for name in &names[..2] {
+                scene.outage(name, ALL);
+                scene
+                    .reality()
+                    .slow
+                    .insert(((*name).into(), "start".into()), Duration::from_secs(1));
+            }
+            scene.run(20.0);
+            scene.mark();
+            scene.run(60.0);
+            assert!(!has_moved(&scene), "{:?}", scene.changes());
+            scene.world.mend();
+            scene.run(30.0);
+            assert!(names.iter().all(|name| scene.places(name).len() == 1));
+            assert!(is_zero || !has_moved(&scene));
         }
-        scene.run(60.0);
-        scene.world.mend();
-        scene.run(30.0);
-        assert!(names.iter().all(|name| scene.places(name).len() == 1));
-        assert!(names[2..].iter().all(|name| scene.did(name, "stop").is_empty()));
     });
 }
 

@@ -114,6 +114,16 @@ impl<'d> Cluster<'d> {
         })
     }
 
+    /// Without a stickiness, each attempt to start a broken resource would move healthy ones, to balance the nodes.
+    pub(super) fn stickiness(&self, configured: Option<Score>) -> Score {
+        let is_retrying = || Kind::Retry.read(self.document).any(|retry| retry.time.is_some());
+        match configured {
+            _ if !self.options.self_healing => configured.unwrap_or(Score::ZERO),
+            Some(score) if score != Score::ZERO || !is_retrying() => score,
+            _ => Score::from(1),
+        }
+    }
+
     /// Whether a start may wait for a health check or a unit. The DC can cancel that wait.
     pub(crate) fn start_may_wait(&self, resource: ResourceId) -> bool {
         self.heals_unit(resource)

@@ -107,11 +107,10 @@ fn set_numbers(cluster: &mut Cluster<'_>, id: ResourceId) {
             MultipleActive::StopStart
         }),
     };
-    // Each attempt to start a broken resource would otherwise move healthy ones, to balance the nodes.
-    let default_stickiness = Score::from(i32::from(cluster.options.self_healing));
+    let stickiness = cluster.stickiness(stickiness.flatten());
     let r = cluster.resource_mut(id);
     r.priority = priority;
-    r.stickiness = stickiness.map_or(default_stickiness, |score| score.unwrap_or(Score::ZERO));
+    r.stickiness = stickiness;
     r.migration_threshold = threshold;
     r.multiple_active = multiple_active;
     for text in complaints {
