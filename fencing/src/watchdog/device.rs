@@ -74,6 +74,13 @@ const SET_TIMEOUT: rustix::ioctl::Opcode =
 /// `WDIOC_GETTIMEOUT`: the time in seconds.
 const GET_TIMEOUT: rustix::ioctl::Opcode = rustix::ioctl::opcode::read::<std::ffi::c_int>(b'W', 7);
 
+/// `WDIOC_SETPRETIMEOUT`: the seconds before the timeout at which the driver interrupts or panics; 0 for never.
+const SET_PRETIMEOUT: rustix::ioctl::Opcode =
+    rustix::ioctl::opcode::read_write::<std::ffi::c_int>(b'W', 8);
+/// `WDIOC_GETPRETIMEOUT`.
+const GET_PRETIMEOUT: rustix::ioctl::Opcode =
+    rustix::ioctl::opcode::read::<std::ffi::c_int>(b'W', 9);
+
 /// The kernel's `struct watchdog_info`.
 #[repr(C)]
 struct Support {
@@ -82,13 +89,20 @@ struct Support {
     identity: [u8; 32],
 }
 
+impl Support {
+    /// `ipmi_watchdog` has magic close, but does not announce it.
+    fn has_magic_close(&self) -> bool {
+        self.options & MAGIC_CLOSE != 0 || self.identity.starts_with(b"IPMI\0")
+    }
+}
+
 /// `WDIOF_MAGICCLOSE`: only the letter V before the close disarms.
 const MAGIC_CLOSE: u32 = 0x100;
 
 impl HardwareWatchdog {
     /// Opens and arms the device with a timeout in whole seconds. The device is disarmed again and an error returned if
     /// the timeout cannot be set exactly, or if its driver would disarm it on every close, including a crash of the
-    /// process.
+    /// process. A pretimeout is turned off; if it remains, it may be at most a third of the timeout.
     pub fn arm(path: &Path, timeout: Duration) -> Result<Self, WatchdogError> {
         let file = OpenOptions::new()
             .write(true)
@@ -102,7 +116,7 @@ impl HardwareWatchdog {
             let error = io::Error::new(io::ErrorKind::Unsupported, text);
             return Err(WatchdogError::Open { path: path.to_owned(), error });
         }
-        match watchdog.set_timeout(timeout) {
+        match watchdog.set_timeout(timeout).and_then(|()| watchdog.clear_pretimeout(timeout)) {
             Ok(()) => Ok(watchdog),
             Err(error) => {
                 watchdog.disarm()?;
@@ -119,7 +133,29 @@ impl HardwareWatchdog {
         // lends for the duration of the call.
         let asked =
             unsafe { ioctl(&self.file, Updater::<GET_SUPPORT, Support>::new(&mut support)) };
-        asked.is_err() || support.options & MAGIC_CLOSE != 0
+        asked.is_err() || support.has_magic_close()
+    }
+
+    /// In seconds. A driver that cannot be asked has none.
+    fn pretimeout(&self) -> u64 {
+        let mut seconds = 0;
+        // SAFETY: WDIOC_GETPRETIMEOUT writes one C int, which the updater lends for the duration of the call.
+        let _ = unsafe {
+            ioctl(&self.file, Updater::<GET_PRETIMEOUT, std::ffi::c_int>::new(&mut seconds))
+        };
+        u64::try_from(seconds).unwrap_or(0)
+    }
+
+    /// `hpwdt` panics the host 9 s before its timeout, which can be before the next keepalive is due.
+    fn clear_pretimeout(&self, timeout: Duration) -> Result<(), WatchdogError> {
+        if self.pretimeout() > 0 {
+            let mut off = 0;
+            // SAFETY: WDIOC_SETPRETIMEOUT reads one C int, which the updater lends for the duration of the call.
+            let _ = unsafe {
+                ioctl(&self.file, Updater::<SET_PRETIMEOUT, std::ffi::c_int>::new(&mut off))
+            };
+        }
+        check_pretimeout(self.pretimeout(), timeout)
     }
 
     fn set_timeout(&self, timeout: Duration) -> Result<(), WatchdogError> {
@@ -144,6 +180,17 @@ impl HardwareWatchdog {
         let got = u64::try_from(seconds).unwrap_or(0);
         if got == wanted { Ok(()) } else { Err(WatchdogError::Inexact { wanted, got }) }
     }
+}
+
+/// Keepalives are a third of the timeout apart, and may be late by as much again.
+fn check_pretimeout(seconds: u64, timeout: Duration) -> Result<(), WatchdogError> {
+    if Duration::from_secs(seconds) <= timeout / 3 {
+        return Ok(());
+    }
+    let cause = format!(
+        "its pretimeout of {seconds}s cannot be turned off, and would panic a healthy host"
+    );
+    Err(WatchdogError::Timeout { timeout, error: io::Error::other(cause) })
 }
 
 impl Watchdog for HardwareWatchdog {
@@ -266,6 +313,27 @@ mod tests {
         let refused = HardwareWatchdog::arm(&path, Duration::from_secs(5)).unwrap_err();
         assert!(matches!(refused, WatchdogError::Timeout { .. }), "{refused}");
         assert_eq!(std::fs::read(&path).unwrap(), b"V");
+    }
+
+    #[test]
+    fn a_pretimeout_that_remains_must_leave_time_for_a_late_keepalive() {
+        for (pretimeout, timeout, is_accepted) in
+            [(0, 1, true), (9, 13, false), (9, 26, false), (9, 27, true)]
+        {
+            assert_eq!(
+                check_pretimeout(pretimeout, Duration::from_secs(timeout)).is_ok(),
+                is_accepted
+            );
+        }
+    }
+
+    #[test]
+    fn only_the_ipmi_driver_need_not_announce_magic_close() {
+        for (name, has_magic_close) in [("IPMI", true), ("IPMI2", false), ("Board", false)] {
+            let mut support = Support { options: 0, firmware_version: 0, identity: [0; 32] };
+            support.identity[..name.len()].copy_from_slice(name.as_bytes());
+            assert_eq!(support.has_magic_close(), has_magic_close);
+        }
     }
 
     #[test]
