@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_configuration::sbd::Sbd;
@@ -10,6 +10,7 @@ use rustix::fs::{major, minor};
 
 /// The device number of `/dev/watchdog`, which is another name of `watchdog0`.
 const FIRST_WATCHDOG: (u32, u32) = (10, 130);
+pub(super) const SOFTDOG: &str = "softdog";
 /// `WDIOF_MAGICCLOSE` in a watchdog's `options`.
 const MAGIC_CLOSE: u64 = 0x100;
 
@@ -33,8 +34,8 @@ pub(crate) enum Unusable {
         "it does not exist; load the driver of the host's watchdog, or use `understudy watchdog on --softdog`"
     )]
     Missing,
-    #[error("`modprobe softdog` failed: {0}")]
-    Softdog(String),
+    #[error("`modprobe {module}` failed: {cause}")]
+    Module { module: String, cause: String },
     #[error("a node with --ipc-directory shares its host, and never arms the host's watchdog")]
     SharedHost,
 }
@@ -53,10 +54,7 @@ impl Device {
     pub fn inspect(path: &Path, host: &Sbd) -> Result<Device, Unusable> {
         let file = path.metadata()?;
         let number = (major(file.rdev()), minor(file.rdev()));
-        let directory = host.path(&match number {
-            FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
-            (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
-        });
+        let directory = sysfs_directory(number, host);
         let class = directory.join("subsystem").read_link().unwrap_or_default();
         let is_watchdog = number == FIRST_WATCHDOG || class.ends_with("watchdog");
         if !file.file_type().is_char_device() || !is_watchdog {
@@ -91,6 +89,36 @@ impl Device {
     }
 }
 
+fn sysfs_directory(number: (u32, u32), host: &Sbd) -> PathBuf {
+    host.path(&match number {
+        FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
+        (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
+    })
+}
+
+/// The kernel module behind a watchdog device, if it has one.
+pub(super) fn module(path: &Path, host: &Sbd) -> Option<String> {
+    let number = path.metadata().ok()?.rdev();
+    module_in(&sysfs_directory((major(number), minor(number)), host), &host.path("/sys/module"))
+}
+
+/// `softdog` has no hardware in sysfs, and `ipmi_watchdog` has no directory there.
+fn module_in(directory: &Path, modules: &Path) -> Option<String> {
+    match fs::read_to_string(directory.join("identity")) {
+        Ok(identity) if identity.trim() == "Software Watchdog" => Some(SOFTDOG.to_owned()),
+        Err(_) if modules.join("ipmi_watchdog").exists() => Some("ipmi_watchdog".to_owned()),
+        _ => Some(
+            directory
+                .join("device/driver/module")
+                .read_link()
+                .ok()?
+                .file_name()?
+                .to_str()?
+                .to_owned(),
+        ),
+    }
+}
+
 /// The name of a process that has the device open, other than a node's supervisor.
 fn holder(device: &Path, processes: &Path) -> Option<String> {
     let device = device.canonicalize().ok()?;
@@ -119,6 +147,24 @@ mod tests {
             std::os::unix::fs::symlink("/proc/thread-self", processes.path().join(entry)).unwrap();
             assert_eq!(holder(device.path(), processes.path()).is_some(), is_holder);
         }
+    }
+
+    #[test]
+    fn the_module_is_found_with_or_without_hardware_in_sysfs() {
+        let root = tempfile::tempdir().unwrap();
+        let (directory, found) = (root.path().join("watchdog0"), || {
+            module_in(&root.path().join("watchdog0"), root.path())
+        });
+        assert_eq!(found(), None);
+        fs::create_dir(root.path().join("ipmi_watchdog")).unwrap();
+        assert_eq!(found().unwrap(), "ipmi_watchdog");
+        fs::create_dir_all(directory.join("device/driver")).unwrap();
+        fs::write(directory.join("identity"), "Software Watchdog\n").unwrap();
+        assert_eq!(found().unwrap(), "softdog");
+        fs::write(directory.join("identity"), "iTCO_wdt\n").unwrap();
+        std::os::unix::fs::symlink("../../module/iTCO_wdt", directory.join("device/driver/module"))
+            .unwrap();
+        assert_eq!(found().unwrap(), "iTCO_wdt");
     }
 
     #[test]

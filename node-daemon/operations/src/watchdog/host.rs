@@ -14,7 +14,7 @@ use cluster_ipc::Place;
 use fencing::watchdog::FeedingPlan;
 use serde::{Deserialize, Serialize};
 
-use super::device::{Device, Unusable};
+use super::device::{self, Device, SOFTDOG, Unusable};
 
 /// The supervisor's state, for its successor and for the tools. It lasts until the host reboots.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,9 +42,11 @@ pub struct DeviceError {
     cause: Unusable,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Host {
     record: PathBuf,
+    /// Names the kernel module of the device that was last armed. Many are not loaded at boot.
+    module: PathBuf,
     /// A node that shares its host is a test or a demonstration. This file stands in for its device.
     simulated: Option<PathBuf>,
 }
@@ -53,6 +55,7 @@ impl Host {
     pub fn new(state: &Path, place: &Place) -> Host {
         Host {
             record: directories::runtime_path(state, place).join("watchdog.json"),
+            module: state.join("watchdog-module"),
             simulated: (*place != Place::Namespace).then(|| state.join("simulated-watchdog")),
         }
     }
@@ -77,7 +80,7 @@ impl Host {
     /// Whether the device can be armed and disarmed. Changes nothing.
     pub fn check(&self, wanted: &Setting) -> Result<(), DeviceError> {
         let checked = match self.inspect(wanted) {
-            Err(Unusable::Missing) if wanted.softdog => load_softdog(&["--dry-run"]),
+            Err(Unusable::Missing) if wanted.softdog => load(SOFTDOG, &["--dry-run"]),
             checked => checked,
         };
         checked.map_err(|cause| DeviceError { device: wanted.device.clone(), cause })
@@ -85,16 +88,29 @@ impl Host {
 
     /// Makes sure that the path is a watchdog before it is opened.
     pub fn prepare(&self, wanted: &Setting) -> Result<WatchdogSettings, DeviceError> {
-        let prepared = match self.inspect(wanted) {
-            Err(Unusable::Missing) if wanted.softdog => {
-                load_softdog(&[]).and_then(|()| self.inspect(wanted))
+        let mut prepared = self.inspect(wanted);
+        if matches!(prepared, Err(Unusable::Missing)) {
+            let last = fs::read_to_string(&self.module).ok();
+            for module in last.as_deref().into_iter().chain(wanted.softdog.then_some(SOFTDOG)) {
+                prepared = load(module.trim(), &[]).and_then(|()| self.inspect(wanted));
+                if !matches!(prepared, Err(Unusable::Missing | Unusable::Module { .. })) {
+                    break;
+                }
             }
-            inspected => inspected,
-        };
+        }
         match prepared {
             // Such a device fences as well as any other, which is better than losing the node.
             Ok(()) | Err(Unusable::NoWayOut) => Ok(self.settings(wanted)),
             Err(cause) => Err(DeviceError { device: wanted.device.clone(), cause }),
+        }
+    }
+
+    /// Lets [`Host::prepare`] load the device's driver after a reboot. It waits for the disk.
+    pub fn remember_driver(&self, device: &Path) -> io::Result<()> {
+        let host = Sbd::below(Path::new("/"), &Environment::of_process());
+        match device::module(device, &host).filter(|_| self.simulated.is_none()) {
+            Some(module) => AtomicFile::new(&self.module).write(module.as_bytes()),
+            None => Ok(()),
         }
     }
 
@@ -112,10 +128,11 @@ impl Host {
     }
 }
 
-fn load_softdog(options: &[&str]) -> Result<(), Unusable> {
-    let output = Command::new("modprobe").args(options).args(["softdog", "nowayout=0"]).output();
-    match output.map_err(|error| Unusable::Softdog(error.to_string()))? {
+fn load(module: &str, options: &[&str]) -> Result<(), Unusable> {
+    let failed = |cause| Unusable::Module { module: module.to_owned(), cause };
+    let output = Command::new("modprobe").args(options).args(["--", module, "nowayout=0"]).output();
+    match output.map_err(|error| failed(error.to_string()))? {
         output if output.status.success() => Ok(()),
-        output => Err(Unusable::Softdog(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
+        output => Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
     }
 }

@@ -183,8 +183,25 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
 
     fn start(&mut self, settings: WatchdogSettings) -> Result<(), WatchdogError> {
         let device = arm(&self.open, &settings)?;
+        self.remember_driver(&settings);
         self.armed = Some(Armed::new(settings, Some(device)));
         Ok(())
+    }
+
+    /// In another thread, because keepalives must not wait for the state disk.
+    fn remember_driver(&self, settings: &WatchdogSettings) {
+        let (host, device) = (self.host.clone(), settings.device.clone());
+        let warn = |error| {
+            log::warn!(
+                "watchdog: failed to record the device's driver: {error}; it may be missing after a reboot"
+            )
+        };
+        let thread =
+            std::thread::Builder::new().name("watchdog-module".to_owned()).stack_size(256 << 10);
+        if let Err(error) = thread.spawn(move || host.remember_driver(&device).unwrap_or_else(warn))
+        {
+            warn(error);
+        }
     }
 
     fn disarm(&mut self) -> Result<(), WatchdogError> {
