@@ -34,8 +34,6 @@ pub const MAX_CALLS: usize = 4096;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    /// The reset of an absent target.
-    Reset(OperationId),
     /// Answers to the query.
     Query(OperationId),
     /// The whole operation.
@@ -191,13 +189,10 @@ impl Fencer {
                 self.conducted(now, id, |conduct, view| conduct.request_expired(view));
             }
             Timer::Watchdog(id) => self.watchdog_expired(now, id),
-            Timer::Total(id) if self.conducts.contains_key(&id) => {
-                match self.reset_time(id).filter(|time| now.elapsed < *time) {
-                    Some(time) => self.timers.arm(timer, time + Duration::from_secs(1)),
-                    None => self.conducted(now, id, |conduct, _| conduct.total_expired()),
-                }
-            }
-            Timer::Reset(id) => self.reset_due(now, id),
+            Timer::Total(id) if self.conducts.contains_key(&id) => match self.reset_time(id) {
+                Some(_) => self.conducted(now, id, Conduct::devices_expired),
+                None => self.conducted(now, id, |conduct, _| conduct.total_expired()),
+            },
             Timer::Total(id) => self.waiting_expired(now, id),
         }
     }

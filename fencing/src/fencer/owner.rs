@@ -47,7 +47,6 @@ impl Fencer {
         self.timers.arm(Timer::Query(id), now.elapsed + patience.duration());
         self.conducts.insert(id, conduct);
         self.log_conduct(id);
-        self.await_reset(id);
         self.broadcast(Message::Query(query));
     }
 
@@ -168,7 +167,8 @@ impl Fencer {
                 self.timers.cancel(&Timer::Request(id));
                 // The wait may begin late in the operation and is not to be cut short.
                 self.timers.cancel(&Timer::Total(id));
-                self.timers.arm(Timer::Watchdog(id), now.elapsed + watchdog_time(wait));
+                let reset = self.reset_time(id).unwrap_or(now.elapsed + watchdog_time(wait));
+                self.timers.arm(Timer::Watchdog(id), reset.max(now.elapsed));
             }
             Next::Finish(outcome) => self.conclude(id, outcome),
         }
@@ -203,7 +203,7 @@ impl Fencer {
     }
 
     pub(super) fn cancel_timers(&mut self, id: OperationId) {
-        for timer in [Timer::Query, Timer::Total, Timer::Request, Timer::Watchdog, Timer::Reset] {
+        for timer in [Timer::Query, Timer::Total, Timer::Request, Timer::Watchdog] {
             self.timers.cancel(&timer(id));
         }
     }

@@ -27,7 +27,7 @@ impl Fencer {
         if !joined.is_empty() {
             // Any arrival counts: the node may come from a partition in which the target was given work.
             self.outdate(|_| true);
-            // The devices continue after the watchdog has completed an operation, which covers a paused VM. They must
+            // A device that has run out of time may still be delayed when the watchdog completes the operation. It must
             // not fence the node again once it is back.
             let is_done =
                 |id| self.history.get(id).is_some_and(|record| record.state == State::Done);

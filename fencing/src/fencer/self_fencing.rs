@@ -67,7 +67,6 @@ impl Fencer {
             self.evidence.quorum_since = now.elapsed;
             for id in Vec::from_iter(self.conducts.keys().copied()) {
                 self.conducted(now, id, |conduct, view| conduct.wait_anew(view));
-                self.await_reset(id);
             }
         }
     }
@@ -86,9 +85,6 @@ impl Fencer {
         });
         self.evidence.hosts = dated.collect();
         self.evidence.others = others;
-        for id in Vec::from_iter(self.conducts.keys().copied()) {
-            self.await_reset(id);
-        }
     }
 
     /// Extends the wait for the watchdog of `target`, or of any node, until at least this time on the clock of
@@ -99,28 +95,14 @@ impl Fencer {
         *known = time.max(*known);
     }
 
-    /// When the target will have been reset, if it stays absent. The wait never begins before the operation, so that
-    /// the fence devices get their turn.
+    /// When the target will have been reset, if it stays absent. The time passes while the fence devices are
+    /// tried, but counts only once they have failed: a watchdog pauses with its VM.
     pub(super) fn reset_time(&self, id: OperationId) -> Option<Duration> {
         let record = self.history.get(id).filter(|_| !self.evidence.lacks_quorum)?;
         let wait = self.executor.watchdog.applies(None, record.action, &record.target)?;
         let &(Host::Absent, since) = self.evidence.hosts.get(&record.target)? else { return None };
         let start = since.max(self.evidence.quorum_since).max(record.created);
         Some((start + wait.duration()).max(self.evidence.earliest(&record.target)))
-    }
-
-    /// The watchdog counts while the fence devices are tried, which can take minutes if they have lost power too.
-    pub(super) fn await_reset(&mut self, id: OperationId) {
-        if let Some(time) = self.reset_time(id) {
-            self.timers.arm(Timer::Reset(id), time);
-        }
-    }
-
-    pub(super) fn reset_due(&mut self, now: Moment, id: OperationId) {
-        match self.reset_time(id) {
-            Some(time) if time <= now.elapsed => self.conducted(now, id, Conduct::target_was_reset),
-            _ => self.await_reset(id),
-        }
     }
 
     /// Ends a wait for which the operation has stopped.

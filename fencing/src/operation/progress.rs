@@ -450,27 +450,6 @@ impl Conduct {
         if of_device { self.answered(view, &Outcome::ok()) } else { self.succeed() }
     }
 
-    /// Completes the operation without its devices, unless a level needs one besides the watchdog, or the target's
-    /// outlets may have to be switched on again.
-    pub(crate) fn target_was_reset(&mut self, view: View<'_>) -> Next {
-        let is_combined =
-            |devices: &[DeviceId]| devices.len() > 1 && devices.iter().any(DeviceId::is_watchdog);
-        let needs_devices = match &self.route {
-            Route::Any => false,
-            Route::Levels(route) => {
-                route.phase != Phase::Requested
-                    || route.levels.iter().any(|(_, devices)| is_combined(devices))
-            }
-        };
-        if !self.watchdog_waiting {
-            if needs_devices || view.active.contains(&self.target) {
-                return Next::Wait;
-            }
-            (self.current, self.delegate, self.watchdog_waiting) = (None, None, true);
-        }
-        self.watchdog_expired(view)
-    }
-
     /// Handles the timeout of the device query.
     pub fn query_expired(&mut self, view: View<'_>) -> Next {
         self.query_expired = true;
@@ -494,6 +473,17 @@ impl Conduct {
             "Fencing did not complete within a total timeout based on the configured timeout and \
              retries for any devices attempted",
         ))
+    }
+
+    /// The same, but the devices have then had their time, so the wait for the watchdog may count.
+    pub(crate) fn devices_expired(&mut self, view: View<'_>) -> Next {
+        match view.watchdog.applies(None, self.action, &self.target) {
+            Some(wait) if !self.watchdog_used && self.phase() != Phase::On => {
+                self.current = None;
+                self.wait_for_watchdog(view, wait)
+            }
+            _ => self.total_expired(),
+        }
     }
 
     /// Handles the loss of the peer that was executing the current request. Whether it ran the device is unknown.

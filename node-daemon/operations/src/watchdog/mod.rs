@@ -80,7 +80,7 @@ pub fn on(
             Ok((!is_set).then(|| "the DC".to_owned()))
         })?;
         Ok(Outcome::Reached(format!(
-            "Watchdog fencing is on for {}. A lost node counts as fenced after {} s, unless a fence device is faster",
+            "Watchdog fencing is on for {}. A lost node counts as fenced after {} s, if its fence devices have failed by then",
             nodes.join(", "),
             wait.as_secs()
         )))
@@ -237,8 +237,8 @@ fn note_costs(pipeline: &mut Pipeline<'_>, setting: &Setting) {
         FeedingPlan::new(setting.timeout).device.as_secs()
     ));
     pipeline.note(
-        "a paused VM is not covered: it counts as fenced, and runs its resources for some seconds when it resumes. \
-         Put a node in standby before you pause it",
+        "a paused VM needs a working fence device. Without one it counts as fenced, and runs its resources for some \
+         seconds when it resumes",
     );
     if setting.softdog {
         pipeline.note("softdog does not reset a host whose kernel hangs");

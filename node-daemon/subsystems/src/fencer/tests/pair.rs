@@ -246,25 +246,12 @@ fn no_history_of_four_steps_reports_a_running_host_as_fenced() {
 }
 
 #[test]
-fn the_watchdog_counts_while_a_dead_board_is_tried() {
+fn the_wait_counts_only_once_a_silent_board_has_had_its_time() {
     let mut pair = Pair::new(Feeder::Supervisor, "10s", DEAD_BOARD);
-    assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(10));
+    assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(60));
+    assert_eq!(pair.successes(), 0);
+    assert!(pair.wait(15));
     assert_eq!(pair.successes(), 1);
-}
-
-#[test]
-fn a_delayed_device_continues_after_the_reset_until_the_node_is_back() {
-    let delayed =
-        DEAD_BOARD.replace("<nvpair", "<nvpair id='d' name='pcmk_delay_base' value='40s'/><nvpair");
-    let mut pair = Pair::new(Feeder::Supervisor, "10s", delayed.leak());
-    assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(10));
-    assert_eq!(pair.successes(), 1);
-
-    let is_tried = |pair: &Pair| !pair.fencers[0].fencer().executor().is_idle();
-    assert!(is_tried(&pair));
-    (pair.is_reset, pair.has_fencer) = (false, true);
-    pair.step(Step::Heal);
-    assert!(!is_tried(&pair), "the board would fence the node again");
 }
 
 #[test]
@@ -277,7 +264,7 @@ fn a_request_of_dlm_joins_that_of_the_dc() {
     let history = Vec::from_iter(pair.fencers[0].fencer().history().iter());
     assert!(history.iter().all(|record| record.action == Action::Off));
     assert!(history.iter().any(|record| record.state == fencing::message::State::Duplicate));
-    pair.wait(10);
+    pair.wait(75);
     assert_eq!(pair.successes(), 2);
 }
 
