@@ -4,6 +4,7 @@
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Resource;
 use crate::cluster::{Cluster, input};
+use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, schema};
 use std::collections::BTreeMap;
 
@@ -124,6 +125,30 @@ pub fn start_rules(cib: &Document, now: DateTime) -> StartRules {
     }
 }
 
+/// Whether a resource could be active on a node that has no quorum and has stopped all that it knew of. That is so if
+/// one may start without quorum, or is unmanaged and so may have been started by hand. Reads a CIB or its `configuration`.
+#[doc(hidden)]
+pub fn allows_activity_without_quorum(cib: &Document, now: DateTime) -> bool {
+    let mut document = Document::new("cib");
+    let configuration = cib.root().child("configuration").unwrap_or(cib.root());
+    document.copy_subtree(document.root_id(), configuration);
+    document.append_element(document.root_id(), "status");
+    let generated = input::generate(&document);
+    let cluster = Cluster::read_configuration(&document, &generated, now);
+    let settings = Settings::at(&document, now);
+    let may_start = |resource: &Resource<'_>| match cluster.options.no_quorum_policy {
+        NoQuorumPolicy::Ignore | NoQuorumPolicy::Freeze => true,
+        NoQuorumPolicy::Demote if resource.flags.promotable => true,
+        _ => !rule(&cluster, resource).needs_quorum,
+    };
+    let mut resources = cluster
+        .resources
+        .iter()
+        .filter(|resource| resource.is_primitive() && !resource.flags.fence_device);
+    resources.any(|resource| !resource.flags.managed || may_start(resource))
+        || cluster.nodes.iter().any(|node| settings.permanent(&node.name).is_true("maintenance"))
+}
+
 /// A copy without the status, which is most of a large CIB.
 pub(crate) fn upgraded_configuration(cib: &Document) -> Document {
     let mut copy = Document::new("cib");
@@ -213,6 +238,32 @@ mod tests {
             let resource = primitive(&pairs("meta_attributes", &[("requires", requires)]));
             let rule = rules(&[option], &resource).of("r", is_quorate);
             assert_eq!((rule.needs_quorum, rule.needs_fencing), needs, "{option:?} {requires}");
+        }
+    }
+
+    #[test]
+    fn only_managed_resources_that_need_quorum_leave_an_idle_node_idle() {
+        for (option, class, meta, is_allowed) in [
+            (("no-quorum-policy", "stop"), "lsb", ("priority", "1"), false),
+            (("no-quorum-policy", "stop"), "stonith", ("requires", "nothing"), false),
+            (("no-quorum-policy", "stop"), "lsb", ("requires", "nothing"), true),
+            (("no-quorum-policy", "stop"), "lsb", ("is-managed", "false"), true),
+            (("no-quorum-policy", "stop"), "lsb", ("maintenance", "true"), true),
+            (("no-quorum-policy", "freeze"), "lsb", ("priority", "1"), true),
+            (("no-quorum-policy", "ignore"), "lsb", ("priority", "1"), true),
+            (("maintenance-mode", "true"), "lsb", ("priority", "1"), true),
+        ] {
+            let (options, meta) =
+                (pairs("cluster_property_set", &[option]), pairs("meta_attributes", &[meta]));
+            let text = format!(
+                "<configuration><crm_config>{options}</crm_config><nodes><node id='1' uname='a'/></nodes>\
+                 <resources><primitive id='r' class='{class}' type='t'>{meta}</primitive></resources></configuration>"
+            );
+            let found = allows_activity_without_quorum(
+                &Document::parse(&text).unwrap(),
+                DateTime::from_epoch(0, 0),
+            );
+            assert_eq!(found, is_allowed, "{text}");
         }
     }
 }

@@ -7,7 +7,7 @@ mod race;
 mod watchdog;
 
 pub use race::RaceDelay;
-pub use watchdog::{check_watchdog, remotes_with_watchdog};
+pub use watchdog::{check_watchdog, has_device, remotes_with_watchdog};
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use cib_model::configuration::watchdog::Setting;
 use cib_model::{DateTime, Document, Element};
 use fencing::clock::Moment;
+use fencing::device::{Device, HostCheck};
 use fencing::fencer::{Fencer, Input};
 use fencing::name::NodeName;
 use fencing::watchdog::{WatchdogMismatch, WatchdogOption, check_own_watchdog};
@@ -60,4 +61,17 @@ fn covered<'t>(
         NodeName::new(target).is_ok_and(|target| fencer.executor().watchdog.covers(&target))
     });
     targets
+}
+
+/// Whether the fencer of `node` has a device, other than a watchdog, that may be able to fence `target`.
+pub fn has_device(cib: &Document, node: &str, target: &str, now: DateTime) -> bool {
+    let Ok(target) = NodeName::new(target) else { return false };
+    let definitions = crate::read(cib, node, None, now).configuration.devices.into_iter();
+    definitions.filter(|definition| !definition.agent.is_watchdog()).any(|definition| {
+        let (device, _) = Device::new(definition);
+        match device.host_check() {
+            HostCheck::StaticList => device.is_static_target(&target),
+            check => !matches!(check, HostCheck::Invalid(_)),
+        }
+    })
 }

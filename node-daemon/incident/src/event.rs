@@ -146,6 +146,10 @@ pub enum Event {
     TerminateRequested {
         node: String,
     },
+    /// The node has stopped feeding its watchdog for this reason, or has resumed it.
+    Keepalives {
+        suspended: Option<String>,
+    },
     /// An event of a later release.
     #[serde(other)]
     Unknown,

@@ -255,6 +255,10 @@ impl Display for Entry {
             Event::Started { same_boot: false } => {
                 write!(f, "{me} booted and started the cluster daemon")
             }
+            Event::Keepalives { suspended: Some(cause) } => {
+                write!(f, "{me} stopped feeding its watchdog, which resets it, because {cause}")
+            }
+            Event::Keepalives { suspended: None } => write!(f, "{me} feeds its watchdog again"),
             Event::Stopped => write!(f, "{me} left the cluster cleanly"),
             Event::SubsystemExited { subsystem } => {
                 write!(f, "the {subsystem} process on {me} exited")

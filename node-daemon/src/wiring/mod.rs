@@ -5,12 +5,14 @@
 //! [`cluster_transport`].
 
 mod absence;
+pub(crate) mod activity;
 pub(crate) mod attribute_snapshot;
 pub(crate) mod definitions;
 pub mod event_loop;
 pub(crate) mod memory;
 pub(crate) mod precedence;
 pub mod rooms;
+mod watchdog_reports;
 
 pub use clock::Clock;
 pub use cluster_configuration::{

@@ -27,7 +27,9 @@ use mio::event::Event;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 
+use super::activity::Activity;
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
+use super::watchdog_reports::ReportFile;
 use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence};
 
 impl Resident for CibManager {}
@@ -170,6 +172,9 @@ pub fn run(
             let fencer = fencer.with_supervisor(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
             );
+            let ((reports, file), activity) = (ReportFile::open(&node.state)?, Activity::of(node));
+            let fencer =
+                fencer.with_stored_reports(&reports, file).with_activity(move || activity.is_any());
             inside.run(
                 me,
                 clock,

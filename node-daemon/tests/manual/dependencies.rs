@@ -24,8 +24,8 @@ const ALLOWED: &str = "
     lrm: agent-process
     mailbox: cib-model incident tenure lrm policy-engine quorum
     member: files cpg quorum
-    messaging: agent-process configuration control files incident ipc mailbox services transport cpg quorum
-    node-daemon: cib-model client configuration controller files ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
+    messaging: agent-process configuration control files incident ipc mailbox services tenure transport cpg quorum
+    node-daemon: cib-model client configuration controller files incident ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model

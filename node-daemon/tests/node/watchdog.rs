@@ -186,9 +186,7 @@ fn not_fed_while_a_subsystem_hangs() {
         wait_until(room, || {
             let log = node.log();
             let mut lists = log.lines().filter_map(|line| {
-                line.split_once(
-                    "keepalives suspended until these subsystems pass the health check: ",
-                )
+                line.split_once("because these subsystems fail the health check: ")
             });
             lists.any(|(_, list)| list.contains(room))
         });
@@ -323,7 +321,7 @@ fn a_node_that_comes_back_without_quorum_where_services_were_started_is_not_fed(
     std::fs::write(node.path("log"), "").unwrap();
     let before = node.written();
     node.again(Device::Works, "30");
-    node.until_logged("keepalives suspended until these subsystems pass the health check: fencer");
+    node.until_logged("will be reset, because it has no quorum");
     std::thread::sleep(TIMEOUT);
     assert_eq!(node.written(), before);
     assert!(!node.log().contains("is armed"), "to open it would feed it");

@@ -99,9 +99,11 @@ fn it_stays_on_through_an_apply_and_restarts_and_refuses_a_node_without_a_device
     fs::remove_file(device(&bed, 3)).unwrap();
     start(&bed, 3, WORKS).wait(TIMEOUT).expect("it runs without a watchdog");
     assert!(bed.log(3).contains("its watchdog is not armed"));
-    exits(&bed, 0, "watchdog off --yes", "is off");
+    bed.machine(3).exits(0, &format!("{PROGRAM} watchdog off --yes"), "start without arming");
     let third = start(&bed, 3, WORKS);
     until_online(&bed, 3);
+    exits(&bed, 0, "watchdog off --yes", "is off");
+    wait_until("the exemption has ended", || !bed.home(3).join("state/watchdog-off").exists());
     exits(&bed, 1, "watchdog on --yes", "node3 cannot use");
     assert!(third.is_running() && !is_armed(&bed, 2));
 }

@@ -270,7 +270,7 @@ impl Cases {
             Event::Fenced { target, ok, .. } => self.fenced(timeline, index, target, *ok),
             Event::SubsystemExited { subsystem } => self.subsystem_exited(index, me, subsystem),
             Event::Quorum { quorate, members } => self.quorum(timeline, index, *quorate, members),
-            Event::Started { .. } | Event::Stopped => {
+            Event::Started { .. } | Event::Stopped | Event::Keepalives { .. } => {
                 if let Some(state) = self.nodes.get(me).filter(|state| state.is_open()) {
                     self.all[state.case].steps.insert(index);
                 }

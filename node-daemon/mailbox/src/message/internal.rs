@@ -168,6 +168,19 @@ pub enum ToFencer {
     Feeding(Option<Duration>),
     /// From a fencer to all: its own watchdog, and those of absent nodes that cannot be relied on.
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
+    /// From a fencer to all, before [`ToFencer::Watchdogs`]: what it last knew of the absent nodes' watchdogs.
+    LastKnown(BTreeMap<NodeId, WatchdogReport>),
+    /// From a fencer that shuts down, to all: its disk shows no member's watchdog as armed any more.
+    ForgotWatchdogs,
+}
+
+/// What one node knew of another's watchdog. It is also stored, and encoded by position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatchdogReport {
+    /// The sequence number of a ring with both nodes.
+    pub ring: u64,
+    /// `None` if the first node has shut down during that ring, and so missed what the other one did next.
+    pub state: Option<WatchdogState>,
 }
 
 /// Whether a node's watchdog resets it when it loses quorum. Encoded by position.

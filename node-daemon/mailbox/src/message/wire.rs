@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::internal::{
     DcState, Definition, Delivery, LeaseState, Message, ToAttributes, ToClients, ToController,
-    ToExecutor, ToFencer, ToMessaging, ToObserver, ToWatchdog, WatchdogState,
+    ToExecutor, ToFencer, ToMessaging, ToObserver, ToWatchdog, WatchdogReport, WatchdogState,
 };
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{
@@ -62,6 +62,8 @@ enum Wire {
     DcTerminates,
     CancelWait(String),
     CancelLocalWait(String),
+    LastKnown(BTreeMap<NodeId, WatchdogReport>),
+    ForgotWatchdogs,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,6 +136,8 @@ impl Message {
             Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
             Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
             Message::Fencer(ToFencer::Watchdogs(states)) => Wire::Watchdogs(states),
+            Message::Fencer(ToFencer::LastKnown(reports)) => Wire::LastKnown(reports),
+            Message::Fencer(ToFencer::ForgotWatchdogs) => Wire::ForgotWatchdogs,
             Message::Watchdog(message) => Wire::Watchdog(message),
             Message::Executor(ToExecutor::RemoteWatchdogs(nodes)) => Wire::RemoteWatchdogs(nodes),
             Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
@@ -239,6 +243,8 @@ impl Wire {
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),
             Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
+            Wire::LastKnown(reports) => ToFencer::LastKnown(reports).into(),
+            Wire::ForgotWatchdogs => ToFencer::ForgotWatchdogs.into(),
             Wire::RemoteWatchdogs(nodes) => ToExecutor::RemoteWatchdogs(nodes).into(),
             Wire::Watchdog(message) => message.into(),
             Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),

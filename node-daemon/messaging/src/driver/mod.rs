@@ -34,7 +34,8 @@ use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
 use self::calls::CallRunner;
-use self::claims_file::ClaimsFile;
+#[doc(hidden)]
+pub use self::claims_file::{ClaimsFile, has_claims};
 use self::clients::CorosyncClients;
 use self::control::ControlSocket;
 use self::device::DeviceHost;
@@ -139,6 +140,11 @@ impl RingLoop {
         let messaging = events::open(messaging, node)?;
         let claims = ClaimsFile::in_directory(&directories::runtime(&node.state, &node.ipc));
         let stored = claims.read()?;
+        if let Err(error) = claims.write(&stored) {
+            log::warn!(
+                "messaging: failed to write {error}; without quorum, a watchdog resets this host even if it is idle"
+            );
+        }
         let mut messaging = messaging
             .with_rulings()
             .with_stored_claims(&stored, move |new| claims.write(new))

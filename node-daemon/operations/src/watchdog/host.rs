@@ -47,6 +47,8 @@ pub struct Host {
     record: PathBuf,
     /// Names the kernel module of the device that was last armed. Many are not loaded at boot.
     module: PathBuf,
+    /// Exists after `watchdog off` on a node that was not running.
+    exemption: PathBuf,
     /// A node that shares its host is a test or a demonstration. This file stands in for its device.
     simulated: Option<PathBuf>,
 }
@@ -56,6 +58,7 @@ impl Host {
         Host {
             record: directories::runtime_path(state, place).join("watchdog.json"),
             module: state.join("watchdog-module"),
+            exemption: state.join("watchdog-off"),
             simulated: (*place != Place::Namespace).then(|| state.join("simulated-watchdog")),
         }
     }
@@ -102,6 +105,19 @@ impl Host {
             // Such a device fences as well as any other, which is better than losing the node.
             Ok(()) | Err(Unusable::NoWayOut) => Ok(self.settings(wanted)),
             Err(cause) => Err(DeviceError { device: wanted.device.clone(), cause }),
+        }
+    }
+
+    /// Whether this node runs unarmed, whatever the CIB says. It waits for the disk.
+    pub fn is_exempt(&self) -> bool {
+        self.exemption.exists()
+    }
+
+    pub fn set_exempt(&self, is_exempt: bool) -> io::Result<()> {
+        if is_exempt {
+            AtomicFile::new(&self.exemption).write(b"")
+        } else {
+            fs::remove_file(&self.exemption)
         }
     }
 

@@ -9,6 +9,7 @@ pub(crate) mod inspect;
 
 pub use host::{DeviceError, Host, Record};
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,7 @@ use policy_engine::status::NodeKind;
 use self::inspect::{Inspect, Inspection};
 use crate::peers;
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
+use crate::status::processes;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// For this long after a change, a node may still report the failure of an earlier attempt.
@@ -87,8 +89,15 @@ pub fn on(
     })
 }
 
-/// Turns watchdog fencing off, and then disarms the watchdogs of the nodes that are online.
+/// Turns watchdog fencing off, and then disarms the watchdogs of the nodes that are online. If this node is not running,
+/// only it is concerned.
 pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
+    if state.is_dir()
+        && processes::supervisor(state)
+            .is_err_and(|error| error.kind() != ErrorKind::PermissionDenied)
+    {
+        return exempt_this_node(state, options);
+    }
     pipeline::run(options, events, |pipeline| {
         let (nodes, _) = nodes(pipeline, state, "off")?;
         let is_armed = Setting::read(pipeline.status.cib()).is_some();
@@ -122,6 +131,21 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         await_nodes(pipeline, state, &nodes, None)?;
         Ok(Outcome::Reached("Watchdog fencing is off".to_owned()))
     })
+}
+
+/// The stored CIB may be outdated, so it is not edited. The node reports that it is unarmed when it joins.
+fn exempt_this_node(state: &Path, options: &Options<'_>) -> Result<Outcome, Error> {
+    if options.dry_run {
+        return Ok(Outcome::DryRun);
+    } else if !(options.confirm)() {
+        return Err(refusal("off", "it was not confirmed".to_owned()));
+    }
+    let exempted = Host::new(state, &options.place).set_exempt(true);
+    exempted.map_err(|error| refusal("off", format!("{}: {error}", state.display())))?;
+    Ok(Outcome::Reached(format!(
+        "This node is not running. It will start without arming its watchdog; then run `{} watchdog off` again for the whole cluster",
+        program::name()
+    )))
 }
 
 fn refusal(wanted: &str, reason: String) -> Error {
@@ -232,8 +256,8 @@ fn plan(
 
 fn note_costs(pipeline: &mut Pipeline<'_>, setting: &Setting) {
     pipeline.note(format!(
-        "a node that hangs or has no quorum for about {} s resets its host. So a long network outage resets all \
-         nodes, and stopping most nodes resets the others",
+        "a node resets its host if it hangs for about {} s, or has no quorum for as long while resources may be active \
+         on it. So a long network outage resets the nodes that cannot stop theirs in time",
         FeedingPlan::new(setting.timeout).device.as_secs()
     ));
     pipeline.note(

@@ -178,6 +178,7 @@ impl Watcher {
                     self.timer.cancel();
                     return Ok(());
                 }
+                Some(Input::ShutDown) => link.shut_down(),
                 Some(Input::Abandon) => return Ok(()),
                 None => {}
             }

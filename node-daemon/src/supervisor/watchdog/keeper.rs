@@ -16,6 +16,8 @@ use super::{Input, Link, now, time_asleep};
 const NAP: Duration = Duration::from_secs(1);
 /// The pause between attempts to arm the watchdog that the CIB names.
 const RETRY: Duration = Duration::from_secs(5);
+const EXEMPT: &str =
+    "`watchdog off` was run while this node was stopped; run it again, now that the node runs";
 const IDLE: Duration = Duration::from_secs(3600);
 
 pub(super) struct Keeper<W, A> {
@@ -24,6 +26,8 @@ pub(super) struct Keeper<W, A> {
     open: A,
     /// The host's settings name the watchdog, so the CIB's does not count.
     is_fixed: bool,
+    /// See [`Host::is_exempt`]. It ends when the CIB names no watchdog.
+    is_exempt: bool,
     armed: Option<Armed<W>>,
     /// The duty that has failed, and when to try again.
     retry: Option<(WatchdogDuty, Duration)>,
@@ -60,7 +64,7 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
     /// Takes over a watchdog that an earlier supervisor has armed for the CIB.
     pub fn new(host: Host, open: A) -> Self {
         let armed = host.record().settings().map(|settings| Armed::new(settings, None));
-        Keeper { host, open, is_fixed: false, armed, retry: None }
+        Keeper { is_exempt: host.is_exempt(), host, open, is_fixed: false, armed, retry: None }
     }
 
     /// Uses the watchdog of the host's settings. One that `may_be_counting` is opened only when the node is healthy.
@@ -102,6 +106,7 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
                         self.armed.as_ref().map(|armed| armed.settings.timeout),
                     ));
                 }
+                (Some(Input::ShutDown), _) if !self.is_exempt => link.shut_down(),
                 (Some(Input::Release), Some(Armed { sleep_limit: Some(_), .. })) => {
                     match self.disarm() {
                         Ok(()) => self.record(None),
@@ -125,6 +130,7 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
     fn feed(&mut self, link: &Link, duties: &mut Vec<Duty>) -> Result<(), WatchdogError> {
         let Some(armed) = &mut self.armed else { return Ok(()) };
         armed.tick(duties);
+        armed.vigil.take_event().into_iter().for_each(|event| link.record(event));
         for duty in duties.drain(..) {
             match duty {
                 Duty::Arm => armed.device = Some(arm(&self.open, &armed.settings)?),
@@ -146,6 +152,11 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
         let new = duty.wanted.as_ref().map(|wanted| self.host.settings(wanted));
         // A change feeds the device.
         if duty.is_awaited || self.armed.as_ref().is_some_and(|armed| armed.sleep_limit.is_none()) {
+            return Ok(());
+        }
+        if self.is_exempt && old.is_none() {
+            self.is_exempt = new.is_some() || self.host.set_exempt(false).is_err();
+            self.record(new.map(|_| EXEMPT.to_owned()));
             return Ok(());
         }
         let logged = self.host.record().failure;

@@ -20,8 +20,9 @@ use std::thread;
 use std::time::Duration;
 
 use cluster_configuration::sbd::Sbd;
+use cluster_incident::event::Event;
 use cluster_mailbox::internal::{Message, ToFencer, ToWatchdog, WatchdogDuty};
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target};
 use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
 use cluster_transport::Mailbox;
@@ -29,12 +30,14 @@ use rustix::time::{ClockId, clock_gettime};
 
 use self::keeper::Keeper;
 use super::{News, boot_mark, send_news};
+use crate::wiring::activity::Activity;
 use crate::wiring::{Inbox, Mail, NodeSettings, Outbox};
 
 /// The thread that feeds the watchdog. One that is dropped has fed it for the last time.
 pub(super) struct Guard {
     me: NodeId,
     mark: BootMark,
+    activity: Arc<Activity>,
     mailbox: Mailbox,
     /// Returns whether the host may keep running.
     thread: Option<thread::JoinHandle<bool>>,
@@ -49,9 +52,9 @@ impl Guard {
         self.end(Mail::Envelope(Box::new(stop)))
     }
 
-    /// The node ends for good: the machine need not be reset where nothing was started.
+    /// The node ends for good: the host needs no reset unless something is active that other nodes may take over.
     pub(super) fn retire(self) {
-        if !self.mark.is_set() {
+        if !(self.mark.is_set() && self.activity.is_any()) {
             self.release();
         }
     }
@@ -84,7 +87,8 @@ pub(super) fn guard(
 ) -> io::Result<Guard> {
     let (mailbox, inbox) = Mailbox::new(None);
     let outbox = connect(mailbox.clone())?;
-    let link = Link { me: node.id, inbox, outbox, news, is_awaited: false };
+    let activity = Arc::new(Activity::of(node));
+    let link = Link { me: node.id, inbox, outbox, news, activity, is_awaited: false };
     let mark = boot_mark(node);
     if let Some(sbd) = sbd {
         let watcher = beside_sbd::Watcher::new(sbd, node);
@@ -106,7 +110,7 @@ fn spawn<E: std::fmt::Display>(
     mark: BootMark,
     run: impl FnOnce(&mut Link) -> Result<(), E> + Send + 'static,
 ) -> io::Result<Guard> {
-    let me = link.me;
+    let (me, activity) = (link.me, link.activity.clone());
     let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
         link.notify(ToFencer::FeederStarted);
         let result = run(&mut link).inspect_err(|error| {
@@ -115,7 +119,7 @@ fn spawn<E: std::fmt::Display>(
         });
         result.is_ok() && !link.is_awaited
     })?;
-    Ok(Guard { me, mark, mailbox, thread: Some(thread) })
+    Ok(Guard { me, mark, activity, mailbox, thread: Some(thread) })
 }
 
 /// The thread's connection to the rest of the node.
@@ -124,6 +128,7 @@ struct Link {
     inbox: Inbox,
     outbox: Arc<dyn Outbox>,
     news: Sender<News>,
+    activity: Arc<Activity>,
     /// From the last [`WatchdogDuty`].
     is_awaited: bool,
 }
@@ -132,6 +137,8 @@ enum Input {
     Duty(WatchdogDuty),
     /// Any other message of a local subsystem.
     Message(Room, Body),
+    /// The node has joined without any means of being fenced.
+    ShutDown,
     /// The node has shut down cleanly.
     Release,
     /// The thread must exit without preventing a reset.
@@ -142,6 +149,22 @@ impl Link {
     fn send(&self, to: Room, body: Body) {
         let from = Address { node: self.me, room: Room::Watchdog };
         self.outbox.post(Envelope { from, to: Target::Here(to), body });
+    }
+
+    fn shut_down(&self) {
+        log::error!(
+            "watchdog: shutting down this node. Repair the device, or run `understudy watchdog off` on this or another node"
+        );
+        send_news(&self.news, News::Stop);
+    }
+
+    /// Adds an event to the record behind `why`.
+    fn record(&self, event: Event) {
+        let (mut out, from) = (Outputs::default(), Address { node: self.me, room: Room::Watchdog });
+        out.record(event);
+        out.envelopes
+            .into_iter()
+            .for_each(|(to, body)| self.outbox.post(Envelope { from, to, body }));
     }
 
     fn notify(&self, message: ToFencer) {
@@ -159,22 +182,24 @@ impl Link {
         };
         let sender = Some(envelope.from).filter(|from| from.node == self.me)?.room;
         match Message::from_body(sender, Room::Watchdog, envelope.body)? {
-            Message::Plain(Body::Stop) if sender == Room::Watchdog && self.is_awaited => {
+            Message::Plain(Body::Stop)
+                if sender == Room::Watchdog && self.is_awaited && self.activity.is_any() =>
+            {
                 log::error!(
                     "watchdog: this node has shut down while cut off from nodes that may be waiting for its reset"
                 );
                 Some(Input::Abandon)
             }
-            Message::Plain(Body::Stop) if sender == Room::Watchdog => Some(Input::Release),
+            Message::Plain(Body::Stop) if sender == Room::Watchdog => {
+                self.is_awaited = false;
+                Some(Input::Release)
+            }
             Message::Plain(body) => Some(Input::Message(sender, body)),
             Message::Watchdog(ToWatchdog::Duty(duty)) => {
                 self.is_awaited = duty.is_awaited;
                 Some(Input::Duty(duty))
             }
-            Message::Watchdog(ToWatchdog::ShutDown) => {
-                send_news(&self.news, News::Stop);
-                None
-            }
+            Message::Watchdog(ToWatchdog::ShutDown) => Some(Input::ShutDown),
             _ => None,
         }
     }
@@ -272,7 +297,8 @@ mod tests {
             WatchdogSettings { device: "unused".into(), timeout: Duration::from_secs(1) };
         keeper.fix(settings, !is_armed).unwrap();
         let (me, outbox) = (NodeId::new(1).unwrap(), Arc::new(Well(mailbox.clone())));
-        let link = Link { me, inbox, outbox, news: channel().0, is_awaited: false };
+        let activity = Arc::new(Activity::in_directory(state.path()));
+        let link = Link { me, inbox, outbox, news: channel().0, activity, is_awaited: false };
         let guard = spawn(link, mailbox.clone(), mark, |link| keeper.run(link)).unwrap();
         let end = Instant::now() + Duration::from_secs(20);
         while !noted.text().ends_with("ff") {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cluster_incident::event::Event;
 use cluster_mailbox::{HealthAnswer, Room};
 use fencing::watchdog::{Feeder, FeederInput, FeederOutput, FeedingPlan};
 
@@ -20,6 +21,8 @@ pub(super) enum Duty {
     Feed,
 }
 
+const NO_QUORUM: &str = "it has no quorum, and resources may be active on it";
+
 /// See the [module](self).
 #[derive(Debug)]
 pub(super) struct Vigil {
@@ -33,8 +36,12 @@ pub(super) struct Vigil {
     arm_by: Option<Duration>,
     /// Who has not answered in this round, or is not fit.
     missing: BTreeSet<Room>,
+    /// Whether the fencer has answered in this round that the node must be reset.
+    lacks_quorum: bool,
     /// It was said that they are not.
     is_told: bool,
+    /// Why keepalives have stopped, or `None` for their return, until the event is taken.
+    event: Option<Option<String>>,
 }
 
 impl Vigil {
@@ -49,7 +56,9 @@ impl Vigil {
             next_round: now,
             arm_by: None,
             missing: BTreeSet::new(),
+            lacks_quorum: false,
             is_told: false,
+            event: None,
         }
     }
 
@@ -73,13 +82,18 @@ impl Vigil {
         }
         if !self.missing.is_empty() && !self.is_told {
             let names: Vec<&str> = self.missing.iter().map(|room| room.name()).collect();
+            let cause = match self.lacks_quorum {
+                true => NO_QUORUM.to_owned(),
+                false => format!("these subsystems fail the health check: {}", names.join(", ")),
+            };
             log::warn!(
-                "watchdog: keepalives suspended until these subsystems pass the health check: {}",
-                names.join(", ")
+                "watchdog: keepalives suspended, so this host will be reset, because {cause}"
             );
+            self.event = Some(Some(cause));
             self.is_told = true;
         }
         self.round += 1;
+        self.lacks_quorum = false;
         self.missing = BTreeSet::from(VITAL);
         self.asked = now;
         self.next_round = now + self.pace;
@@ -93,10 +107,12 @@ impl Vigil {
         answer: HealthAnswer,
         duties: &mut Vec<Duty>,
     ) {
+        self.lacks_quorum |= room == Room::Fencer && answer.round == self.round && !answer.is_fit;
         let counts = answer.round == self.round && answer.is_fit && self.missing.remove(&room);
         if counts && self.missing.is_empty() {
             if std::mem::take(&mut self.is_told) {
                 log::info!("watchdog: keepalives resumed");
+                self.event = Some(None);
             }
             let output = self.feeder.confirm(now, self.asked);
             self.carry_out(output, duties);
@@ -112,6 +128,10 @@ impl Vigil {
         if output == Some(FeederOutput::Feed) {
             duties.push(if self.arm_by.take().is_some() { Duty::Arm } else { Duty::Feed });
         }
+    }
+
+    pub fn take_event(&mut self) -> Option<Event> {
+        self.event.take().map(|cause| Event::Keepalives { suspended: cause })
     }
 
     pub fn poll_timeout(&self) -> Duration {

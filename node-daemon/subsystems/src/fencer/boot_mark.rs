@@ -1,4 +1,5 @@
-//! Records whether resources have been started on this node since it booted.
+//! Records whether this node has started a resource since it booted or shut down cleanly. Under watchdog fencing, having
+//! had quorum counts too.
 //!
 //! Resources can outlive the subsystems that started them. A restarted subsystem must know that other nodes may rely on
 //! this node self-fencing, and must not treat it as freshly booted.

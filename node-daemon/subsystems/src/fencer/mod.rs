@@ -9,6 +9,7 @@ mod lease;
 mod lock_manager;
 mod own_watchdog;
 mod peer_watchdogs;
+mod reports;
 mod request;
 #[cfg(test)]
 mod tests;
@@ -16,8 +17,9 @@ mod tickets;
 
 pub use agents::{FenceAgents, RealAgents};
 pub use boot_mark::BootMark;
-use configuration::watchdog_option;
 pub use configuration::{WatchdogCheck, concerns_watchdog};
+#[doc(hidden)]
+pub use reports::ReportStore;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +41,7 @@ use self::own_watchdog::{OwnWatchdog, Quorum};
 use self::peer_watchdogs::PeerWatchdogs;
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
-use cluster_mailbox::internal::{Message, ToController, ToFencer};
+use cluster_mailbox::internal::{Message, ToController, ToFencer, WatchdogState};
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
@@ -88,7 +90,7 @@ pub struct FencerRoom<A> {
     lock_manager: LockManager,
     quorum: Quorum,
     lease: Lease,
-    /// Whether services were started here, also by an earlier process.
+    /// Whether other nodes may rely on this node's reset, also because of an earlier process.
     mark: Option<BootMark>,
     /// Quorum here does not mean that nodes out of reach have lost it.
     quorum_is_shared: bool,
@@ -145,7 +147,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             watchdog: OwnWatchdog::default(),
             peers: PeerWatchdogs::default(),
             lock_manager: LockManager::default(),
-            quorum: Quorum::Never,
+            quorum: Quorum::Lost,
             mark: None,
             quorum_is_shared: false,
             race_delay: RaceDelay::default(),
@@ -206,7 +208,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         self.fencer.handle(now.into(), Input::Configure(read.configuration));
         self.is_configured = true;
-        self.configure_watchdog(wanted, watchdog_option(document), out);
+        self.configure_watchdog(wanted, document, date, out);
     }
 
     /// The backend that runs fence agents.
@@ -446,7 +448,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         if self.is_configured && self.fencer.executor().watchdog.timeout.is_none() {
             let departed = self.members.iter().filter(|node| !members.contains(node));
-            departed.for_each(|node| self.peers.left_unguarded(*node));
+            departed.for_each(|node| self.peers.observe(*node, WatchdogState::Unused));
         }
         self.members = members;
         let names = self.members.iter().filter_map(|node| self.names.get(node));
@@ -476,13 +478,18 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                     ToFencer::SharedQuorum(is_shared) => self.quorum_is_shared = is_shared,
                     ToFencer::Lease(state) => self.lease.update(now.elapsed, &state),
                     ToFencer::Tenures(summary) => {
+                        self.note_shutdowns(&summary);
+                        self.watchdog.is_report_due |=
+                            self.tenure(self.me) != summary.state(self.me);
                         if self.tickets.tenures.replace(summary).is_none() {
                             self.tickets.send_nodes(out);
                         }
                     }
                     ToFencer::FeederStarted => self.watchdog.duty = None,
                     ToFencer::Feeding(timeout) => self.watchdog.feeding = Some(timeout),
-                    ToFencer::Watchdogs(states) => self.peers.reported(sender, states),
+                    ToFencer::Watchdogs(_) | ToFencer::LastKnown(_) | ToFencer::ForgotWatchdogs => {
+                        self.peers.receive(sender, message);
+                    }
                 }
                 self.update_evidence(now);
                 return self.report_watchdog(out);
@@ -513,7 +520,8 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 self.paced = Duration::ZERO;
                 self.take_quorum(now, &membership);
                 self.lock_manager.ring_changed(&self.peers.ring, &membership);
-                self.peers.ring = membership.members;
+                self.watchdog.is_report_due |= self.peers.sequence != membership.sequence;
+                (self.peers.ring, self.peers.sequence) = (membership.members, membership.sequence);
                 if self.tickets.configured != membership.configured {
                     // A node may have returned under another id.
                     self.names.retain(|_, name| {
@@ -540,7 +548,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                     self.configure(now, &document, out);
                 }
             }
-            Body::Stop => out.end(Ending::Done),
+            Body::Stop => {
+                self.peers.forget(self.me, out);
+                return out.end(Ending::Done);
+            }
             _ => {}
         }
         self.drain(now, out);

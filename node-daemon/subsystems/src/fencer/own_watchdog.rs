@@ -3,28 +3,28 @@
 use std::time::Duration;
 
 use cib_model::configuration::watchdog::Setting;
-use cluster_mailbox::internal::{ToFencer, ToWatchdog, WatchdogDuty, WatchdogState};
-use cluster_mailbox::{Ending, Membership, Now, Outputs};
+use cib_model::{DateTime, Document};
+use cluster_mailbox::internal::{ToWatchdog, WatchdogDuty, WatchdogState};
+use cluster_mailbox::{Ending, Membership, NodeId, Now, Outputs};
 use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
+use super::configuration::watchdog_option;
 use super::lease::Timeouts;
-use super::{FenceAgents, FencerRoom, Reading};
+use super::{BootMark, FenceAgents, FencerRoom, Reading};
 
 /// Whether this node is among those that may act.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Quorum {
-    /// It never was, and began on a node where nothing had been started.
-    Never,
     /// This node is among those that may act.
     Held,
     /// It was, and a new membership is forming.
     Unknown,
-    /// It was, and now is not: the others may already count on its end.
+    /// It is not, or never was.
     Lost,
 }
 
-/// The check that shuts down a node that joins without an armed watchdog.
+/// The check that shuts down a node that joins without any means of being fenced.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum JoinCheck {
     #[default]
@@ -34,7 +34,7 @@ enum JoinCheck {
     Done,
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct OwnWatchdog {
     /// The timeout of the watchdog that the host's settings name. It is armed for as long as the node runs.
     pub fixed: Option<Duration>,
@@ -42,6 +42,15 @@ pub(super) struct OwnWatchdog {
     pub wanted: Option<Setting>,
     has_supervisor: bool,
     is_fed_by_sbd: bool,
+    /// Whether something is known to be active on this host. Without it, that is assumed.
+    activity: Option<Box<dyn Fn() -> bool + Send>>,
+    /// Whether the configuration lets a resource start here without quorum, or run unnoticed.
+    allows_more_activity: bool,
+    has_had_quorum: bool,
+    /// Whether the [`BootMark`] was set for that.
+    is_marked: bool,
+    /// Whether another node has a fence device for this one. Known only for the [`JoinCheck`].
+    has_device: bool,
     /// What the supervisor was last sent.
     pub duty: Option<WatchdogDuty>,
     /// Its answer to that.
@@ -64,25 +73,57 @@ impl<A: FenceAgents> FencerRoom<A> {
         self
     }
 
-    /// Whether this node's watchdog may still be fed. False when this node must self-fence, because nodes that cannot
-    /// reach it assume that it will.
-    pub fn may_live(&self) -> bool {
-        let has_lost = match self.quorum {
-            _ if self.lease.is_overdue => true,
-            Quorum::Held => false,
-            Quorum::Unknown => !self.lease.is_held,
-            Quorum::Lost => true,
-            // Without quorum services run where `no-quorum-policy` is `ignore`.
-            Quorum::Never => self.may_run_services(),
-        };
-        !has_lost || (self.is_configured && !self.relies_on_watchdog())
+    /// Lets a node without quorum keep running while `is_active` returns false. That function must not block.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_activity(mut self, is_active: impl Fn() -> bool + Send + 'static) -> Self {
+        self.watchdog.activity = Some(Box::new(is_active));
+        self
     }
 
-    /// Whether services may run here that others may start elsewhere.
-    fn may_run_services(&self) -> bool {
-        match &self.mark {
-            Some(mark) => mark.is_set(),
-            None => self.quorum != Quorum::Never,
+    /// Whether this node's watchdog may still be fed. False when this node must self-fence, because nodes that cannot
+    /// reach it assume that nothing runs on it any more.
+    pub fn may_live(&self) -> bool {
+        let has_quorum = match self.quorum {
+            _ if self.lease.is_overdue => false,
+            Quorum::Held => true,
+            Quorum::Unknown => self.lease.is_held,
+            Quorum::Lost => false,
+        };
+        has_quorum || !self.may_be_counted_as_reset() || !self.may_be_active()
+    }
+
+    /// Not before it has had quorum or started a resource, and not while all absent nodes have shut down cleanly.
+    fn may_be_counted_as_reset(&self) -> bool {
+        let is_left_alone = self.quorum == Quorum::Lost
+            && self.absent().next().is_some()
+            && self.absent().all(|node| self.peers.has_forgotten(node));
+        (!self.is_configured || self.relies_on_watchdog())
+            && self.has_taken_part()
+            && !is_left_alone
+    }
+
+    fn absent(&self) -> impl Iterator<Item = NodeId> {
+        self.names.keys().copied().filter(|node| !self.peers.ring.contains(node))
+    }
+
+    /// Since it booted or shut down cleanly.
+    fn has_taken_part(&self) -> bool {
+        self.watchdog.has_had_quorum || self.mark.as_ref().is_some_and(BootMark::is_set)
+    }
+
+    fn may_be_active(&self) -> bool {
+        !self.is_configured
+            || self.watchdog.allows_more_activity
+            || self.watchdog.activity.as_ref().is_none_or(|is_active| is_active())
+    }
+
+    /// Whether an exit would leave resources unmanaged.
+    fn runs_resources(&self) -> bool {
+        match (&self.watchdog.activity, &self.mark) {
+            (Some(is_active), _) => is_active(),
+            (None, Some(mark)) => mark.is_set(),
+            (None, None) => self.watchdog.has_had_quorum,
         }
     }
 
@@ -98,10 +139,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         self.quorum = match self.quorum {
             _ if membership.quorate && membership.settled => Quorum::Held,
-            Quorum::Never => Quorum::Never,
             Quorum::Held | Quorum::Unknown if membership.quorate => Quorum::Unknown,
-            Quorum::Held | Quorum::Unknown | Quorum::Lost => Quorum::Lost,
+            _ => Quorum::Lost,
         };
+        self.watchdog.has_had_quorum |= self.quorum == Quorum::Held;
     }
 
     fn own_timeout(&self) -> Option<Duration> {
@@ -118,23 +159,32 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.lease.deadline(self.watchdog_timeouts()?)
     }
 
-    /// `option` is the value of `fencing-watchdog-timeout`.
     pub(super) fn configure_watchdog(
         &mut self,
         wanted: Option<Setting>,
-        option: Option<&str>,
+        configuration: &Document,
+        date: DateTime,
         out: &mut Outputs,
     ) {
-        if wanted.is_some() || !self.relies_on_watchdog() {
+        let is_relied_on = self.relies_on_watchdog();
+        if wanted.is_some() || !is_relied_on {
             self.watchdog.wanted = wanted;
         }
+        self.watchdog.allows_more_activity =
+            is_relied_on && policy_engine::allows_activity_without_quorum(configuration, date);
+        if is_relied_on && self.watchdog.join_check == JoinCheck::AwaitsConfiguration {
+            let mut others = self.names.values().filter(|name| **name != self.name);
+            self.watchdog.has_device = others.any(|other| {
+                cluster_fence_config::has_device(configuration, other, &self.name, date)
+            });
+        }
+        let option = watchdog_option(configuration);
         let mismatch = check_own_watchdog(option, self.own_timeout()).err();
         let Some(mismatch) = mismatch.filter(|_| self.relies_on_watchdog()) else {
             self.watchdog.complaint = None;
             return;
         };
-        // If resources run here, an exit would leave them unmanaged.
-        if !self.may_run_services() {
+        if !self.runs_resources() && !self.mark.as_ref().is_some_and(BootMark::is_set) {
             log::error!("fencer: Shutting down: {mismatch}");
             return out.end(Ending::Fatal);
         }
@@ -154,6 +204,14 @@ impl<A: FenceAgents> FencerRoom<A> {
         if !self.is_configured {
             return;
         }
+        // Before the report, so that a restarted fencer keeps what it promises.
+        if self.watchdog.has_had_quorum
+            && self.watchdog.activity.is_some()
+            && self.relies_on_watchdog()
+            && !std::mem::replace(&mut self.watchdog.is_marked, true)
+        {
+            self.mark.iter().for_each(BootMark::set);
+        }
         self.direct_supervisor(out);
         let own = &self.watchdog;
         let armed = match own.feeding {
@@ -165,6 +223,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         let state = match armed {
             _ if !self.relies_on_watchdog() => WatchdogState::Unused,
             Some(_) if own.is_fed_by_sbd => WatchdogState::FedBySbd,
+            // A restart in maintenance has left resources running, and this node waits for the others.
+            Some(_) if !self.has_taken_part() && self.runs_resources() => WatchdogState::Disarmed,
             Some(timeout) => WatchdogState::Armed(timeout),
             // It exits, and has started nothing.
             None if out.ended == Some(Ending::Fatal) => return,
@@ -175,18 +235,16 @@ impl<A: FenceAgents> FencerRoom<A> {
         let has_changed = own.reported.map_or(is_relevant, |reported| reported != state);
         if !self.members.is_empty() && (has_changed || is_relevant && own.is_report_due) {
             (self.watchdog.reported, self.watchdog.is_report_due) = (Some(state), false);
-            let states = self.peers.unguarded().chain([(self.me, state)]);
-            out.broadcast(ToFencer::Watchdogs(states.collect()));
+            self.peers.report(self.me, state, out);
         }
         self.check_join(state, out);
     }
 
     fn direct_supervisor(&mut self, out: &mut Outputs) {
         let is_relied_on = self.relies_on_watchdog();
-        let mut absent = self.names.keys().filter(|node| !self.peers.ring.contains(node));
-        let is_awaited = is_relied_on
-            && self.quorum == Quorum::Lost
-            && absent.any(|node| self.tenure(*node) == State::Open);
+        let is_awaited = self.quorum == Quorum::Lost
+            && self.may_be_counted_as_reset()
+            && self.absent().any(|node| !self.tenure(node).has_ended());
         let own = &mut self.watchdog;
         let duty = WatchdogDuty { wanted: own.wanted.clone(), is_relied_on, is_awaited };
         if own.has_supervisor && own.duty.as_ref() != Some(&duty) {
@@ -210,10 +268,20 @@ impl<A: FenceAgents> FencerRoom<A> {
             JoinCheck::AwaitsConfiguration => self.watchdog.join_check = JoinCheck::Done,
             JoinCheck::Done => return,
         }
-        if state == WatchdogState::Disarmed && !self.may_run_services() {
+        if state != WatchdogState::Disarmed {
+            return;
+        }
+        // Its loss would block all recovery. But the cluster must be able to run without it.
+        if self.watchdog.has_device
+            || self.runs_resources()
+            || self.peers.armed_members() * 2 <= self.names.len()
+        {
+            log::warn!(
+                "fencer: this node's watchdog is not armed; only a fence device can fence it"
+            );
+        } else {
             log::error!(
-                "fencer: shutting down this node: watchdog fencing is on, but its watchdog is not armed. Repair the \
-                 device, or run `understudy watchdog off` on another node"
+                "fencer: this node cannot be fenced: its watchdog is not armed, and no fence device covers it"
             );
             out.send(ToWatchdog::ShutDown);
         }

@@ -1,36 +1,41 @@
 //! The evidence that another node's watchdog resets it.
 //!
-//! A node starts only with an armed watchdog, so one of which nothing is known counts as armed. This module tracks the
-//! exceptions.
+//! A node counts as armed only if the latest report of it says so. Any two partitions with quorum share a node, so one
+//! of the members has that report.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_model::settings::Settings;
-use cluster_mailbox::internal::WatchdogState;
-use cluster_mailbox::{NodeId, Now};
-use cluster_tenure::State;
+use cluster_mailbox::internal::{ToFencer, WatchdogReport, WatchdogState};
+use cluster_mailbox::{NodeId, Now, Outputs};
+use cluster_tenure::{State, Summary};
 use fencing::fencer::{Configuration, Host};
 use fencing::name::NodeName;
 
+use super::reports::{ReportStore, Reports, is_armed};
 use super::{FenceAgents, FencerRoom};
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct PeerWatchdogs {
     /// The members of the ring, with or without a fencer.
     pub ring: Vec<NodeId>,
-    /// Each node's last report of itself.
-    reports: BTreeMap<NodeId, WatchdogState>,
-    /// The absent nodes that are unguarded by other evidence.
-    inferred: BTreeMap<NodeId, WatchdogState>,
+    pub sequence: u64,
+    reports: Reports,
+    /// The fencers whose reports have a ring number, which those of release 0.4.0 lack.
+    dating: BTreeSet<NodeId>,
+    /// The nodes that have shut down, and rely on no watchdog until they have a new report of it.
+    forgetful: BTreeSet<NodeId>,
     /// The nodes that were in maintenance when this fencer started, and that it has not seen since.
     in_maintenance: BTreeSet<NodeId>,
 }
 
 impl PeerWatchdogs {
-    /// The node's fencer has left while watchdog fencing is off, so it will not learn that this changes.
-    pub fn left_unguarded(&mut self, node: NodeId) {
-        self.inferred.insert(node, WatchdogState::Unused);
+    /// Records what this node has seen of a member. Clusters without watchdog fencing store nothing.
+    pub fn observe(&mut self, node: NodeId, state: WatchdogState) {
+        if state != WatchdogState::Unused || self.reports.get(node).is_some() {
+            self.reports.set(node, WatchdogReport { ring: self.sequence, state: Some(state) });
+        }
     }
 
     pub fn note_maintenance(&mut self, settings: &Settings<'_>, configuration: &Configuration) {
@@ -42,38 +47,83 @@ impl PeerWatchdogs {
     }
 
     pub fn fencer_joined(&mut self, node: NodeId) {
-        self.inferred.remove(&node);
         self.in_maintenance.remove(&node);
+        self.forgetful.remove(&node);
     }
 
     pub fn fenced(&mut self, node: NodeId) {
-        self.fencer_joined(node);
-        self.reports.remove(&node);
+        self.in_maintenance.remove(&node);
     }
 
-    pub fn reported(&mut self, sender: NodeId, mut states: BTreeMap<NodeId, WatchdogState>) {
-        self.fencer_joined(sender);
-        self.reports.extend(states.remove_entry(&sender));
-        self.inferred.extend(states.into_iter().filter(|(node, _)| !self.ring.contains(node)));
+    pub fn has_forgotten(&self, node: NodeId) -> bool {
+        self.forgetful.contains(&node)
     }
 
-    /// The absent nodes that a fencer must know of when it starts.
-    pub fn unguarded(&self) -> impl Iterator<Item = (NodeId, WatchdogState)> {
-        let all = self.reports.iter().chain(&self.inferred).map(|(node, state)| (*node, *state));
-        all.filter(|(node, state)| {
-            !self.ring.contains(node) && !matches!(state, WatchdogState::Armed(_))
-        })
+    pub fn receive(&mut self, sender: NodeId, message: ToFencer) {
+        let is_absent = |node: &NodeId| !self.ring.contains(node);
+        match message {
+            ToFencer::ForgotWatchdogs => drop(self.forgetful.insert(sender)),
+            ToFencer::LastKnown(mut reports) => {
+                reports.retain(|node, _| is_absent(node));
+                reports.into_iter().for_each(|(node, report)| self.reports.merge(node, report));
+                self.dating.insert(sender);
+            }
+            ToFencer::Watchdogs(mut states) => {
+                let (own, is_dated) = (states.remove(&sender), self.dating.remove(&sender));
+                states.retain(|node, _| !is_dated && is_absent(node));
+                for (node, state) in states {
+                    let ring = self.reports.get(node).map_or(0, |known| known.ring);
+                    self.reports.merge(node, WatchdogReport { ring, state: Some(state) });
+                }
+                self.fencer_joined(sender);
+                own.into_iter().for_each(|state| self.observe(sender, state));
+            }
+            _ => {}
+        }
+    }
+
+    /// Sends the state of this node's watchdog, and what it knows of the absent nodes.
+    pub fn report(&self, me: NodeId, own: WatchdogState, out: &mut Outputs) {
+        let absent = || self.reports.iter().filter(|(node, _)| !self.ring.contains(node));
+        out.broadcast(ToFencer::LastKnown(absent().collect()));
+        // Release 0.4.0 takes a node for armed unless it is listed here.
+        let unguarded = absent().filter(|(_, report)| !is_armed(report.state));
+        let unguarded =
+            unguarded.map(|(node, report)| (node, report.state.unwrap_or(WatchdogState::Disarmed)));
+        out.broadcast(ToFencer::Watchdogs(unguarded.chain([(me, own)]).collect()));
+    }
+
+    /// Before a shutdown, which disarms this node. The members may then disarm unseen. They are told so, and need no reset
+    /// for this node's sake.
+    pub fn forget(&mut self, me: NodeId, out: &mut Outputs) {
+        let is_member = |(node, _): &(NodeId, WatchdogReport)| self.ring.contains(node);
+        let members = Vec::from_iter(self.reports.iter().filter(is_member));
+        if members.is_empty() {
+            return;
+        }
+        for (node, _) in members.iter().filter(|(_, report)| is_armed(report.state)) {
+            self.reports.set(*node, WatchdogReport { ring: self.sequence, state: None });
+        }
+        self.report(me, WatchdogState::Disarmed, out);
+        if self.reports.flush() {
+            out.broadcast(ToFencer::ForgotWatchdogs);
+        }
+    }
+
+    pub fn armed_members(&self) -> usize {
+        let states = self.ring.iter().filter_map(|node| self.reports.get(*node));
+        states.filter(|report| report.ring == self.sequence && is_armed(report.state)).count()
     }
 
     fn longest_timeout(&self, own: Duration) -> Duration {
-        self.reports.values().fold(own, |longest, state| match state {
-            WatchdogState::Armed(timeout) => longest.max(*timeout),
+        self.reports.iter().fold(own, |longest, (_, report)| match report.state {
+            Some(WatchdogState::Armed(timeout)) => longest.max(timeout),
             _ => longest,
         })
     }
 
     fn host(&self, node: NodeId, tenure: State) -> Host {
-        Host::Unguarded(match self.inferred.get(&node).or(self.reports.get(&node)) {
+        Host::Unguarded(match self.reports.get(node).map(|report| report.state) {
             _ if self.ring.contains(&node) => return Host::Member,
             _ if tenure == State::Closed => {
                 "the target was shut down, which has disarmed its watchdog"
@@ -81,19 +131,46 @@ impl PeerWatchdogs {
             _ if tenure == State::Unknown && self.in_maintenance.contains(&node) => {
                 "the target may have been shut down in maintenance mode, which disarms its watchdog and leaves its resources running"
             }
-            Some(WatchdogState::Unused) => "watchdog fencing was off when the target left",
-            Some(WatchdogState::Disarmed) => "the target's watchdog was not armed",
-            Some(WatchdogState::FedBySbd) => {
+            None => "the target's watchdog was never seen armed",
+            Some(None) => {
+                "the target may have disarmed its watchdog while the other nodes were shut down"
+            }
+            Some(Some(WatchdogState::Unused)) => "watchdog fencing was off when the target left",
+            Some(Some(WatchdogState::Disarmed)) => "the target's watchdog was not armed",
+            Some(Some(WatchdogState::FedBySbd)) => {
                 "the target's sbd has a disk or SBD_PACEMAKER=no, and may keep feeding its watchdog"
             }
-            Some(WatchdogState::Armed(_)) | None => return Host::Absent,
+            Some(Some(WatchdogState::Armed(_))) => return Host::Absent,
         })
     }
 }
 
 impl<A: FenceAgents> FencerRoom<A> {
+    /// Lets what is known of the other nodes' watchdogs survive a restart. `stored` is what `store` was last given, or
+    /// empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stored_reports(mut self, stored: &[u8], store: impl ReportStore + 'static) -> Self {
+        self.peers.reports = Reports::restore(stored, Box::new(store));
+        self
+    }
+
     pub(super) fn tenure(&self, node: NodeId) -> State {
         self.tickets.tenures.as_ref().map_or(State::Unknown, |tenures| tenures.state(node))
+    }
+
+    /// A clean shutdown disarms. A node's fencer reports that too, but may fail before it does.
+    pub(super) fn note_shutdowns(&mut self, next: &Summary) {
+        for node in self.peers.ring.clone() {
+            let was_open =
+                self.tickets.tenures.as_ref().is_none_or(|last| last.state(node) == State::Open);
+            if was_open
+                && next.state(node) == State::Closed
+                && self.peers.reports.get(node).is_some()
+            {
+                self.peers.observe(node, WatchdogState::Disarmed);
+            }
+        }
     }
 
     /// Passes the leases and the state of the hosts to the fencer.

@@ -1,4 +1,5 @@
 mod pair;
+mod trio;
 
 use cluster_mailbox::internal::LeaseState;
 use cluster_mailbox::{

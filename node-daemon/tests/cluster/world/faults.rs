@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use node_daemon::cib::CibManager;
 use node_daemon::executor::ExecutorRoom;
-use node_daemon::fencer::FencerRoom;
 use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
 
 use super::remote::VirtualLinks;
 use super::{Command, Event, Traced, VirtualStore, World, attributes, name, with};
-use crate::agents::{Delay, FenceMode, VirtualExecutor, VirtualFence};
+use crate::agents::{Delay, FenceMode, VirtualExecutor};
 
 /// How long a subsystem may be silent before it is ended.
 const SILENCE: Duration = Duration::from_secs(4);
@@ -123,7 +122,8 @@ impl World {
         }
         let (time, seed, own) = (self.time(), self.random.u64(..), name(node));
         let disk = self.disks[&node].clone();
-        let mut anew = Some(self.controller(node, seed));
+        let (mut anew, mut fencer) =
+            (Some(self.controller(node, seed)), Some(self.fencer(node, seed)));
         let Some(sim) = self.nodes.get_mut(&node) else { return };
         for room in with(room) {
             sim.messaging.detach(*room, &mut sim.ring, time);
@@ -147,11 +147,7 @@ impl World {
                         attributes(node, &sim.attribute_snapshot).large_above(self.large_above)
                 }
                 Room::Fencer => {
-                    let fence = VirtualFence::new(node, self.reality.clone());
-                    let fencer = FencerRoom::new(node, &own, fence, seed)
-                        .unwrap()
-                        .with_shared_quorum(self.quorum_options.contains(&("two_node", "1")))
-                        .with_watchdog(self.watchdog_timeout);
+                    let fencer = fencer.take().unwrap();
                     let serves = self
                         .reality
                         .lock()
@@ -160,7 +156,7 @@ impl World {
                         .get(&node)
                         .is_some_and(|set| !set.is_empty());
                     sim.fencer = if serves && self.watchdog_timeout.is_some() {
-                        fencer.with_boot_mark(super::watchdog::services_were_started())
+                        fencer.with_boot_mark(super::watchdog::has_taken_part())
                     } else {
                         fencer
                     };

@@ -172,6 +172,7 @@ pub struct World {
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
     ring_times: BTreeMap<NodeId, Arc<Mutex<Duration>>>,
+    watchdog_reports: BTreeMap<NodeId, watchdog::StoredReports>,
     /// The records that each controller has saved since its node started.
     definitions: BTreeMap<NodeId, Arc<Mutex<Records>>>,
     pub events: events::Records,
@@ -264,6 +265,7 @@ impl World {
             remotes_suspended: false,
             stored_claims: BTreeMap::new(),
             ring_times: BTreeMap::new(),
+            watchdog_reports: BTreeMap::new(),
             definitions: BTreeMap::new(),
             events: events::Records::new(seed),
             queue: BTreeMap::new(),
@@ -429,7 +431,6 @@ impl World {
         }
         let seed = self.random.u64(..);
         let own = name(node);
-        let fence = VirtualFence::new(node, self.reality.clone());
         let local = VirtualExecutor::new(node, self.reality.clone());
         let links = Box::new(VirtualLinks::new(node, self.lines.clone()));
         let attribute_snapshot = Arc::default();
@@ -443,10 +444,7 @@ impl World {
             attributes: attributes(node, &attribute_snapshot).large_above(self.large_above),
             attribute_snapshot,
             executor: ExecutorRoom::new(&own, local).with_links(links),
-            fencer: FencerRoom::new(node, &own, fence, seed)
-                .unwrap()
-                .with_shared_quorum(section.two_node)
-                .with_watchdog(self.watchdog_timeout),
+            fencer: self.fencer(node, seed),
             scheduler: crate::chronicle::scheduler(),
             controller: self.controller(node, seed),
             inboxes: BTreeMap::new(),

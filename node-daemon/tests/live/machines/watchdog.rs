@@ -16,6 +16,11 @@ fn keeps_running(site: &Site) {
     assert!(site.nodes.iter().all(Machine::is_on), "a node was reset");
 }
 
+/// An idle node is not reset, unless something could run on it unnoticed.
+fn count_as_active(console: &Machine) {
+    console.run("crm_attribute --node anna --name maintenance --update true");
+}
+
 /// Without resources, the DC fences nobody.
 fn fence_lost(survivor: &Machine, victim: &Machine) {
     survivor.until("status=$(crm_mon -1); [[ $status = *'with quorum'*UNCLEAN* ]]");
@@ -23,6 +28,8 @@ fn fence_lost(survivor: &Machine, victim: &Machine) {
 }
 
 fn survives_each_fault(site: &Site, prepare: impl Fn(&Machine)) {
+    // A node that has stopped its resources in time would not be reset.
+    site.nodes[0].run("crm_attribute --name no-quorum-policy --update freeze");
     let writers = Writers::start(site, &site.nodes, "/var/www");
     for fault in Fault::ALL {
         let victim = writers.progress(|_| true);
@@ -84,6 +91,7 @@ fn with_an_arbiter_exactly_one_of_two_nodes_survives() {
     let token = anna.run("understudy token --quiet");
     cleo.run(&format!("understudy arbiter --join {} {}", anna.address(), token.trim()));
     anna.exits(0, "understudy watchdog on --yes", "fenced after 34 s");
+    count_as_active(anna);
     // The first victim would win a tie.
     for (fault, victim, survivor) in
         [(Fault::PowerLoss, anna, bert), (Fault::Partition, bert, anna)]
@@ -122,6 +130,7 @@ fn a_device_is_checked_replaced_and_released() {
     // The driver's options change after the command has checked them.
     bert.run("systemctl stop understudy; rmmod i6300esb; modprobe i6300esb nowayout=1; systemctl start understudy");
     site.until_all_online();
+    count_as_active(anna);
     Fault::Partition.hit(cleo);
     fence_lost(anna, cleo);
     assert!(!cleo.is_on());
