@@ -2,8 +2,12 @@
 
 use std::sync::mpsc;
 
+use cib_model::configuration::watchdog;
+use cluster_client::control::Control;
 use cluster_client::controller::Controller;
 use cluster_client::{Fence, Node};
+use cluster_configuration::directories::local_state;
+use cluster_incident::event::Event as Recorded;
 use policy_engine::forecast::Event;
 use policy_engine::status::NodeState;
 
@@ -41,6 +45,8 @@ pub fn fence(
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
+        let control = Control::at(&local_state());
+        let ring = control.status().ok().and_then(|report| report.ring).map(|ring| ring.sequence);
         let request = if off { Fence::off(&name) } else { Fence::reboot(&name) };
         let (cluster, (sender, answer)) = (pipeline.cluster.clone(), mpsc::channel());
         // The node may leave and return before the device answers.
@@ -57,11 +63,34 @@ pub fn fence(
                 Some(_) => None,
             })
         });
+        // A node that is back before the wait for its watchdog has ended fails that wait.
+        if matches!(result, Some(Err(_)))
+            && !off
+            && watchdog::is_on(pipeline.status.cib())
+            && ring.is_some_and(|ring| has_rebooted(&control, &name, ring))
+        {
+            pipeline.has_changed = true;
+            return Ok(Outcome::Reached(format!("{name} was reset, and is back")));
+        }
         result.transpose()?;
         pipeline.has_changed = true;
         pipeline.account.iter_mut().for_each(|account| account.announce_fencing(&name));
         waited?;
         pipeline.finish(&Goal::Clean(name.clone()), &forecast)?;
         Ok(Outcome::Reached(format!("{name} was fenced")))
+    })
+}
+
+/// Whether the node has booted, and has met other nodes only in rings after the one with this sequence number.
+fn has_rebooted(control: &Control, node: &str, ring: u64) -> bool {
+    let records = control.events().map(|records| records.records).unwrap_or_default();
+    records.iter().filter(|record| record.node == node).any(|record| {
+        let run = record.clock.map(|(run, _)| run);
+        let mut entries = record.entries.iter().filter(|entry| Some(entry.run) == run);
+        entries.clone().any(|entry| entry.event == Recorded::Started { same_boot: false })
+            && entries.all(|entry| match &entry.event {
+                Recorded::Ring(own) => own.members.len() < 2 || entry.position.ring.sequence > ring,
+                _ => true,
+            })
     })
 }
