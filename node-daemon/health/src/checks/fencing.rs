@@ -20,6 +20,26 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
             .fix("Check the other nodes too", &[cluster.facts.program, "check"])
     }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
+    out.extend(second_quorum(cluster));
+}
+
+/// After `confirm-down` has lowered the expected votes, the absent nodes may be a majority by their own count.
+fn second_quorum(cluster: &Cluster<'_>) -> Option<Finding> {
+    watchdog_timeout(cluster)?;
+    let ring =
+        cluster.facts.membership.known().filter(|ring| ring.quorate && ring.device.is_none())?;
+    let absent = Vec::from_iter(
+        ring.nodes.iter().filter(|node| node.votes.is_none()).map(|node| &*node.name),
+    );
+    let is_lowered = usize::try_from(ring.expected).is_ok_and(|votes| votes < ring.nodes.len());
+    (is_lowered && absent.len() * 2 > ring.nodes.len()).then(|| {
+        let reason = format!(
+            "If {} boot without reaching this partition, they get quorum, count it as reset by its watchdogs, and start its \
+             resources. Keep them off until the network is back.",
+            absent.join(", ")
+        );
+        Finding::new(Warning, Code::Watchdog, "quorum", "Returning nodes could run resources a second time", reason)
+    })
 }
 
 /// Fencing is enabled without a device or a watchdog.
@@ -59,7 +79,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
     let timeout = watchdog_timeout(cluster)?;
     let (severity, title, reason) = match cluster.facts.watchdog.known() {
         Some(Watchdog::Unused) if covers_local_node(cluster) => (
-            Critical,
+            if devices(cluster).is_empty() { Critical } else { Warning },
             "This node's watchdog is not armed",
             format!(
                 "fencing-watchdog-timeout is {timeout}, but neither Understudy nor sbd has a watchdog device open. \
@@ -114,6 +134,18 @@ fn covers_local_node(cluster: &Cluster<'_>) -> bool {
 fn failed_operations(cluster: &Cluster<'_>) -> Vec<Finding> {
     let unclean = cluster.status.snapshot.nodes.iter().filter(|node| node.unclean);
     let mut seen: BTreeSet<&str> = unclean.map(|node| node.name.as_str()).collect();
+    // A node that is back has ended the wait for its watchdog, and there is no device to repair.
+    if devices(cluster).is_empty() && watchdog_timeout(cluster).is_some() {
+        seen.extend(
+            cluster
+                .status
+                .snapshot
+                .nodes
+                .iter()
+                .filter(|node| node.online)
+                .map(|node| node.name.as_str()),
+        );
+    }
     let history = cluster.facts.fencing.known().into_iter().flatten();
     let latest = history.filter(|operation| seen.insert(&operation.target));
     let failed = latest.filter_map(|operation| {
