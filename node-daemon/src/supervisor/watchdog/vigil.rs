@@ -38,6 +38,7 @@ pub(super) struct Vigil {
     missing: BTreeSet<Room>,
     /// Whether the fencer has answered in this round that the node must be reset.
     lacks_quorum: bool,
+    failed_rounds: u32,
     /// It was said that they are not.
     is_told: bool,
     /// Why keepalives have stopped, or `None` for their return, until the event is taken.
@@ -57,6 +58,7 @@ impl Vigil {
             arm_by: None,
             missing: BTreeSet::new(),
             lacks_quorum: false,
+            failed_rounds: 0,
             is_told: false,
             event: None,
         }
@@ -80,7 +82,10 @@ impl Vigil {
         if now < self.next_round {
             return;
         }
-        if !self.missing.is_empty() && !self.is_told {
+        self.failed_rounds =
+            if self.missing.is_empty() { 0 } else { self.failed_rounds.saturating_add(1) };
+        // One round is missed at each start, and costs no keepalive.
+        if self.failed_rounds > 1 && !self.is_told {
             let names: Vec<&str> = self.missing.iter().map(|room| room.name()).collect();
             let cause = match self.lacks_quorum {
                 true => NO_QUORUM.to_owned(),
