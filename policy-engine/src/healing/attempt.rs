@@ -120,10 +120,11 @@ impl Attempt {
             Some((place.clone(), view.runs(view.instances_on(&place.0, &place.1).next()?)))
         });
         let earlier = std::mem::replace(&mut self.active, active.collect());
-        let completed = Places::from_iter(self.places.iter().cloned().filter(|place| {
-            let state = self.active.get(place);
-            state != earlier.get(place) && state != Some(&false)
-        }));
+        let has_completed = |place: &&_| {
+            let state = self.active.get(*place);
+            state != earlier.get(*place) && state != Some(&false)
+        };
+        let completed = Places::from_iter(self.places.iter().filter(has_completed).cloned());
         if completed.is_empty() || !self.has_old_probes(view.now.elapsed) {
             return Vec::new();
         }
