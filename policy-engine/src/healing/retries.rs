@@ -26,6 +26,8 @@ struct Failed {
     attempts: u32,
     /// How many of its [`choices`] were rejected, and what the first harmful one would have done.
     rejected: (usize, Option<String>),
+    /// The version of the CIB on which the first of them was tried. Each takes a review, and the CIB may change between.
+    tried_on: [i64; 3],
 }
 
 #[derive(Debug, Default)]
@@ -198,11 +200,14 @@ impl Failed {
     fn try_next_choice<'c>(&mut self, view: &View<'c>, id: &'c str, review: &mut Review) {
         let now = view.now.elapsed;
         let choices = choices(view, id, self.attempts, now >= self.since + EXPIRY);
+        if self.rejected.0 == 0 {
+            self.tried_on = version_of(view);
+        }
         let Some(choice) = choices.get(self.rejected.0) else {
             let (_, obstacle) = std::mem::take(&mut self.rejected);
             self.state = State::Kept {
                 at: now,
-                version: version_of(view),
+                version: self.tried_on,
                 condition: condition_of(view, id),
                 obstacle,
             };

@@ -119,6 +119,12 @@ fn play(seed: u64) -> u32 {
     needed
 }
 
+/// The bans of links that have returned end between the last rejected choice of a retry and the next review.
+#[test]
+fn a_retry_that_was_rejected_just_before_its_obstacle_ended_is_repeated_soon() {
+    play(708);
+}
+
 #[test]
 fn everything_returns_without_a_command() {
     if let Some(seed) = variable("CLUSTER_SEED") {
