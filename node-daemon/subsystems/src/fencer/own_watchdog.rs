@@ -44,7 +44,8 @@ pub(super) struct OwnWatchdog {
     is_fed_by_sbd: bool,
     /// Whether something is known to be active on this host. Without it, that is assumed.
     activity: Option<Box<dyn Fn() -> bool + Send>>,
-    /// Whether the configuration lets a resource start here without quorum, or run unnoticed.
+    /// Whether the configuration lets a resource start here without quorum, or run unnoticed. So does a remote node with
+    /// a watchdog, which is reset only if it loses its connection.
     allows_more_activity: bool,
     has_had_quorum: bool,
     /// Whether the [`BootMark`] was set for that.
@@ -170,8 +171,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         if wanted.is_some() || !is_relied_on {
             self.watchdog.wanted = wanted;
         }
-        self.watchdog.allows_more_activity =
-            is_relied_on && policy_engine::allows_activity_without_quorum(configuration, date);
+        self.watchdog.allows_more_activity = is_relied_on
+            && (policy_engine::allows_activity_without_quorum(configuration, date)
+                || !cluster_fence_config::remotes_with_watchdog(configuration, &self.name)
+                    .is_empty());
         if is_relied_on && self.watchdog.join_check == JoinCheck::AwaitsConfiguration {
             let mut others = self.names.values().filter(|name| **name != self.name);
             self.watchdog.has_device = others.any(|other| {

@@ -67,6 +67,18 @@ fn configuration(time: &str, device: &str) -> CibAnswer {
 }
 
 #[test]
+fn a_node_without_claims_is_reset_if_it_may_keep_a_remote_node_alive() {
+    let remote = "<primitive id='r' class='ocf' provider='pacemaker' type='remote'/>";
+    for (resources, may_live) in [("", true), (remote, false)] {
+        let mut fencer = room(Some(5)).with_activity(|| false);
+        configure(&mut fencer, "10s", resources);
+        quorum(&mut fencer, true, true);
+        quorum(&mut fencer, false, true);
+        assert_eq!(fencer.may_live(), may_live, "{resources}");
+    }
+}
+
+#[test]
 fn a_node_whose_end_others_count_on_is_not_fed_without_quorum() {
     let mut fencer = room(Some(5));
     assert_eq!(configure(&mut fencer, "10s", ""), None);
