@@ -37,7 +37,7 @@ use crate::wiring::{Inbox, Mail, NodeSettings, Outbox};
 pub(super) struct Guard {
     me: NodeId,
     mark: BootMark,
-    activity: Arc<Activity>,
+    activity: Activity,
     mailbox: Mailbox,
     /// Returns whether the host may keep running.
     thread: Option<thread::JoinHandle<bool>>,
@@ -87,12 +87,11 @@ pub(super) fn guard(
 ) -> io::Result<Guard> {
     let (mailbox, inbox) = Mailbox::new(None);
     let outbox = connect(mailbox.clone())?;
-    let activity = Arc::new(Activity::of(node));
-    let link = Link { me: node.id, inbox, outbox, news, activity, is_awaited: false };
-    let mark = boot_mark(node);
+    let link = Link { me: node.id, inbox, outbox, news, is_awaited: false };
+    let (mark, activity) = (boot_mark(node), Activity::of(node));
     if let Some(sbd) = sbd {
         let watcher = beside_sbd::Watcher::new(sbd, node);
-        return spawn(link, mailbox, mark, |link| watcher.run(link));
+        return spawn(link, mailbox, mark, activity, |link| watcher.run(link));
     }
     let mut keeper =
         Keeper::new(Host::new(&node.state, &node.ipc), fencing::watchdog::HardwareWatchdog::arm);
@@ -100,7 +99,7 @@ pub(super) fn guard(
         let started = keeper.fix(fixed.clone(), taken_over || mark.is_set());
         started.map_err(|error| io::Error::new(io::ErrorKind::Unsupported, error))?;
     }
-    spawn(link, mailbox, mark, |link| keeper.run(link))
+    spawn(link, mailbox, mark, activity, |link| keeper.run(link))
 }
 
 /// An error of `run` is a reason to self-fence.
@@ -108,9 +107,10 @@ fn spawn<E: std::fmt::Display>(
     mut link: Link,
     mailbox: Mailbox,
     mark: BootMark,
+    activity: Activity,
     run: impl FnOnce(&mut Link) -> Result<(), E> + Send + 'static,
 ) -> io::Result<Guard> {
-    let (me, activity) = (link.me, link.activity.clone());
+    let me = link.me;
     let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
         link.notify(ToFencer::FeederStarted);
         let result = run(&mut link).inspect_err(|error| {
@@ -128,7 +128,6 @@ struct Link {
     inbox: Inbox,
     outbox: Arc<dyn Outbox>,
     news: Sender<News>,
-    activity: Arc<Activity>,
     /// From the last [`WatchdogDuty`].
     is_awaited: bool,
 }
@@ -182,18 +181,13 @@ impl Link {
         };
         let sender = Some(envelope.from).filter(|from| from.node == self.me)?.room;
         match Message::from_body(sender, Room::Watchdog, envelope.body)? {
-            Message::Plain(Body::Stop)
-                if sender == Room::Watchdog && self.is_awaited && self.activity.is_any() =>
-            {
+            Message::Plain(Body::Stop) if sender == Room::Watchdog && self.is_awaited => {
                 log::error!(
                     "watchdog: this node has shut down while cut off from nodes that may be waiting for its reset"
                 );
                 Some(Input::Abandon)
             }
-            Message::Plain(Body::Stop) if sender == Room::Watchdog => {
-                self.is_awaited = false;
-                Some(Input::Release)
-            }
+            Message::Plain(Body::Stop) if sender == Room::Watchdog => Some(Input::Release),
             Message::Plain(body) => Some(Input::Message(sender, body)),
             Message::Watchdog(ToWatchdog::Duty(duty)) => {
                 self.is_awaited = duty.is_awaited;
@@ -297,9 +291,9 @@ mod tests {
             WatchdogSettings { device: "unused".into(), timeout: Duration::from_secs(1) };
         keeper.fix(settings, !is_armed).unwrap();
         let (me, outbox) = (NodeId::new(1).unwrap(), Arc::new(Well(mailbox.clone())));
-        let activity = Arc::new(Activity::in_directory(state.path()));
-        let link = Link { me, inbox, outbox, news: channel().0, activity, is_awaited: false };
-        let guard = spawn(link, mailbox.clone(), mark, |link| keeper.run(link)).unwrap();
+        let activity = Activity::in_directory(state.path());
+        let link = Link { me, inbox, outbox, news: channel().0, is_awaited: false };
+        let guard = spawn(link, mailbox.clone(), mark, activity, |link| keeper.run(link)).unwrap();
         let end = Instant::now() + Duration::from_secs(20);
         while !noted.text().ends_with("ff") {
             assert!(Instant::now() < end, "{}", noted.text());

@@ -549,6 +549,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 }
             }
             Body::Stop => {
+                // The last resource may have stopped only just now.
+                if self.is_configured {
+                    self.direct_supervisor(out);
+                }
                 self.peers.forget(self.me, out);
                 return out.end(Ending::Done);
             }

@@ -243,11 +243,12 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.check_join(state, out);
     }
 
-    fn direct_supervisor(&mut self, out: &mut Outputs) {
+    pub(super) fn direct_supervisor(&mut self, out: &mut Outputs) {
         let is_relied_on = self.relies_on_watchdog();
         let is_awaited = self.quorum == Quorum::Lost
             && self.may_be_counted_as_reset()
-            && self.absent().any(|node| !self.tenure(node).has_ended());
+            && self.absent().any(|node| !self.tenure(node).has_ended())
+            && self.may_be_active();
         let own = &mut self.watchdog;
         let duty = WatchdogDuty { wanted: own.wanted.clone(), is_relied_on, is_awaited };
         if own.has_supervisor && own.duty.as_ref() != Some(&duty) {

@@ -237,12 +237,12 @@ impl Trio {
             Step::StartResource | Step::StopResource => {}
             Step::Cut | Step::Heal => self.is_cut = step == Step::Cut,
             Step::ShutDown(at) if self.fencers[at].is_some() => {
-                if at == TARGET && !(self.is_awaited && self.is_active()) {
+                let stored = self.disks[at].0.lock().unwrap().clone();
+                self.deliver(at, Some(Body::Stop));
+                if at == TARGET && !self.is_awaited {
                     self.fed = None;
                     self.mark.0.clear();
                 }
-                let stored = self.disks[at].0.lock().unwrap().clone();
-                self.deliver(at, Some(Body::Stop));
                 if self.mutation == Some(Mutation::KeepReports) {
                     self.disks[at].store(stored);
                 }
@@ -323,6 +323,18 @@ fn no_history_counts_an_active_node_as_reset() {
 }
 
 #[test]
+fn an_unmanaged_resource_keeps_a_node_that_is_cut_off_from_disarming() {
+    let unmanaged = "<primitive id='r' class='ocf' provider='heartbeat' type='Dummy'><meta_attributes id='m'>\
+                     <nvpair id='n' name='is-managed' value='false'/></meta_attributes></primitive>";
+    let mut trio = Trio::new(None);
+    trio.step(Step::StopResource);
+    trio.deliver(TARGET, Some(configuration("10s", unmanaged).into()));
+    trio.step(Step::Cut);
+    trio.step(Step::ShutDown(TARGET));
+    assert!(trio.fed.is_some());
+}
+
+#[test]
 fn each_mutation_runs_the_resource_twice() {
     use Step::*;
     for (mutation, history) in [
@@ -344,6 +356,7 @@ fn a_node_is_reset_only_if_it_is_active_and_may_be_counted_as_reset() {
         (&[][..], true, 1),
         (&[StopResource], true, 0),
         (&[StopResource, Cut, RestartFencers], true, 0),
+        (&[Cut, StopResource, ShutDown(TARGET)], true, 0),
         // A power cut, from which the target does not return.
         (&[PowerOff(0), PowerOff(1), PowerOff(TARGET)], true, 1),
         // The other nodes have shut down, and the resource is slow to stop.
