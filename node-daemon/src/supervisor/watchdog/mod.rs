@@ -54,8 +54,10 @@ impl Guard {
 
     /// The node ends for good: the host needs no reset unless something is active that other nodes may take over.
     pub(super) fn retire(self) {
-        if !(self.mark.is_set() && self.activity.is_any()) {
-            self.release();
+        let mark = self.mark.clone();
+        if !(mark.is_set() && self.activity.is_any()) && self.release() {
+            // Beside sbd, messaging would otherwise reset the host when it stops.
+            mark.clear();
         }
     }
 
