@@ -88,8 +88,8 @@ impl PeerWatchdogs {
         out.broadcast(ToFencer::LastKnown(absent().collect()));
         // Release 0.4.0 takes a node for armed unless it is listed here.
         let unguarded = absent().filter(|(_, report)| !is_armed(report.state));
-        let unguarded =
-            unguarded.map(|(node, report)| (node, report.state.unwrap_or(WatchdogState::Disarmed)));
+        // What this node has missed must not replace what such a node has seen.
+        let unguarded = unguarded.filter_map(|(node, report)| Some((node, report.state?)));
         out.broadcast(ToFencer::Watchdogs(unguarded.chain([(me, own)]).collect()));
     }
 
