@@ -1,6 +1,7 @@
 //! The last known state of each node's watchdog. It outlives reboots, because knowing nothing proves no reset.
 
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 use cluster_mailbox::internal::{WatchdogReport, WatchdogState};
 use cluster_mailbox::{NodeId, decode, encode};
@@ -19,7 +20,8 @@ pub trait ReportStore: Send {
 #[derive(Default)]
 pub(super) struct Reports {
     known: BTreeMap<NodeId, WatchdogReport>,
-    store: Option<Box<dyn ReportStore>>,
+    /// The mutex keeps the fencer `Sync` and unwind safe, as released.
+    store: Option<Mutex<Box<dyn ReportStore>>>,
 }
 
 /// Within one ring, a node that has seen its end knows more than one that has shut down.
@@ -39,7 +41,7 @@ impl Reports {
                 "fencer: failed to read the stored watchdog reports; a node that stays absent needs a fence device"
             );
         }
-        Reports { known: known.unwrap_or_default(), store: Some(store) }
+        Reports { known: known.unwrap_or_default(), store: Some(Mutex::new(store)) }
     }
 
     pub fn get(&self, node: NodeId) -> Option<WatchdogReport> {
@@ -54,6 +56,7 @@ impl Reports {
         if self.known.insert(node, report) != Some(report)
             && let Some(store) = &mut self.store
         {
+            let store = store.get_mut().unwrap_or_else(PoisonError::into_inner);
             store.store([HEADER, &encode(&self.known).unwrap_or_default()].concat());
         }
     }
@@ -66,6 +69,8 @@ impl Reports {
     }
 
     pub fn flush(&mut self) -> bool {
-        self.store.as_mut().is_none_or(|store| store.flush())
+        self.store
+            .as_mut()
+            .is_none_or(|store| store.get_mut().unwrap_or_else(PoisonError::into_inner).flush())
     }
 }
