@@ -75,6 +75,9 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
     n3.until("journalctl -u understudy-arbiter | grep 'disconnected: the client closed'");
     n3.until("test $(understudy arbiter status | grep -c ' yes$') = 1");
     until_votes([active], 2);
+    // The vote that the node has kept expires within 10 s.
+    n3.run("systemctl restart understudy-arbiter");
+    active.run("for _ in $(seq 24); do corosync-quorumtool -s; sleep 0.5; done");
     other.run("systemctl start understudy");
     until_votes([n1, n2], 3);
     active.until_online("n1 n2");

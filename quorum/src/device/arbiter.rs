@@ -109,18 +109,20 @@ impl Arbiter {
     /// are ignored.
     pub fn report(&mut self, node: NodeId, sighting: Sighting) {
         if self.nodes.contains(&node) {
-            self.report_configured(node, sighting, self.nodes.len());
+            self.report_configured(node, sighting, self.nodes.len(), false);
         }
     }
 
-    /// Records the report of a node that has its own nodelist of `configured` nodes.
+    /// Records the report of a node that has its own nodelist of `configured` nodes. `has_kept_vote`: it counts the votes
+    /// from an earlier connection.
     pub(super) fn report_configured(
         &mut self,
         node: NodeId,
         sighting: Sighting,
         configured: usize,
+        has_kept_vote: bool,
     ) {
-        let holds = self.held_ring(node).is_some();
+        let holds = has_kept_vote || self.held_ring(node).is_some();
         self.clients.insert(node, Client { sighting, configured, holds, answer: None });
         self.decide();
     }

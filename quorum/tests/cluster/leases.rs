@@ -64,6 +64,8 @@ struct Remote {
     connection: u32,
     up: Path,
     down: Path,
+    /// False if the node or the arbiter runs release 0.4.0.
+    can_resume: bool,
 }
 
 /// A server that has just started. TLS is not simulated, and the certificate is the cluster's name.
@@ -103,6 +105,7 @@ impl World {
                 connection: 0,
                 up: Path::good(),
                 down: Path::good(),
+                can_resume: true,
             }
         };
         let numbers: Vec<usize> = (1..=size).collect();
@@ -202,7 +205,12 @@ impl World {
             }
             match parcel {
                 Parcel::Open => self.input(n, net::Input::Connected),
-                Parcel::Secure => self.input(n, net::Input::Secured),
+                Parcel::Secure => {
+                    if self.remotes[n - 1].can_resume {
+                        self.remotes[n - 1].client.allow_resumption();
+                    }
+                    self.input(n, net::Input::Secured);
+                }
                 Parcel::Bytes(bytes) => self.input(n, net::Input::Received(&bytes)),
                 Parcel::Close => self.input(n, net::Input::Closed("reset".to_owned())),
             }
@@ -226,10 +234,19 @@ impl World {
         self.remotes[n - 1].down.send(at, connection, parcel);
     }
 
-    /// The server loses a node's connection, or all its state, and no node is notified.
+    /// The nodes see their connections end, unless their paths are cut.
+    fn restart_server(&mut self) {
+        self.server = start_server(self.cluster.now);
+        for n in 1..=self.remotes.len() {
+            self.answer(connection_id(n, self.remotes[n - 1].connection), Parcel::Close);
+        }
+    }
+
+    /// The server restarts, or it loses a node's connection or all its state and no node is notified.
     fn disturb_server(&mut self) {
         let now = self.cluster.now;
-        match self.below(self.remotes.len() + 1) {
+        match self.below(self.remotes.len() + 3) {
+            n if n > self.remotes.len() => self.restart_server(),
             0 => self.server = start_server(now),
             n => {
                 let reset = server::Input::Closed(Closure::Failed("reset".to_owned()));
@@ -291,6 +308,8 @@ impl World {
 pub fn run(seed: u64, size: usize, algorithm: Algorithm, votes: usize) -> Result<(), String> {
     let mut world = World::new(seed, size, algorithm, votes);
     for _ in 0..12 {
+        let any = world.below(size);
+        world.remotes[any].can_resume = world.below(4) > 0;
         let time = Duration::from_secs(1 + world.below(25) as u64);
         world.pass(time)?;
         for n in 1..=size {
@@ -390,5 +409,48 @@ fn a_proxy_that_closes_only_the_arbiters_side_does_not_free_the_vote() -> Result
     holder.down.cut = true;
     world.pass(2 * HEARTBEAT)?;
     assert_eq!(world.quorate(), [2]);
+    Ok(())
+}
+
+/// Node 2 has the vote, although node 1 would win a tie. Node 1 does not reach the arbiter.
+fn world_with_one_voter(seed: u64) -> Result<World, String> {
+    let mut world = World::new(seed, 2, Algorithm::FiftyFifty, 1);
+    world.remotes[0].up.cut = true;
+    world.cluster.reform(&[vec![1], vec![2]], |rest| rest);
+    world.pass(Duration::from_secs(30))?;
+    assert_eq!(world.quorate(), [2]);
+    Ok(world)
+}
+
+#[test]
+fn a_restart_of_the_arbiter_costs_no_quorum_if_both_can_resume() -> Result<(), String> {
+    for can_resume in [true, false] {
+        let mut world = world_with_one_voter(0)?;
+        world.remotes[1].can_resume = can_resume;
+        let mut has_lost_quorum = false;
+        for step in 0..160 {
+            if step % 20 == 0 && step < 60 {
+                world.restart_server();
+            }
+            world.step()?;
+            has_lost_quorum |= world.quorate().is_empty();
+        }
+        assert_eq!((has_lost_quorum, world.quorate()), (!can_resume, vec![2]));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_kept_vote_ends_before_a_restarted_arbiter_grants_it_to_another_node() -> Result<(), String> {
+    // The holder is cut off at each step of its reconnect.
+    for steps in 0..24 {
+        let mut world = world_with_one_voter(steps)?;
+        world.remotes[0].up.cut = false;
+        world.restart_server();
+        world.pass(STEP * steps as u32)?;
+        world.remotes[1].down.cut = true;
+        world.pass(5 * HEARTBEAT)?;
+        assert_eq!(world.quorate(), [1], "{steps}");
+    }
     Ok(())
 }

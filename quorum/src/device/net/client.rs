@@ -6,6 +6,9 @@
 //! arbiter declares a node dead only 1.5 intervals after receiving its last request, so it never grants the votes to
 //! another partition while this node still counts them.
 //!
+//! With an arbiter that can resume, the lease also outlives its connection. The client then tells the arbiter which vote
+//! it still counts, so a restart of the arbiter costs no quorum.
+//!
 //! A NACK is acknowledged only after the quorum service has been notified, because the acknowledgement lets the arbiter
 //! grant the votes to another partition.
 
@@ -97,7 +100,8 @@ pub enum NetNotice {
         /// Whether all heuristics commands succeeded within their timeout.
         passed: bool,
     },
-    /// The arbiter is disconnected, and its votes are withdrawn. Reported once per cause.
+    /// The arbiter is disconnected, and its votes are withdrawn, at the latest when their lease ends. Reported once per
+    /// cause.
     #[doc(alias = "Disconnected")]
     Apart(Problem),
     /// The arbiter granted or denied its votes for a ring.
@@ -209,6 +213,10 @@ pub struct Client {
     checks: (u32, Option<Purpose>),
     next_check: Option<Duration>,
     encrypted: bool,
+    /// See [`Client::allow_resumption`].
+    can_resume: bool,
+    /// When a vote from an earlier connection expires, unless the arbiter has decided again.
+    kept_until: Option<Duration>,
     /// The word on the present ring.
     word: Option<bool>,
     /// When it is to be told to the votes layer.
@@ -237,6 +245,8 @@ impl Client {
             checks: (0, None),
             next_check: None,
             encrypted: false,
+            can_resume: false,
+            kept_until: None,
             word: None,
             due: None,
             unconfirmed: Vec::new(),
@@ -263,6 +273,12 @@ impl Client {
         self.outputs.pop_front()
     }
 
+    /// Call it before [`Input::Secured`] if the arbiter has announced that it honours a vote from an earlier connection.
+    #[doc(hidden)]
+    pub fn allow_resumption(&mut self) {
+        self.can_resume = true;
+    }
+
     /// Processes one input event. `now` is monotonic time since an arbitrary origin.
     pub fn handle(&mut self, now: Duration, input: Input<'_>) {
         // First of all: after a pause the lease may be over, whatever has arrived meanwhile.
@@ -286,7 +302,7 @@ impl Client {
                 if let Phase::Underway { step: step @ Step::Securing, .. } = &mut self.phase {
                     *step = Step::Introducing;
                     self.encrypted = true;
-                    self.introduce_self();
+                    self.introduce_self(now);
                 }
             }
             Input::Checked { round, passed } => self.checked(now, round, passed),
@@ -443,7 +459,7 @@ impl Client {
             Verdict::Nack => self.take(now, false),
             // Undecided again: what was given for this ring is taken back.
             Verdict::AskLater | Verdict::WaitForReply
-                if about_present && self.word == Some(true) =>
+                if about_present && self.word == Some(true) && self.kept_until.is_none() =>
             {
                 self.take(now, false);
             }
@@ -453,6 +469,7 @@ impl Client {
 
     fn take(&mut self, now: Duration, cast: bool) {
         let Some((ring, _)) = self.ring else { return };
+        self.kept_until = None;
         if self.word != Some(cast) {
             self.word = Some(cast);
             self.due = Some(now);
@@ -462,23 +479,39 @@ impl Client {
 
     /// The connection is of no use any more.
     fn lose(&mut self, now: Duration, problem: Problem) {
+        let is_interrupted = matches!(problem, Problem::Closed(_) | Problem::TimedOut(_));
+        self.kept_until = self.vote_expiry().filter(|_| is_interrupted);
         self.outputs.push_back(Output::Disconnect);
         self.stream = Stream::default();
-        self.encrypted = false;
+        (self.encrypted, self.can_resume) = (false, false);
         self.checks.1 = None;
         self.attempts = self.attempts.wrapping_add(1);
         let spread = self.settings.me.get().wrapping_mul(7919);
         let spread = spread.wrapping_add(self.attempts.wrapping_mul(104_729)) % 1000;
         self.phase = Phase::Apart { until: now + RECONNECT + Duration::from_millis(spread.into()) };
         self.unconfirmed.clear();
-        self.withdraw(now);
+        if self.kept_until.is_none() {
+            self.withdraw(now);
+        }
         if self.told.as_ref() != Some(&problem) {
             self.told = Some(problem.clone());
             self.outputs.push_back(Output::Notice(NetNotice::Apart(problem)));
         }
     }
 
+    /// Until when the vote may count without the present connection.
+    fn vote_expiry(&self) -> Option<Duration> {
+        let renewed = match &self.phase {
+            Phase::Online(session) if self.can_resume => {
+                Some(session.heard + lease(self.settings.heartbeat()))
+            }
+            _ => None,
+        };
+        self.kept_until.or(renewed).filter(|_| self.word == Some(true))
+    }
+
     fn withdraw(&mut self, now: Duration) {
+        self.kept_until = None;
         if self.ring.is_some() && self.word != Some(false) {
             self.word = Some(false);
             self.due = Some(now);
@@ -487,6 +520,9 @@ impl Client {
 
     fn expire(&mut self, now: Duration) {
         let heartbeat = self.settings.heartbeat();
+        if self.kept_until.is_some_and(|until| until <= now) {
+            self.withdraw(now);
+        }
         match &mut self.phase {
             Phase::Idle => {}
             Phase::Apart { until } => {
@@ -554,6 +590,7 @@ impl QuorumDevice for Client {
         if let Phase::Online(session) = &mut self.phase {
             session.remind = Some(now + self.settings.heartbeat());
         }
+        self.kept_until = self.kept_until.filter(|_| wait);
         self.word = (!wait).then_some(false);
         self.due = (!wait).then_some(now);
         let told = match self.is_online() {
@@ -604,7 +641,7 @@ impl QuorumDevice for Client {
             }
         };
         let due = self.due.filter(|_| self.word.is_some());
-        [timer, due].into_iter().flatten().min()
+        [timer, due, self.kept_until].into_iter().flatten().min()
     }
 }
 

@@ -23,7 +23,7 @@ use rustls::{
 
 use super::der::common_name;
 use super::nss;
-use super::server::{NATIVE_PROTOCOL, SERVER_NAME};
+use super::server::{NATIVE_PROTOCOLS, SERVER_NAME};
 use super::settings::{NetSettings, TlsMode};
 
 /// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
@@ -178,7 +178,7 @@ impl Credentials {
             .with_client_auth_cert(own, key)
             .map_err(|error| content(error.to_string()))?;
         config.enable_sni = false;
-        config.alpn_protocols = vec![NATIVE_PROTOCOL.to_vec()];
+        config.alpn_protocols = NATIVE_PROTOCOLS.map(<[u8]>::to_vec).into();
         config.resumption = rustls::client::Resumption::disabled();
         Ok(Credentials { config: Arc::new(config), certificates })
     }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::{Client, NetNotice, Output, Phase, Problem, Session, Step};
-use crate::device::net::message::{ListKind, Message, Tls};
+use crate::device::net::message::{ListKind, Message, Tls, Verdict};
 use crate::device::net::settings::TlsMode;
 
 impl Client {
@@ -20,7 +20,7 @@ impl Client {
                 (TlsMode::Off, Tls::Required) => return Err(Problem::TlsRequired),
                 (TlsMode::Required, Tls::Unsupported) => return Err(Problem::TlsMissing),
                 (TlsMode::Off, _) | (TlsMode::On, Tls::Unsupported) => {
-                    self.introduce_self();
+                    self.introduce_self(now);
                     Step::Introducing
                 }
                 (TlsMode::On | TlsMode::Required, Tls::Supported | Tls::Required) => {
@@ -45,7 +45,11 @@ impl Client {
         Ok(())
     }
 
-    pub(super) fn introduce_self(&mut self) {
+    pub(super) fn introduce_self(&mut self, now: Duration) {
+        // Such an arbiter assumes that a node counts no vote when it connects.
+        if self.kept_until.is_some() && !self.can_resume {
+            self.withdraw(now);
+        }
         // There is no connection before there is a ring.
         let Some((ring, _)) = self.ring else { return };
         let (node, algorithm) = (self.settings.me, self.settings.algorithm);
@@ -69,6 +73,10 @@ impl Client {
         self.told = None;
         self.attempts = 0;
         self.outputs.push_back(Output::Notice(NetNotice::Connected { encrypted: self.encrypted }));
+        if let (Some(_), Some((ring, _))) = (self.kept_until, &self.ring) {
+            let ring = *ring;
+            self.ask(|sequence| Message::VoteInfo { sequence, ring, verdict: Verdict::Ack });
+        }
         let nodes = self.settings.nodes.iter().map(|node| (*node, None)).collect();
         self.report(ListKind::Configured, None, None, nodes)?;
         self.check_and_report_members(now)?;

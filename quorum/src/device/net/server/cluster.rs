@@ -52,6 +52,9 @@ pub(super) struct Node {
     sent: Option<Answer>,
     sequence: u32,
     withdrawal: Option<Withdrawal>,
+    /// It counts a vote from an earlier connection. Until it has reported its members, the lease of that connection or
+    /// the grace period covers this.
+    has_kept_vote: bool,
 }
 
 impl Node {
@@ -73,6 +76,7 @@ impl Node {
             sent: None,
             sequence: 0,
             withdrawal: None,
+            has_kept_vote: false,
         }
     }
 
@@ -129,8 +133,10 @@ pub(super) struct Cluster {
     leases: BTreeMap<RingId, Duration>,
     /// Until when a node may count a vote from before the server started.
     grace: Option<Duration>,
-    /// The nodes that have connected since then.
+    /// The nodes that have reported their members since then.
     seen: BTreeSet<NodeId>,
+    /// The last ring whose vote a node has kept. No other ring can count an earlier vote.
+    resumed: Option<RingId>,
 }
 
 impl Cluster {
@@ -143,6 +149,7 @@ impl Cluster {
             leases,
             grace: None,
             seen: BTreeSet::new(),
+            resumed: None,
         }
     }
 
@@ -177,9 +184,6 @@ impl Cluster {
         }
         // The nodes of a cluster share their settings, so this node's lease stands for those of the absent ones.
         self.grace = self.grace.max(Some(started + node.lease));
-        if self.seen.len() < MAX_CLUSTER_NODES {
-            self.seen.insert(id);
-        }
         self.nodes.insert(id, node);
         Ok(())
     }
@@ -221,11 +225,21 @@ impl Cluster {
                 }
                 return Ok(None);
             }
+            Message::VoteInfo { ring, verdict: Verdict::Ack, .. }
+                if node.sighting.members.is_empty() =>
+            {
+                (node.has_kept_vote, self.resumed) = (true, Some(ring));
+                return Ok(None);
+            }
             _ => node.take_list(id, request)?,
         };
         if let Some(sighting) = sighting.filter(|sighting| !sighting.members.is_empty()) {
             let configured = node.configured.len();
-            self.arbiter(now).report_configured(id, sighting, configured);
+            let has_kept_vote = std::mem::take(&mut node.has_kept_vote);
+            if self.seen.len() < MAX_CLUSTER_NODES {
+                self.seen.insert(id);
+            }
+            self.arbiter(now).report_configured(id, sighting, configured, has_kept_vote);
         }
         Ok(Some(reply))
     }
@@ -265,7 +279,8 @@ impl Cluster {
         &mut self.arbiter
     }
 
-    /// A node that has reconnected counts no earlier vote, and a ring of all nodes has quorum without the vote.
+    /// A node that has reported its members counts no vote that the arbiter does not know, and a ring of all nodes has
+    /// quorum without the vote.
     fn eligible_after_start(&self) -> Eligible {
         let mut configured = self.nodes.values().flat_map(|node| &node.configured);
         if self.grace.is_none() || configured.all(|id| self.seen.contains(id)) {
@@ -273,8 +288,8 @@ impl Cluster {
         }
         let is_complete =
             |node: &&Node| !node.configured.is_empty() && node.sighting.members == node.configured;
-        let complete = self.nodes.values().find(is_complete);
-        complete.map_or(Eligible::None, |node| Eligible::Only(node.sighting.ring))
+        let complete = self.nodes.values().find(is_complete).map(|node| node.sighting.ring);
+        complete.or(self.resumed).map_or(Eligible::None, Eligible::Only)
     }
 
     /// Sends the arbiter's new decisions.
