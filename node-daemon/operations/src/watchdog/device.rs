@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use cluster_configuration::sbd::Sbd;
@@ -11,6 +12,7 @@ use rustix::fs::{major, minor};
 /// The device number of `/dev/watchdog`, which is another name of `watchdog0`.
 const FIRST_WATCHDOG: (u32, u32) = (10, 130);
 pub(super) const SOFTDOG: &str = "softdog";
+const IPMI: &str = "ipmi_watchdog";
 /// `WDIOF_MAGICCLOSE` in a watchdog's `options`.
 const MAGIC_CLOSE: u64 = 0x100;
 
@@ -30,6 +32,8 @@ pub(crate) enum Unusable {
         "its driver was loaded with nowayout, so stopping the node would reset the host; load it with nowayout=0"
     )]
     NoWayOut,
+    #[error("its driver has the option {0}, so it resets nothing")]
+    NoReset(&'static str),
     #[error(
         "it does not exist; load the driver of the host's watchdog, or use `understudy watchdog on --softdog`"
     )]
@@ -54,7 +58,7 @@ impl Device {
     pub fn inspect(path: &Path, host: &Sbd) -> Result<Device, Unusable> {
         let file = path.metadata()?;
         let number = (major(file.rdev()), minor(file.rdev()));
-        let directory = sysfs_directory(number, host);
+        let directory = host.path(&sysfs_directory(number));
         let class = directory.join("subsystem").read_link().unwrap_or_default();
         let is_watchdog = number == FIRST_WATCHDOG || class.ends_with("watchdog");
         if !file.file_type().is_char_device() || !is_watchdog {
@@ -66,6 +70,7 @@ impl Device {
         {
             return Err(Unusable::HeldBy(holder));
         }
+        check_action(&directory, &host.path("/sys/module"), module_options)?;
         Ok(Device {
             options: u64::from_str_radix(read("options").trim().trim_start_matches("0x"), 16).ok(),
             min_timeout: read("min_timeout").trim().parse().ok(),
@@ -89,24 +94,25 @@ impl Device {
     }
 }
 
-fn sysfs_directory(number: (u32, u32), host: &Sbd) -> PathBuf {
-    host.path(&match number {
+fn sysfs_directory(number: (u32, u32)) -> String {
+    match number {
         FIRST_WATCHDOG => "/sys/class/watchdog/watchdog0".to_owned(),
         (major, minor) => format!("/sys/dev/char/{major}:{minor}"),
-    })
+    }
 }
 
 /// The kernel module behind a watchdog device, if it has one.
 pub(super) fn module(path: &Path, host: &Sbd) -> Option<String> {
     let number = path.metadata().ok()?.rdev();
-    module_in(&sysfs_directory((major(number), minor(number)), host), &host.path("/sys/module"))
+    let directory = host.path(&sysfs_directory((major(number), minor(number))));
+    module_in(&directory, &host.path("/sys/module"))
 }
 
 /// `softdog` has no hardware in sysfs, and `ipmi_watchdog` has no directory there.
 fn module_in(directory: &Path, modules: &Path) -> Option<String> {
     match fs::read_to_string(directory.join("identity")) {
         Ok(identity) if identity.trim() == "Software Watchdog" => Some(SOFTDOG.to_owned()),
-        Err(_) if modules.join("ipmi_watchdog").exists() => Some("ipmi_watchdog".to_owned()),
+        Err(_) if modules.join(IPMI).exists() => Some(IPMI.to_owned()),
         _ => Some(
             directory
                 .join("device/driver/module")
@@ -117,6 +123,43 @@ fn module_in(directory: &Path, modules: &Path) -> Option<String> {
                 .to_owned(),
         ),
     }
+}
+
+/// Two drivers have an option for tests, with which an expiry does nothing. That of `softdog` is not shown in sysfs.
+fn check_action(
+    directory: &Path,
+    modules: &Path,
+    module_options: impl FnOnce() -> String,
+) -> Result<(), Unusable> {
+    let ipmi_action = || fs::read_to_string(modules.join(IPMI).join("parameters/action"));
+    match module_in(directory, modules).as_deref() {
+        Some(IPMI) if ipmi_action().is_ok_and(|action| action.trim() == "none") => {
+            Err(Unusable::NoReset("action=none"))
+        }
+        Some(SOFTDOG) => {
+            let options = module_options();
+            let lines = options.lines().filter_map(|line| line.strip_prefix("options softdog "));
+            let words = lines.flat_map(str::split_whitespace);
+            match words.filter_map(|word| word.strip_prefix("soft_noboot=")).next_back() {
+                None | Some("0") => Ok(()),
+                Some(_) => Err(Unusable::NoReset("soft_noboot")),
+            }
+        }
+        _ => Ok(()),
+    }
+}
+
+/// From `modprobe.d` and the kernel's command line.
+fn module_options() -> String {
+    let output = Command::new("modprobe").arg("--showconfig").output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+}
+
+/// Intel's TCO timer resets at its second expiry, unless the firmware acts on the first.
+pub(super) fn may_count_twice(path: &Path) -> bool {
+    let Ok(number) = path.metadata().map(|file| file.rdev()) else { return false };
+    let identity = sysfs_directory((major(number), minor(number))) + "/identity";
+    fs::read_to_string(identity).is_ok_and(|name| name.trim() == "iTCO_wdt")
 }
 
 /// The name of a process that has the device open, other than a node's supervisor.
@@ -165,6 +208,25 @@ mod tests {
         std::os::unix::fs::symlink("../../module/iTCO_wdt", directory.join("device/driver/module"))
             .unwrap();
         assert_eq!(found().unwrap(), "iTCO_wdt");
+    }
+
+    #[test]
+    fn a_driver_that_is_set_to_reset_nothing_is_refused() {
+        let root = tempfile::tempdir().unwrap();
+        let (directory, parameters) =
+            (root.path().join("watchdog0"), root.path().join("ipmi_watchdog/parameters"));
+        let resets =
+            |options: &str| check_action(&directory, root.path(), || options.into()).is_ok();
+        fs::create_dir_all(&parameters).unwrap();
+        for (action, is_accepted) in [("reset\n", true), ("power_off\n", true), ("none\n", false)] {
+            fs::write(parameters.join("action"), action).unwrap();
+            assert_eq!(resets(""), is_accepted, "{action}");
+        }
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join("identity"), "Software Watchdog\n").unwrap();
+        assert!(resets("options other soft_noboot=1\noptions softdog soft_margin=9\n"));
+        assert!(!resets("options softdog soft_margin=9 soft_noboot=1\n"));
+        assert!(resets("options softdog soft_noboot=1\noptions softdog soft_noboot=0\n"));
     }
 
     #[test]

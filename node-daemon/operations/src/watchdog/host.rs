@@ -108,6 +108,12 @@ impl Host {
         }
     }
 
+    /// Half of the longest time until the armed device resets the host. That time includes two device timeouts.
+    pub fn guaranteed_timeout(armed: &WatchdogSettings) -> Duration {
+        let is_late = device::may_count_twice(&armed.device);
+        armed.timeout + FeedingPlan::new(armed.timeout).device * u32::from(is_late)
+    }
+
     /// Whether this node runs unarmed, whatever the CIB says. It waits for the disk.
     pub fn is_exempt(&self) -> bool {
         self.exemption.exists()

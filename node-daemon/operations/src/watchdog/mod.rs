@@ -82,7 +82,7 @@ pub fn on(
             Ok((!is_set).then(|| "the DC".to_owned()))
         })?;
         Ok(Outcome::Reached(format!(
-            "Watchdog fencing is on for {}. A lost node counts as fenced after {} s, if its fence devices have failed by then",
+            "Watchdog fencing is on for {}. A lost node counts as fenced after {} s or more, once its fence devices have failed",
             nodes.join(", "),
             wait.as_secs()
         )))

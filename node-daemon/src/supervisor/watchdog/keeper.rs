@@ -103,7 +103,7 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
                 (Some(Input::Duty(duty)), _) if !self.is_fixed => {
                     self.follow(duty)?;
                     link.notify(ToFencer::Feeding(
-                        self.armed.as_ref().map(|armed| armed.settings.timeout),
+                        self.armed.as_ref().map(|armed| Host::guaranteed_timeout(&armed.settings)),
                     ));
                 }
                 (Some(Input::ShutDown), _) if !self.is_exempt => link.shut_down(),
