@@ -11,6 +11,8 @@ use crate::settings::Settings;
 
 /// The id of the set.
 pub const ID: &str = "understudy-watchdog";
+/// The transient attribute of a node that watchdog fencing should cover, but whose watchdog is not armed.
+pub const UNARMED: &str = "#watchdog-unarmed";
 /// The longest timeout.
 pub const MAX_TIMEOUT: Duration = Duration::from_secs(3600);
 

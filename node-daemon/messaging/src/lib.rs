@@ -176,6 +176,8 @@ pub struct Messaging {
     votes_changed: bool,
     /// `two_node`, as the fencer knows it.
     is_quorum_shared: bool,
+    /// See [`ToFencer::QuorumNeedsHalf`].
+    quorum_needs_half: bool,
     reload_ordered: bool,
     /// `None` unless the owner takes part in reloads.
     reloads: Option<reloading::Host>,
@@ -225,6 +227,7 @@ impl Messaging {
             present: None,
             votes_changed: false,
             is_quorum_shared: false,
+            quorum_needs_half: false,
             reload_ordered: false,
             reloads: None,
             killed_by: None,
@@ -302,6 +305,9 @@ impl Messaging {
         if room == Room::Fencer && self.is_quorum_shared {
             self.notify(ToFencer::SharedQuorum(true));
         }
+        if room == Room::Fencer && self.quorum_needs_half {
+            self.notify(ToFencer::QuorumNeedsHalf(true));
+        }
         if self.membership.sequence > 0 {
             self.tell(room, self.membership.clone());
         }
@@ -335,9 +341,26 @@ impl Messaging {
         {
             self.notify(ToFencer::SharedQuorum(is_shared));
         }
+        let needs_half = self.has_equal_votes();
+        if std::mem::replace(&mut self.quorum_needs_half, needs_half) != needs_half
+            && self.attached.contains(&Room::Fencer)
+        {
+            self.notify(ToFencer::QuorumNeedsHalf(needs_half));
+        }
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
         }
+    }
+
+    /// Whether each node has one vote, and a quorum device at most one. Nodes that were never members count together.
+    fn has_equal_votes(&self) -> bool {
+        let (settings, nodes) = (self.votes.settings(), &self.membership.configured);
+        let device_votes = settings.device.as_ref().map_or(0, |device| device.votes);
+        let mut known = nodes.iter().filter_map(|node| self.votes.nodes().get(node.id.into()));
+        device_votes <= 1
+            && settings.device.as_ref().is_none_or(|device| !device.master_wins)
+            && settings.expected_votes as usize == nodes.len() + device_votes as usize
+            && known.all(|record| record.votes == 1)
     }
 
     fn notify<M: Addressed>(&mut self, message: M) {

@@ -158,6 +158,8 @@ pub enum ToExecutor {
 pub enum ToFencer {
     /// Whether both sides of a split keep quorum (`two_node`). Precedes the first membership to which it applies.
     SharedQuorum(bool),
+    /// Whether no partition with less than half of the nodes can gain quorum. Precedes a membership in the same way.
+    QuorumNeedsHalf(bool),
     /// Sent when the fencer starts, and on each change.
     Tenures(Summary),
     /// Sent when the fencer starts, and on each change.
@@ -181,6 +183,8 @@ pub struct WatchdogReport {
     pub ring: u64,
     /// `None` if the first node has shut down during that ring, and so missed what the other one did next.
     pub state: Option<WatchdogState>,
+    /// Whether the first node had quorum in its next ring, without the other one.
+    pub is_final: bool,
 }
 
 /// Whether a node's watchdog resets it when it loses quorum. Encoded by position.

@@ -64,6 +64,7 @@ enum Wire {
     CancelLocalWait(String),
     LastKnown(BTreeMap<NodeId, WatchdogReport>),
     ForgotWatchdogs,
+    QuorumNeedsHalf(bool),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -138,6 +139,7 @@ impl Message {
             Message::Fencer(ToFencer::Watchdogs(states)) => Wire::Watchdogs(states),
             Message::Fencer(ToFencer::LastKnown(reports)) => Wire::LastKnown(reports),
             Message::Fencer(ToFencer::ForgotWatchdogs) => Wire::ForgotWatchdogs,
+            Message::Fencer(ToFencer::QuorumNeedsHalf(is_so)) => Wire::QuorumNeedsHalf(is_so),
             Message::Watchdog(message) => Wire::Watchdog(message),
             Message::Executor(ToExecutor::RemoteWatchdogs(nodes)) => Wire::RemoteWatchdogs(nodes),
             Message::Fencer(ToFencer::SharedQuorum(is_shared)) => Wire::SharedQuorum(is_shared),
@@ -245,6 +247,7 @@ impl Wire {
             Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
             Wire::LastKnown(reports) => ToFencer::LastKnown(reports).into(),
             Wire::ForgotWatchdogs => ToFencer::ForgotWatchdogs.into(),
+            Wire::QuorumNeedsHalf(is_so) => ToFencer::QuorumNeedsHalf(is_so).into(),
             Wire::RemoteWatchdogs(nodes) => ToExecutor::RemoteWatchdogs(nodes).into(),
             Wire::Watchdog(message) => message.into(),
             Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),

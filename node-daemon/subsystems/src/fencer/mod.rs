@@ -476,6 +476,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             Some(Message::Fencer(message)) => {
                 match message {
                     ToFencer::SharedQuorum(is_shared) => self.quorum_is_shared = is_shared,
+                    ToFencer::QuorumNeedsHalf(is_so) => self.peers.quorum_needs_half = is_so,
                     ToFencer::Lease(state) => self.lease.update(now.elapsed, &state),
                     ToFencer::Tenures(summary) => {
                         self.note_shutdowns(&summary);
@@ -521,7 +522,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 self.take_quorum(now, &membership);
                 self.lock_manager.ring_changed(&self.peers.ring, &membership);
                 self.watchdog.is_report_due |= self.peers.sequence != membership.sequence;
-                (self.peers.ring, self.peers.sequence) = (membership.members, membership.sequence);
+                self.peers.enter_ring(&membership);
                 if self.tickets.configured != membership.configured {
                     // A node may have returned under another id.
                     self.names.retain(|_, name| {

@@ -4,10 +4,10 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use cib_model::configuration::watchdog::Setting;
+use cib_model::configuration::watchdog::{Setting, UNARMED};
 use cib_model::{DateTime, Document};
 use cluster_mailbox::internal::{ToWatchdog, WatchdogDuty, WatchdogState};
-use cluster_mailbox::{Ending, Membership, NodeId, Now, Outputs};
+use cluster_mailbox::{AttributesRequest, Ending, Membership, NodeId, Now, Outputs, Room};
 use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
@@ -99,11 +99,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         has_quorum || !self.may_be_counted_as_reset() || !self.may_be_active()
     }
 
-    /// Not before it has had quorum or started a resource, and not while all absent nodes have shut down cleanly.
+    /// Not before it has had quorum or started a resource, and not after the others have shut down cleanly.
     fn may_be_counted_as_reset(&self) -> bool {
         let is_left_alone = self.quorum == Quorum::Lost
-            && self.absent().next().is_some()
-            && self.absent().all(|node| self.peers.has_forgotten(node));
+            && self.peers.have_forgotten(&Vec::from_iter(self.absent()), self.names.len());
         (!self.is_configured || self.relies_on_watchdog())
             && self.has_taken_part()
             && !is_left_alone
@@ -242,6 +241,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         let is_relevant = armed.is_some() || state != WatchdogState::Unused;
         let has_changed = own.reported.map_or(is_relevant, |reported| reported != state);
         if !self.members.is_empty() && (has_changed || is_relevant && own.is_report_due) {
+            let is_unarmed = state == WatchdogState::Disarmed;
+            if is_unarmed || own.reported.is_none_or(|last| last == WatchdogState::Disarmed) {
+                publish_unarmed(&self.name, is_unarmed, out);
+            }
             (self.watchdog.reported, self.watchdog.is_report_due) = (Some(state), false);
             self.peers.report(self.me, state, out);
         }
@@ -295,4 +298,14 @@ impl<A: FenceAgents> FencerRoom<A> {
             out.send(ToWatchdog::ShutDown);
         }
     }
+}
+
+/// For `status` on all nodes. Fencing does not depend on it.
+fn publish_unarmed(node: &str, is_unarmed: bool, out: &mut Outputs) {
+    let mut message = Document::new("attrd");
+    let update = [("task", "update"), ("attr_host", node), ("attr_name", UNARMED)];
+    for (name, value) in update.into_iter().chain(is_unarmed.then_some(("attr_value", "true"))) {
+        message.set_attribute(message.root_id(), name, value);
+    }
+    out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
 }

@@ -3,17 +3,17 @@
 //! A node counts as armed only if the latest report of it says so. Any two partitions with quorum share a node, so one
 //! of the members has that report.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::settings::Settings;
 use cluster_mailbox::internal::{ToFencer, WatchdogReport, WatchdogState};
-use cluster_mailbox::{NodeId, Now, Outputs};
+use cluster_mailbox::{Membership, NodeId, Now, Outputs};
 use cluster_tenure::{State, Summary};
 use fencing::fencer::{Configuration, Host};
 use fencing::name::NodeName;
 
-use super::reports::{ReportStore, Reports, is_armed};
+use super::reports::{ReportStore, Reports, is_armed, report};
 use super::{FenceAgents, FencerRoom};
 
 #[derive(Default)]
@@ -21,11 +21,17 @@ pub(super) struct PeerWatchdogs {
     /// The members of the ring, with or without a fencer.
     pub ring: Vec<NodeId>,
     pub sequence: u64,
+    /// That of this fencer's previous ring.
+    previous: Option<u64>,
     reports: Reports,
     /// The fencers whose reports have a ring number, which those of release 0.4.0 lack.
     dating: BTreeSet<NodeId>,
-    /// The nodes that have shut down, and rely on no watchdog until they have a new report of it.
-    forgetful: BTreeSet<NodeId>,
+    /// The ring in which each node has shut down. It relies on no watchdog until it has a new report of it.
+    forgetful: BTreeMap<NodeId, u64>,
+    /// The last ring of each former member, since this fencer started.
+    last_rings: BTreeMap<NodeId, u64>,
+    /// See [`ToFencer::QuorumNeedsHalf`].
+    pub quorum_needs_half: bool,
     /// The nodes that were in maintenance when this fencer started, and that it has not seen since.
     in_maintenance: BTreeSet<NodeId>,
 }
@@ -34,7 +40,7 @@ impl PeerWatchdogs {
     /// Records what this node has seen of a member. Clusters without watchdog fencing store nothing.
     pub fn observe(&mut self, node: NodeId, state: WatchdogState) {
         if state != WatchdogState::Unused || self.reports.get(node).is_some() {
-            self.reports.set(node, WatchdogReport { ring: self.sequence, state: Some(state) });
+            self.reports.set(node, report(self.sequence, Some(state)));
         }
     }
 
@@ -55,14 +61,37 @@ impl PeerWatchdogs {
         self.in_maintenance.remove(&node);
     }
 
-    pub fn has_forgotten(&self, node: NodeId) -> bool {
-        self.forgetful.contains(&node)
+    pub fn enter_ring(&mut self, membership: &Membership) {
+        if self.sequence != membership.sequence && !self.ring.is_empty() {
+            self.previous = Some(self.sequence);
+            self.last_rings.extend(self.ring.iter().map(|node| (*node, self.sequence)));
+        }
+        (self.ring, self.sequence) = (membership.members.clone(), membership.sequence);
+        let has_just_left = |(node, report): &(NodeId, WatchdogReport)| {
+            Some(report.ring) == self.previous && !self.ring.contains(node)
+        };
+        if membership.settled && membership.quorate {
+            for (node, report) in Vec::from_iter(self.reports.iter().filter(has_just_left)) {
+                self.reports.set(node, WatchdogReport { is_final: true, ..report });
+            }
+        }
+    }
+
+    /// Whether no quorum of the `absent` nodes can count this node as armed. One that has shut down here overrules the
+    /// reports of those that left in an earlier ring.
+    pub fn have_forgotten(&self, absent: &[NodeId], configured: usize) -> bool {
+        let lost = absent.iter().filter(|node| !self.forgetful.contains_key(node));
+        let last_ring = |node| self.last_rings.get(node).copied().unwrap_or(0);
+        let Some(latest) = lost.map(last_ring).max() else { return !absent.is_empty() };
+        let may_rely = |node: &&NodeId| self.forgetful.get(node).is_none_or(|ring| *ring <= latest);
+        let relying = absent.iter().filter(may_rely).count();
+        self.quorum_needs_half && relying < absent.len() && relying * 2 < configured
     }
 
     pub fn receive(&mut self, sender: NodeId, message: ToFencer) {
         let is_absent = |node: &NodeId| !self.ring.contains(node);
         match message {
-            ToFencer::ForgotWatchdogs => drop(self.forgetful.insert(sender)),
+            ToFencer::ForgotWatchdogs => drop(self.forgetful.insert(sender, self.sequence)),
             ToFencer::LastKnown(mut reports) => {
                 reports.retain(|node, _| is_absent(node));
                 reports.into_iter().for_each(|(node, report)| self.reports.merge(node, report));
@@ -73,7 +102,7 @@ impl PeerWatchdogs {
                 states.retain(|node, _| !is_dated && is_absent(node));
                 for (node, state) in states {
                     let ring = self.reports.get(node).map_or(0, |known| known.ring);
-                    self.reports.merge(node, WatchdogReport { ring, state: Some(state) });
+                    self.reports.merge(node, report(ring, Some(state)));
                 }
                 self.fencer_joined(sender);
                 own.into_iter().for_each(|state| self.observe(sender, state));
@@ -102,7 +131,7 @@ impl PeerWatchdogs {
             return;
         }
         for (node, _) in members.iter().filter(|(_, report)| is_armed(report.state)) {
-            self.reports.set(*node, WatchdogReport { ring: self.sequence, state: None });
+            self.reports.set(*node, report(self.sequence, None));
         }
         self.report(me, WatchdogState::Disarmed, out);
         if self.reports.flush() {
@@ -159,16 +188,15 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.tickets.tenures.as_ref().map_or(State::Unknown, |tenures| tenures.state(node))
     }
 
-    /// A clean shutdown disarms. A node's fencer reports that too, but may fail before it does.
+    /// A clean shutdown disarms. A node's fencer reports that too, but may fail first, or this one may be restarting.
     pub(super) fn note_shutdowns(&mut self, next: &Summary) {
-        for node in self.peers.ring.clone() {
+        for (node, known) in Vec::from_iter(self.peers.reports.iter()) {
             let was_open =
                 self.tickets.tenures.as_ref().is_none_or(|last| last.state(node) == State::Open);
-            if was_open
-                && next.state(node) == State::Closed
-                && self.peers.reports.get(node).is_some()
-            {
-                self.peers.observe(node, WatchdogState::Disarmed);
+            if was_open && next.state(node) == State::Closed {
+                let is_member = self.peers.ring.contains(&node);
+                let ring = if is_member { self.peers.sequence } else { known.ring };
+                self.peers.reports.set(node, report(ring, Some(WatchdogState::Disarmed)));
             }
         }
     }

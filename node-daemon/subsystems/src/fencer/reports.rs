@@ -24,9 +24,19 @@ pub(super) struct Reports {
     store: Option<Mutex<Box<dyn ReportStore>>>,
 }
 
-/// Within one ring, a node that has seen its end knows more than one that has shut down.
-fn precedence(report: &WatchdogReport) -> (u64, bool, bool) {
-    (report.ring, report.state.is_some(), !is_armed(report.state))
+/// A node that has shut down may have given its vote to a later ring. Only a final report rules that out.
+fn precedence(report: &WatchdogReport) -> (u64, u8) {
+    let rank = match report.state {
+        Some(WatchdogState::Armed(_)) if !report.is_final => 0,
+        None => 1,
+        Some(WatchdogState::Armed(_)) => 2,
+        Some(_) => 3,
+    };
+    (report.ring, rank)
+}
+
+pub(super) fn report(ring: u64, state: Option<WatchdogState>) -> WatchdogReport {
+    WatchdogReport { ring, state, is_final: false }
 }
 
 pub(super) fn is_armed(state: Option<WatchdogState>) -> bool {

@@ -55,10 +55,55 @@ fn configure(fencer: &mut FencerRoom<Nobody>, time: &str, device: &str) -> Optio
     hear(fencer, configuration(time, device))
 }
 
+fn id(index: usize) -> NodeId {
+    NodeId::new(index as u32 + 1).unwrap()
+}
+
+fn ring_of_three(sequence: u64, members: Vec<usize>) -> Membership {
+    let named = |index| Named { id: id(index), name: format!("n{}", index + 1) };
+    Membership {
+        sequence,
+        quorate: members.len() > 1,
+        members: members.into_iter().map(id).collect(),
+        settled: true,
+        configured: (0..3).map(named).collect(),
+    }
+}
+
+fn fence(target: &str, action: FenceVerb) -> FencingTask {
+    FencingTask::Fence {
+        target: target.to_owned(),
+        action,
+        timeout_s: 60,
+        delay_s: 0,
+        tolerance_s: 0,
+        allow_self: false,
+        by_id: false,
+    }
+}
+
+/// Its agent never exits. It is usable after [`read_metadata`].
+fn silent_device(target: &str) -> String {
+    format!(
+        "<primitive id='board' class='stonith' type='fence_x'><instance_attributes id='i'>\
+         <nvpair id='h' name='pcmk_host_list' value='{target}'/></instance_attributes></primitive>"
+    )
+}
+
+fn read_metadata(fencer: &mut FencerRoom<Nobody>) {
+    let agent = fencing::name::AgentName::new("fence_x").unwrap();
+    let answer = Ok(fencing::agent::Metadata::parse("<resource-agent name='fence_x'/>").unwrap());
+    fencer.fencer.handle(Now::default().into(), Input::MetadataRead { agent, answer });
+}
+
 fn configuration(time: &str, device: &str) -> CibAnswer {
+    configuration_with(time, "", device)
+}
+
+fn configuration_with(time: &str, options: &str, device: &str) -> CibAnswer {
     let text = format!(
         "<configuration><crm_config><cluster_property_set id='o'>\
-         <nvpair id='w' name='stonith-watchdog-timeout' value='{time}'/>\
+         <nvpair id='w' name='stonith-watchdog-timeout' value='{time}'/>{options}\
          </cluster_property_set></crm_config><nodes><node id='1' uname='n1'/></nodes>\
          <resources>{device}</resources></configuration>"
     );

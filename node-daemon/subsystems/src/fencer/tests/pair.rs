@@ -6,9 +6,6 @@ use super::*;
 
 /// The watchdog's timeout. The host is reset as late as it may be.
 const TIMEOUT: u64 = 5;
-/// Its agent never exits.
-const DEAD_BOARD: &str = "<primitive id='board' class='stonith' type='fence_x'><instance_attributes id='i'>\
-                          <nvpair id='h' name='pcmk_host_list' value='n2'/></instance_attributes></primitive>";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Feeder {
@@ -38,7 +35,7 @@ struct Pair {
     second: u64,
     ring: u64,
     option: &'static str,
-    devices: &'static str,
+    devices: String,
     is_connected: bool,
     has_fencer: bool,
     last_healthy: u64,
@@ -46,25 +43,8 @@ struct Pair {
     answers: Vec<FenceAnswer>,
 }
 
-fn id(index: usize) -> NodeId {
-    NodeId::new(index as u32 + 1).unwrap()
-}
-
-fn fence(action: FenceVerb) -> FencingTask {
-    let target = "n2".to_owned();
-    FencingTask::Fence {
-        target,
-        action,
-        timeout_s: 60,
-        delay_s: 0,
-        tolerance_s: 0,
-        allow_self: false,
-        by_id: false,
-    }
-}
-
 impl Pair {
-    fn new(feeder: Feeder, option: &'static str, devices: &'static str) -> Pair {
+    fn new(feeder: Feeder, option: &'static str, devices: &str) -> Pair {
         let timeout = (feeder != Feeder::Missing).then_some(Duration::from_secs(TIMEOUT));
         let target = FencerRoom::new(id(1), "n2", Nobody, 2).unwrap().with_watchdog(timeout);
         let mut pair = Pair {
@@ -73,7 +53,7 @@ impl Pair {
             second: 0,
             ring: 0,
             option,
-            devices,
+            devices: devices.to_owned(),
             is_connected: true,
             has_fencer: true,
             last_healthy: 0,
@@ -81,10 +61,7 @@ impl Pair {
             answers: Vec::new(),
         };
         pair.connect(true);
-        let agent = fencing::name::AgentName::new("fence_x").unwrap();
-        let answer =
-            Ok(fencing::agent::Metadata::parse("<resource-agent name='fence_x'/>").unwrap());
-        pair.fencers[0].fencer.handle(Now::default().into(), Input::MetadataRead { agent, answer });
+        read_metadata(&mut pair.fencers[0]);
         pair
     }
 
@@ -148,19 +125,8 @@ impl Pair {
     fn connect(&mut self, is_connected: bool) {
         (self.is_connected, self.ring) = (is_connected && !self.is_reset, self.ring + 1);
         for at in 0..2 {
-            let members =
-                Vec::from_iter((0..3).filter(|other| self.is_connected || other % 2 == at).map(id));
-            let configured = (0..3)
-                .map(|index| Named { id: id(index), name: format!("n{}", index + 1) })
-                .collect();
-            let ring = Membership {
-                sequence: self.ring,
-                quorate: members.len() > 1,
-                members,
-                settled: true,
-                configured,
-            };
-            self.deliver(at, Some(ring.into()));
+            let members = (0..3).filter(|other| self.is_connected || other % 2 == at).collect();
+            self.deliver(at, Some(ring_of_three(self.ring, members).into()));
         }
         (0..2).for_each(|at| self.send_group(at));
         self.set_option(self.option);
@@ -169,7 +135,7 @@ impl Pair {
     fn set_option(&mut self, option: &'static str) {
         self.option = option;
         for at in self.group(0) {
-            self.deliver(at, Some(configuration(option, self.devices).into()));
+            self.deliver(at, Some(configuration(option, &self.devices).into()));
         }
     }
 
@@ -215,7 +181,7 @@ impl Pair {
             }
             Step::Cut => self.connect(false),
             Step::Heal => self.connect(true),
-            Step::Fence => self.request("controller", fence(FenceVerb::Reboot)),
+            Step::Fence => self.request("controller", fence("n2", FenceVerb::Reboot)),
             Step::Wait => return self.wait(7),
         }
         true
@@ -247,7 +213,7 @@ fn no_history_of_four_steps_reports_a_running_host_as_fenced() {
 
 #[test]
 fn the_wait_counts_only_once_a_silent_board_has_had_its_time() {
-    let mut pair = Pair::new(Feeder::Supervisor, "10s", DEAD_BOARD);
+    let mut pair = Pair::new(Feeder::Supervisor, "10s", &silent_device("n2"));
     assert!(pair.step(Step::Cut) && pair.step(Step::Fence) && pair.wait(60));
     assert_eq!(pair.successes(), 0);
     assert!(pair.wait(15));
@@ -255,12 +221,27 @@ fn the_wait_counts_only_once_a_silent_board_has_had_its_time() {
 }
 
 #[test]
-fn a_request_of_dlm_joins_that_of_the_dc() {
-    let mut pair = Pair::new(Feeder::Supervisor, "10s", DEAD_BOARD);
+fn the_wait_follows_the_longest_timeout_that_a_node_has_reported() {
+    let mut pair = Pair::new(Feeder::Supervisor, "10s", "");
+    let late = WatchdogState::Armed(Duration::from_secs(9));
+    pair.fencers[0].peers.observe(id(1), late);
     pair.step(Step::Cut);
-    pair.request("stonith-api.7", fence(FenceVerb::Reboot));
+    let lease =
+        LeaseState { others: [(Some(id(1)), Duration::ZERO)].into(), ..LeaseState::default() };
+    pair.deliver(0, Message::from(ToFencer::Lease(lease)).into_body());
+    assert!(pair.step(Step::Fence) && pair.wait(17));
+    assert_eq!(pair.successes(), 0);
+    assert!(pair.wait(2));
+    assert_eq!(pair.successes(), 1);
+}
+
+#[test]
+fn a_request_of_dlm_joins_that_of_the_dc() {
+    let mut pair = Pair::new(Feeder::Supervisor, "10s", &silent_device("n2"));
+    pair.step(Step::Cut);
+    pair.request("stonith-api.7", fence("n2", FenceVerb::Reboot));
     pair.wait(2);
-    pair.request("controller", fence(FenceVerb::Off));
+    pair.request("controller", fence("n2", FenceVerb::Off));
     let history = Vec::from_iter(pair.fencers[0].fencer().history().iter());
     assert!(history.iter().all(|record| record.action == Action::Off));
     assert!(history.iter().any(|record| record.state == fencing::message::State::Duplicate));
