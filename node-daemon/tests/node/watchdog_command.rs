@@ -30,6 +30,10 @@ fn until_online(bed: &Bed, count: usize) {
     ));
 }
 
+fn until_status(bed: &Bed, text: &str) {
+    bed.machine(1).until(&format!("grep '{text}' <({PROGRAM} status --all)"));
+}
+
 /// A node for each way of answering ioctls.
 fn cluster(ioctls: &[&str], quorum: &str) -> (Bed, Vec<Daemon>) {
     let bed = Bed::new();
@@ -102,8 +106,24 @@ fn it_stays_on_through_an_apply_and_restarts_and_refuses_a_node_without_a_device
     bed.machine(3).exits(0, &format!("{PROGRAM} watchdog off --yes"), "start without arming");
     let third = start(&bed, 3, WORKS);
     until_online(&bed, 3);
+    until_status(&bed, "watchdog of node3 is not armed");
     exits(&bed, 0, "watchdog off --yes", "is off");
     wait_until("the exemption has ended", || !bed.home(3).join("state/watchdog-off").exists());
     exits(&bed, 1, "watchdog on --yes", "node3 cannot use");
     assert!(third.is_running() && !is_armed(&bed, 2));
+}
+
+#[test]
+#[ignore = "needs strace"]
+fn confirm_down_and_status_warn_of_nodes_that_boot_by_themselves() {
+    let (bed, nodes) = cluster(&[WORKS; 3], "");
+    exits(&bed, 0, "watchdog on --yes", "is on");
+    for node in &nodes[1..] {
+        node.signal(Signal::TERM);
+        node.wait(TIMEOUT).unwrap();
+    }
+    until_status(&bed, "confirm-down");
+    exits(&bed, 1, "node confirm-down node2 node3", "(?s)count it as reset.*not confirmed");
+    exits(&bed, 0, "node confirm-down node2 node3 --yes", "");
+    until_status(&bed, "could run resources a second time");
 }

@@ -10,7 +10,7 @@ use policy_engine::report::snapshot::leaves;
 
 use super::{Cluster, counted};
 use crate::Severity::{Critical, Note, Warning};
-use crate::{Code, FenceState, Finding, Watchdog};
+use crate::{Code, FenceState, Finding, Severity, Watchdog};
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(failed_operations(cluster));
@@ -21,25 +21,59 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
     out.extend(second_quorum(cluster));
+    out.extend(unarmed_peers(cluster));
 }
 
-/// After `confirm-down` has lowered the expected votes, the absent nodes may be a majority by their own count.
+/// Whether the absent nodes could get quorum without meeting a node that knows this partition's watchdogs.
 fn second_quorum(cluster: &Cluster<'_>) -> Option<Finding> {
     watchdog_timeout(cluster)?;
-    let ring =
-        cluster.facts.membership.known().filter(|ring| ring.quorate && ring.device.is_none())?;
+    let ring = cluster.facts.membership.known().filter(|ring| ring.quorate)?;
     let absent = Vec::from_iter(
         ring.nodes.iter().filter(|node| node.votes.is_none()).map(|node| &*node.name),
     );
-    let is_lowered = usize::try_from(ring.expected).is_ok_and(|votes| votes < ring.nodes.len());
-    (is_lowered && absent.len() * 2 > ring.nodes.len()).then(|| {
-        let reason = format!(
-            "If {} boot without reaching this partition, they get quorum, count it as reset by its watchdogs, and start its \
-             resources. Keep them off until the network is back.",
-            absent.join(", ")
-        );
-        Finding::new(Warning, Code::Watchdog, "quorum", "Returning nodes could run resources a second time", reason)
-    })
+    let names = absent.join(", ");
+    let reason = if ring.device.is_none() {
+        // `confirm-down` has lowered the expected votes.
+        let is_lowered = usize::try_from(ring.expected).is_ok_and(|votes| votes < ring.nodes.len());
+        (is_lowered && absent.len() * 2 > ring.nodes.len()).then(|| {
+            format!(
+                "If {names} boot without reaching this partition, they get quorum, count it as reset by its watchdogs, and \
+                 start its resources. Keep them off until the network is back."
+            )
+        })
+    } else {
+        let mut resources = cluster.status.snapshot.resources.iter().flat_map(leaves);
+        let outlasts_shutdown = resources.any(|one| one.active && !one.facts.managed);
+        (outlasts_shutdown && absent.len() * 2 >= ring.nodes.len()).then(|| {
+            format!(
+                "A shutdown here leaves unmanaged resources running. If {names} crashed and returns meanwhile, it gets the \
+                 arbiter's vote, counts this node as reset, and starts them. Keep it off while this node is stopped."
+            )
+        })
+    };
+    let title = "Returning nodes could run resources a second time";
+    Some(Finding::new(Warning, Code::Watchdog, "quorum", title, reason?))
+}
+
+/// [`watchdog`] reports the local node.
+fn unarmed_peers(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let settings = Settings::at(cluster.cib, cluster.facts.now);
+    let local = cluster.facts.membership.known().map(|ring| &ring.local);
+    let online = cluster.status.snapshot.nodes.iter().filter(|node| node.online);
+    let unarmed = online.filter(|node| {
+        Some(&node.name) != local && settings.node(&node.name).is_true(watchdog::UNARMED)
+    });
+    let findings = unarmed.filter(|_| watchdog_timeout(cluster).is_some()).map(|node| {
+        let title = format!("The watchdog of {} is not armed", node.name);
+        let reason = "If that node is lost, only a fence device can fence it.";
+        Finding::new(unarmed_severity(cluster), Code::Watchdog, &node.name, title, reason)
+            .fix("Arm it, or see the obstacle", &[cluster.facts.program, "watchdog", "on"])
+    });
+    findings.collect()
+}
+
+fn unarmed_severity(cluster: &Cluster<'_>) -> Severity {
+    if devices(cluster).is_empty() { Critical } else { Warning }
 }
 
 /// Fencing is enabled without a device or a watchdog.
@@ -79,7 +113,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
     let timeout = watchdog_timeout(cluster)?;
     let (severity, title, reason) = match cluster.facts.watchdog.known() {
         Some(Watchdog::Unused) if covers_local_node(cluster) => (
-            if devices(cluster).is_empty() { Critical } else { Warning },
+            unarmed_severity(cluster),
             "This node's watchdog is not armed",
             format!(
                 "fencing-watchdog-timeout is {timeout}, but neither Understudy nor sbd has a watchdog device open. \

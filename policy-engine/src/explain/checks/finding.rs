@@ -249,7 +249,7 @@ codes! {
     /// The last attempt to fence a node failed.
     FencingFailed = "fencing-failed", Warning, Warning,
         "Repair the device, then clean up the fencing history.";
-    /// Watchdog fencing is on, and this node's watchdog is not armed; a warning if a fence device remains, only the DC lacks one, or absent nodes could form a second quorum.
+    /// Watchdog fencing is on, and a node's watchdog is not armed; a warning if a fence device remains, only the DC lacks one, or absent nodes could form a second quorum.
     Watchdog = "watchdog", Error, Critical,
         "Run `understudy check` on that node.";
     /// A fence device is stopped or disabled.
