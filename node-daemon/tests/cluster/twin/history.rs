@@ -102,7 +102,7 @@ pub enum Event {
 /// Events, each with the seconds until the next.
 pub type History = Vec<(Event, u64)>;
 
-fn pick<T: Copy>(random: &mut Rng, choices: &[T]) -> T {
+pub fn pick<T: Copy>(random: &mut Rng, choices: &[T]) -> T {
     choices[random.usize(..choices.len())]
 }
 

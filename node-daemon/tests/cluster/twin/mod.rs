@@ -5,8 +5,10 @@
 mod history;
 mod judge;
 mod player;
+mod watchdog;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use cib_model::Document;
 use cib_model::configuration::initial;
@@ -43,14 +45,18 @@ impl Feature {
     }
 }
 
-#[test]
-fn self_healing_harms_nothing_in_random_histories() {
-    let first = variable("CLUSTER_FIRST").unwrap_or(1);
-    let mut seeds = first..first + variable("TWIN_SEEDS").unwrap_or(4);
+fn seeds() -> Range<u64> {
     if let Some(seed) = variable("CLUSTER_SEED") {
         chronicle::start();
-        seeds = seed..seed + 1;
+        return seed..seed + 1;
     }
+    let first = variable("CLUSTER_FIRST").unwrap_or(1);
+    first..first + variable("TWIN_SEEDS").unwrap_or(4)
+}
+
+#[test]
+fn self_healing_harms_nothing_in_random_histories() {
+    let seeds = seeds();
     let (mut harmful, mut exceptions) = (Vec::new(), BTreeMap::<_, Vec<u64>>::new());
     for seed in seeds.clone() {
         let history = history::draw(seed);

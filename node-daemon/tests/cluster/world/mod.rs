@@ -236,6 +236,8 @@ pub struct World {
     /// The time of watchdogs that are armed, and when each will reset its machine.
     pub watchdog_timeout: Option<Duration>,
     resets: BTreeMap<NodeId, Duration>,
+    /// A watchdog stands still with its machine, as in a VM.
+    pub watchdogs_pause: bool,
 }
 
 pub fn id(number: u32) -> NodeId {
@@ -303,6 +305,7 @@ impl World {
             arbiter: None,
             watchdog_timeout: None,
             resets: BTreeMap::new(),
+            watchdogs_pause: false,
         }
     }
 
@@ -616,6 +619,7 @@ impl World {
             let left = self.newest_cib_near(node).map_or_else(Vec::new, |cib| {
                 self.reality.lock().unwrap().left_behind(self.now, node, cib)
             });
+            self.disarm(node);
             if let Some(sim) = self.nodes.get_mut(&node) {
                 if !left.is_empty() && !self.services_stay && !self.escalated.contains(&node) {
                     let text = format!("{:?}: node {node} left with {left:?} active", self.now);

@@ -24,6 +24,9 @@ impl World {
         self.paused.insert(node, self.now..until);
         // What is on its way there stands still, too.
         self.reality.lock().unwrap().without_quorum.entry(node).and_modify(|since| *since += time);
+        if self.watchdogs_pause {
+            self.resets.entry(node).and_modify(|due| *due += time);
+        }
         self.unread.remove(&node);
         self.schedule(until, Event::GoOn(node));
         self.spread_evidence(&[node]);

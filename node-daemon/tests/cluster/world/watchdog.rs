@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use fencing::watchdog::FeedingPlan;
 use node_daemon::fencer::{BootMark, FencerRoom, ReportStore};
-use node_daemon::subsystem::{NodeId, Room};
+use node_daemon::subsystem::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
 use node_daemon::wiring::ring::has_claims;
 use tempfile::TempDir;
 
@@ -66,8 +66,27 @@ impl World {
         }
     }
 
+    /// The end of a clean shutdown. A node for whose reset others may be waiting stays armed.
+    pub(super) fn disarm(&mut self, node: NodeId) {
+        let now = self.moment(node);
+        let Some(sim) = self.nodes.get_mut(&node).filter(|_| self.watchdog_timeout.is_some())
+        else {
+            return;
+        };
+        if !sim.fencer.may_live() || sim.gone.contains(&Room::Fencer) {
+            return;
+        }
+        let (from, mut out) = (Address { node, room: Room::Supervisor }, Outputs::default());
+        let stop = Envelope { from, to: Target::Here(Room::Fencer), body: Body::Stop };
+        sim.fencer.handle(now, stop, &mut out);
+        sim.gone.insert(Room::Fencer);
+        out.ended = None;
+        self.resets.remove(&node);
+        self.take(node, Room::Fencer, out);
+    }
+
     pub(super) fn watchdog_due(&mut self, node: NodeId) {
-        let due = self.resets[&node];
+        let Some(due) = self.resets.get(&node).copied() else { return };
         if due > self.now {
             return self.schedule(due, Event::Watchdog(node));
         }

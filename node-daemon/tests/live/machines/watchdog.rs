@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use cluster_lab::recipe::{Site, tutorial_listing};
-use cluster_lab::{Machine, run_on_all, wait_until};
+use cluster_lab::{Machine, poll, run_on_all, wait_until};
 
 use super::vms::{self, Fault, Writers, bring_back};
 
@@ -75,11 +75,64 @@ fn the_tutorial_survives_a_network_outage_and_a_pulled_plug() {
     site.until_all_online();
     fetch();
 
+    // The resources stop in time, so no node is reset.
+    site.lab.switch().run("ip link set br0 down; sleep 60; ip link set br0 up");
+    keeps_running(&site);
+    site.until_all_online();
+    fetch();
+
     let (victim, start) = (site.address_holder(), Instant::now());
     victim.pull_plug();
     fetch();
     eprintln!("serving {:.1?} after a pulled plug", start.elapsed());
     site.address_holder().exits(0, "understudy why", "its watchdog must have reset it");
+}
+
+/// Adds a unit that needs longer to stop than a reset takes, and returns its node. That is the DC, which the other
+/// nodes do not wait for.
+fn run_slow_service(site: &Site) -> Machine {
+    run_on_all(
+        &site.nodes,
+        r"printf '[Service]\nExecStart=sleep infinity\nExecStop=sh -c \047sleep 40; touch /share/stopped\047\n' \
+              >/etc/systemd/system/slow.service
+          systemctl daemon-reload; sync",
+    );
+    let dc = site.lab.machine(site.nodes[0].run("crmadmin --dc_lookup --quiet").trim());
+    let policy = "keep = ['load-threshold']\n[resource.slow]\nagent = 'systemd:slow'\n";
+    dc.write("/root/slow.toml", format!("{policy}prefers = {{ {} = 10 }}\n", dc.name()));
+    dc.run("understudy apply --yes /root/slow.toml; systemctl is-active slow");
+    dc
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn a_switch_outage_resets_only_the_node_that_is_still_active() {
+    let site = vms::site();
+    let active = run_slow_service(&site);
+    site.lab.switch().run("ip link set br0 down; sleep 60; ip link set br0 up");
+    let off = site.nodes.iter().filter(|node| !node.is_on()).map(Machine::name);
+    assert_eq!(Vec::from_iter(off), [active.name()]);
+    wait_until("the service runs again", || {
+        site.nodes
+            .iter()
+            .any(|node| node.is_on() && node.sh("systemctl is-active slow").succeeded())
+    });
+    bring_back(&site, &active);
+    site.any_node().exits(0, "understudy why --last 10", "watchdog.*no quorum");
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn powering_off_all_hosts_resets_none() {
+    let site = vms::site();
+    run_slow_service(&site);
+    run_on_all(&site.nodes, "systemd-run --on-active=3 --timer-property=AccuracySec=1ms poweroff");
+    poll(vms::RECOVERY, || site.nodes.iter().all(|node| !node.is_on()).then_some(())).unwrap();
+    assert!(site.lab.folder().join("stopped").exists(), "the stop was interrupted");
+    for node in &site.nodes {
+        let console = std::fs::read(node.folder().join("console.log")).unwrap();
+        assert!(String::from_utf8_lossy(&console).contains("Power down"), "{}", node.name());
+    }
 }
 
 #[test]
@@ -124,7 +177,9 @@ fn a_device_is_checked_replaced_and_released() {
     anna.exits(1, "understudy watchdog on --yes", "cleo cannot use .*--softdog");
     cleo.run("modprobe softdog nowayout=1");
     anna.exits(1, "understudy watchdog on --yes", "cleo cannot use .*nowayout");
-    cleo.run("rmmod softdog");
+    cleo.run("rmmod softdog; mkdir -p /etc/modprobe.d; echo options softdog soft_noboot=1 >/etc/modprobe.d/test.conf; modprobe softdog");
+    anna.exits(1, "understudy watchdog on --yes", "cleo cannot use .*soft_noboot");
+    cleo.run("rmmod softdog; rm /etc/modprobe.d/test.conf");
     anna.run("understudy watchdog on --yes --softdog");
 
     // The driver's options change after the command has checked them.

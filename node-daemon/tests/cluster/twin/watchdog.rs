@@ -1,0 +1,107 @@
+//! Faults of hosts and networks in VMs with working fence devices, with and without watchdog fencing.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+use node_daemon::subsystem::Room;
+
+use super::history::{NODES, pick};
+use crate::agents::Delay;
+use crate::scene::{Bed, Scene, with_init_defaults};
+use crate::world::{Command, Fault, id};
+
+/// Faults, each with the seconds until the next.
+type History = Vec<(Fault, u64)>;
+
+/// Longer than the watchdog's wait, and shorter than the fence device's timeout.
+const SLOW: u64 = 40;
+
+fn slow_stop() -> Fault {
+    Fault::Slow("d".into(), "stop".into(), Delay { before_ms: 18_000, after_ms: 0 })
+}
+
+fn maintenance(node: u32, is_on: bool) -> Fault {
+    Fault::Admin(id(node), Command::Maintenance(is_on))
+}
+
+fn draw(seed: u64) -> History {
+    let random = &mut Rng::with_seed(seed);
+    let mut history = vec![(Fault::FencingSlow(pick(random, &[0, 8, SLOW]) * 1000), 0)];
+    history.extend(random.bool().then(|| (slow_stop(), 0)));
+    for _ in 0..random.u8(3..10) {
+        // The service prefers node 2.
+        let (node, other) = (id(pick(random, &[1, 2, 2, 3])), pick(random, NODES));
+        let fault = match random.u8(..14) {
+            0 | 1 => Fault::Pause(node, Duration::from_secs(random.u64(2..SLOW))),
+            2 | 3 => Fault::Cut(vec![node]),
+            4 => Fault::Heal,
+            5 => Fault::Kill(node),
+            6 | 7 => Fault::Shutdown(node),
+            8 | 9 => Fault::Start(node),
+            10 => Fault::Crash(node, pick(random, &[Room::Fencer, Room::Cib, Room::Executor])),
+            11 | 12 => maintenance(other, true),
+            _ => maintenance(other, false),
+        };
+        history.push((fault, pick(random, &[0, 1, 5, 15, 45])));
+    }
+    history
+}
+
+fn play(history: &History, seed: u64, has_watchdog: bool) -> Scene {
+    let mut bed = Bed { watchdogs: has_watchdog, ..Bed::three() };
+    bed.options.extend(has_watchdog.then_some(("stonith-watchdog-timeout", "10s")));
+    let mut scene = bed.dark(seed);
+    scene.world.configure(&with_init_defaults(&bed.xml()));
+    scene.world.watchdog_timeout = has_watchdog.then_some(Duration::from_secs(5));
+    scene.world.watchdogs_pause = true;
+    scene.world.start_all();
+    scene.settle();
+    for (fault, seconds) in history {
+        scene.world.fault(fault.clone());
+        scene.run(*seconds as f64);
+    }
+    scene.run(SLOW as f64);
+    scene
+}
+
+fn second_copies(scene: &Scene) -> Vec<String> {
+    let violations = scene.reality().violations.clone();
+    violations.into_iter().filter(|text| text.contains("double")).collect()
+}
+
+/// The twin is played only if it has something to excuse.
+fn added_copies(history: &History, seed: u64) -> Vec<String> {
+    let copies = second_copies(&play(history, seed, true));
+    let is_added = !copies.is_empty() && second_copies(&play(history, seed, false)).is_empty();
+    if is_added { copies } else { Vec::new() }
+}
+
+#[test]
+fn the_watchdog_adds_no_second_copy_in_random_histories() {
+    let seeds = super::seeds();
+    let harmful = seeds.clone().filter(|seed| {
+        let (history, copies) = (draw(*seed), added_copies(&draw(*seed), *seed));
+        copies.iter().for_each(|copy| println!("seed {seed}: {copy}\n  {history:?}"));
+        !copies.is_empty()
+    });
+    assert_eq!(Vec::from_iter(harmful), [0; 0], "of {seeds:?}");
+}
+
+#[test]
+fn a_paused_vm_is_left_to_its_slow_device() {
+    let pause = (Fault::Pause(id(2), Duration::from_secs(SLOW - 5)), 15);
+    let history = vec![(Fault::FencingSlow(SLOW * 1000), 0), pause.clone()];
+    assert_eq!(added_copies(&history, 1), [""; 0]);
+    // The stated limit, which shows that the twin sees this harm.
+    assert_ne!(added_copies(&vec![(Fault::Fencing(false), 0), pause], 1), [""; 0]);
+}
+
+#[test]
+fn a_node_that_was_stopped_in_maintenance_is_not_counted_as_reset() {
+    let mut history = vec![(Fault::Fencing(false), 0), (maintenance(1, true), 2)];
+    history.extend([2, 1, 3].map(|node| (Fault::Shutdown(id(node)), 5)));
+    history.extend([1, 3].map(|node| (Fault::Start(id(node)), 20)));
+    history.push((maintenance(1, false), 0));
+    let scene = play(&history, 1, true);
+    assert_eq!((second_copies(&scene), scene.places("d")), (vec![], vec![id(2)]));
+}
