@@ -122,6 +122,7 @@ impl Arbiter {
         configured: usize,
         has_kept_vote: bool,
     ) {
+        self.active.extend(has_kept_vote.then_some(node));
         let holds = has_kept_vote || self.held_ring(node).is_some();
         self.clients.insert(node, Client { sighting, configured, holds, answer: None });
         self.decide();

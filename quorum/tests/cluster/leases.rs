@@ -454,3 +454,19 @@ fn a_kept_vote_ends_before_a_restarted_arbiter_grants_it_to_another_node() -> Re
     }
     Ok(())
 }
+
+#[test]
+fn a_kept_vote_stays_if_the_other_node_reconnects_first() -> Result<(), String> {
+    let mut world = world_with_one_voter(0)?;
+    world.remotes[0].up.cut = false;
+    world.pass(3 * HEARTBEAT)?;
+    world.restart_server();
+    // This ends each of the holder's attempts to connect.
+    for _ in 0..Duration::from_secs(3).div_duration_f32(STEP) as u32 {
+        world.input(2, net::Input::Closed("reset".to_owned()));
+        world.step()?;
+    }
+    world.pass(3 * HEARTBEAT)?;
+    assert_eq!(world.quorate(), [2]);
+    Ok(())
+}
