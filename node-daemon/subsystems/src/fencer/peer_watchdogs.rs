@@ -1,7 +1,7 @@
 //! The evidence that another node's watchdog resets it.
 //!
 //! A node counts as armed only if the latest report of it says so. Any two partitions with quorum share a node, so one
-//! of the members has that report.
+//! of the members has that report. It is passed on only if that member's fencer runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,6 +26,10 @@ pub(super) struct PeerWatchdogs {
     reports: Reports,
     /// The fencers whose reports have a ring number, which those of release 0.4.0 lack.
     dating: BTreeSet<NodeId>,
+    /// Those of release 0.4.0, which report only when something changes, and are not told of forgotten reports.
+    undated: BTreeSet<NodeId>,
+    /// The nodes that this fencer has seen itself, without losing quorum since. No later report of them can exist.
+    witnessed: BTreeSet<NodeId>,
     /// The ring in which each node has shut down. It relies on no watchdog until it has a new report of it.
     forgetful: BTreeMap<NodeId, u64>,
     /// The last ring of each former member, since this fencer started.
@@ -39,6 +43,7 @@ pub(super) struct PeerWatchdogs {
 impl PeerWatchdogs {
     /// Records what this node has seen of a member. Clusters without watchdog fencing store nothing.
     pub fn observe(&mut self, node: NodeId, state: WatchdogState) {
+        self.witnessed.insert(node);
         if state != WatchdogState::Unused || self.reports.get(node).is_some() {
             self.reports.set(node, report(self.sequence, Some(state)));
         }
@@ -61,12 +66,22 @@ impl PeerWatchdogs {
         self.in_maintenance.remove(&node);
     }
 
-    pub fn enter_ring(&mut self, membership: &Membership) {
-        if self.sequence != membership.sequence && !self.ring.is_empty() {
+    /// `fencers` are the members whose fencer ran until now.
+    pub fn enter_ring(&mut self, membership: &Membership, fencers: &[NodeId]) {
+        let is_new = self.sequence != membership.sequence && !self.ring.is_empty();
+        if is_new {
             self.previous = Some(self.sequence);
             self.last_rings.extend(self.ring.iter().map(|node| (*node, self.sequence)));
         }
         (self.ring, self.sequence) = (membership.members.clone(), membership.sequence);
+        for node in self.undated.iter().filter(|node| is_new && self.ring.contains(node)) {
+            if let Some(last) = self.reports.get(*node).filter(|_| fencers.contains(node)) {
+                self.reports.set(*node, report(self.sequence, last.state));
+            }
+        }
+        if membership.settled && !membership.quorate {
+            self.witnessed.retain(|node| self.ring.contains(node));
+        }
         let has_just_left = |(node, report): &(NodeId, WatchdogReport)| {
             Some(report.ring) == self.previous && !self.ring.contains(node)
         };
@@ -85,7 +100,10 @@ impl PeerWatchdogs {
         let Some(latest) = lost.map(last_ring).max() else { return !absent.is_empty() };
         let may_rely = |node: &&NodeId| self.forgetful.get(node).is_none_or(|ring| *ring <= latest);
         let relying = absent.iter().filter(may_rely).count();
-        self.quorum_needs_half && relying < absent.len() && relying * 2 < configured
+        self.quorum_needs_half
+            && relying < absent.len()
+            && relying * 2 < configured
+            && absent.iter().all(|node| !self.undated.contains(node))
     }
 
     pub fn receive(&mut self, sender: NodeId, message: ToFencer) {
@@ -99,6 +117,11 @@ impl PeerWatchdogs {
             }
             ToFencer::Watchdogs(mut states) => {
                 let (own, is_dated) = (states.remove(&sender), self.dating.remove(&sender));
+                if is_dated {
+                    self.undated.remove(&sender);
+                } else {
+                    self.undated.insert(sender);
+                }
                 states.retain(|node, _| !is_dated && is_absent(node));
                 for (node, state) in states {
                     let ring = self.reports.get(node).map_or(0, |known| known.ring);
@@ -151,7 +174,13 @@ impl PeerWatchdogs {
         })
     }
 
-    fn host(&self, node: NodeId, tenure: State) -> Host {
+    /// Whether the members with a fencer share a node with each earlier quorum.
+    fn has_all_reports(&self, fencers: &[NodeId], configured: usize) -> bool {
+        self.ring.iter().all(|node| fencers.contains(node))
+            || self.quorum_needs_half && fencers.len() * 2 > configured
+    }
+
+    fn host(&self, node: NodeId, tenure: State, has_all_reports: bool) -> Host {
         Host::Unguarded(match self.reports.get(node).map(|report| report.state) {
             _ if self.ring.contains(&node) => return Host::Member,
             _ if tenure == State::Closed => {
@@ -168,6 +197,9 @@ impl PeerWatchdogs {
             Some(Some(WatchdogState::Disarmed)) => "the target's watchdog was not armed",
             Some(Some(WatchdogState::FedBySbd)) => {
                 "the target's sbd has a disk or SBD_PACEMAKER=no, and may keep feeding its watchdog"
+            }
+            _ if !has_all_reports && !self.witnessed.contains(&node) => {
+                "a member whose daemon is stopped may have seen the target disarm its watchdog"
             }
             Some(Some(WatchdogState::Armed(_))) => return Host::Absent,
         })
@@ -212,7 +244,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         for (node, reset) in resets.filter(|(_, reset)| now.elapsed < *reset) {
             self.fencer.await_watchdog_until(node.and_then(name), reset);
         }
-        let host = |node: &NodeId| Some((name(*node)?, self.peers.host(*node, self.tenure(*node))));
+        let has_all_reports = self.peers.has_all_reports(&self.members, self.names.len());
+        let host = |node: &NodeId| {
+            Some((name(*node)?, self.peers.host(*node, self.tenure(*node), has_all_reports)))
+        };
         let hosts = Vec::from_iter(self.names.keys().filter_map(host));
         let others = self
             .watchdog

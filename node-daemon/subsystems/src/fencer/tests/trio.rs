@@ -82,6 +82,12 @@ fn an_unmanaged_resource_keeps_a_node_that_is_cut_off_from_disarming() {
 }
 
 #[test]
+fn a_node_of_the_last_release_is_fenced_after_another_has_shut_down() {
+    let setup = Setup { old: Some(TARGET), ..PLAIN };
+    assert!(Trio::after(setup, &[ShutDown(1)]).unwrap().fence().is_fenced);
+}
+
+#[test]
 fn each_mutation_runs_the_resource_twice() {
     let unarmed = Setup { is_armed: false, ..PLAIN };
     for (mutation, setup, history) in [
@@ -94,6 +100,7 @@ fn each_mutation_runs_the_resource_twice() {
         (Mutation::AssumeArmed, unarmed, &[Cut, PowerOff(0), PowerOff(1)]),
         (Mutation::IgnoreOrder, PLAIN, &[ShutDown(0)]),
         (Mutation::AlwaysFinal, PLAIN, &[Stop(0), PowerOff(1), ShutDown(TARGET), PowerOff(0)]),
+        (Mutation::TrustVotes, PLAIN, &[PowerOff(0), ShutDown(TARGET), Stop(1)]),
         (Mutation::MissShutdown, PLAIN, &[PowerOff(1), KillFencer(0), ShutDown(TARGET)]),
     ] {
         let runs_twice = [None, Some(mutation)].map(|mutation| {
@@ -116,8 +123,9 @@ fn a_node_is_reset_only_if_it_is_active_and_may_be_counted_as_reset() {
         (&[ShutDown(0), ShutDown(1)], false, 0),
         (&[PowerOff(0), ShutDown(1)], false, 0),
         (&[ShutDown(0), KillFencer(TARGET), Start(TARGET), ShutDown(1)], false, 0),
-        // A node that was stopped returns while the target is lost.
-        (&[Stop(1), Cut], true, 1),
+        // The other node's daemon is stopped, or returns while the target is lost.
+        (&[Stop(1)], true, 1),
+        (&[Stop(1), Cut, Start(1)], true, 1),
         // A restart in maintenance.
         (&[ShutDown(TARGET), Cut, Start(TARGET)], false, 0),
     ] {

@@ -67,6 +67,8 @@ pub enum Mutation {
     AlwaysFinal,
     /// A restarted fencer does not learn of a shutdown that it has missed.
     MissShutdown,
+    /// A member without a fencer counts as one that has passed on its reports.
+    TrustVotes,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -115,6 +117,8 @@ pub struct Trio {
     is_paused: bool,
     /// The node whose fencer was killed in the last step.
     restarting: Option<usize>,
+    /// Whether a node is leaving. 0.4.0 does not report again then.
+    is_shrinking: bool,
     /// What the target's supervisor was last told.
     is_awaited: bool,
     /// When the target's watchdog was last fed, if it is running.
@@ -138,6 +142,7 @@ impl Trio {
             is_cut: false,
             is_paused: false,
             restarting: None,
+            is_shrinking: false,
             is_awaited: false,
             fed: None,
             resets: 0,
@@ -155,15 +160,23 @@ impl Trio {
         history.iter().all(|step| trio.step(*step)).then_some(trio)
     }
 
-    /// Lets n1 and n2 run without the target, and fence it.
+    /// Lets n1 and n2 run without the target, and fence it. A vote of n2 is first tried without its fencer.
     pub fn fence(mut self) -> Trio {
-        [Step::Cut, Step::Start(0), Step::Start(1)]
-            .into_iter()
-            .for_each(|step| _ = self.step(step));
+        [Step::Cut, Step::Start(0)].into_iter().for_each(|step| _ = self.step(step));
+        if self.nodes[1].has_messaging && !self.is_running(1) {
+            self.request_fencing();
+        }
+        if !self.is_fenced {
+            self.step(Step::Start(1));
+            self.request_fencing();
+        }
+        self
+    }
+
+    fn request_fencing(&mut self) {
         let task = fence("n3", FenceVerb::Reboot);
         self.deliver(0, Some(FenceRequest { token: 1, client: "controller".into(), task }.into()));
         self.wait(if self.is_paused { HYPERVISOR } else { 2 * TIMEOUT + 2 });
-        self
     }
 
     pub fn runs_twice(&self) -> bool {
@@ -250,6 +263,11 @@ impl Trio {
                 reports.values_mut().for_each(|report| report.is_final = true);
                 Message::from(ToFencer::LastKnown(reports)).into_body()
             }
+            Some(Message::Fencer(ToFencer::Watchdogs(_)))
+                if self.is_shrinking && self.setup.old == Some(ends[0]) =>
+            {
+                None
+            }
             _ => Some(body),
         }
     }
@@ -288,10 +306,13 @@ impl Trio {
             if self.is_running(at) && running.iter().any(|it| self.nodes[*it].is_in_maintenance) {
                 configurations.push(at);
             }
-            let group = running.into_iter().map(id).collect();
+            let group = Vec::from_iter(running.into_iter().map(id));
+            let mut ring = ring_of_three(self.nodes[at].ring.0, members);
+            if self.is(Mutation::TrustVotes) {
+                ring.members.retain(|node| group.contains(node));
+            }
             let group =
                 GroupView { room: Room::Fencer, members: group, joined: vec![], left: vec![] };
-            let ring = ring_of_three(self.nodes[at].ring.0, members);
             views.extend(
                 [ring.into(), group.into()].map(|view| (Room::Messaging, at, at, Some(view))),
             );
@@ -442,7 +463,9 @@ impl Trio {
             }
             Step::Start(at) => self.start(at),
         }
+        self.is_shrinking = matches!(step, Step::ShutDown(_) | Step::PowerOff(_));
         self.update_rings();
+        self.is_shrinking = false;
         let is_due = |at: &usize| self.nodes[*at].has_messaging && !self.is_running(*at);
         if let Some(at) = restarting.filter(is_due) {
             self.start(at);
