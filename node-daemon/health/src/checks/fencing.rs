@@ -131,7 +131,11 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
     let (name, _) = watchdog::wait(cluster.cib)?;
     let advice =
         "Run `watchdog on`, which arms it or names the obstacle. Or turn watchdog fencing off";
-    Some(finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"]))
+    Some(if watchdog::is_on(cluster.cib) {
+        finding.fix(advice, &[cluster.facts.program, "watchdog", "off"])
+    } else {
+        finding.fix(advice, &["crm_attribute", "--name", name, "--update", "0"])
+    })
 }
 
 fn short_watchdog_wait(cluster: &Cluster<'_>, timeout: &str) -> Option<Finding> {
