@@ -1,9 +1,10 @@
 //! `node fence`.
 
 use std::sync::mpsc;
+use std::time::{Duration, Instant};
 
 use cib_model::configuration::watchdog;
-use cluster_client::control::Control;
+use cluster_client::control::{Control, RingName};
 use cluster_client::controller::Controller;
 use cluster_client::{Fence, Node};
 use cluster_configuration::directories::local_state;
@@ -13,6 +14,9 @@ use policy_engine::status::NodeState;
 
 use crate::pipeline::goal::Goal;
 use crate::pipeline::{self, CLIENT, Error, Events, Options, Outcome};
+
+/// How long a node that is in the ring again may take to start its daemon and record that.
+const STARTUP: Duration = Duration::from_secs(30);
 
 /// Reboots another node with its fence device, or powers it off, and waits until its resources are recovered.
 pub fn fence(
@@ -46,7 +50,7 @@ pub fn fence(
             return Ok(Outcome::DryRun);
         }
         let control = Control::at(&local_state());
-        let ring = control.status().ok().and_then(|report| report.ring).map(|ring| ring.sequence);
+        let ring = current_ring(&control);
         let request = if off { Fence::off(&name) } else { Fence::reboot(&name) };
         let (cluster, (sender, answer)) = (pipeline.cluster.clone(), mpsc::channel());
         // The node may leave and return before the device answers.
@@ -67,7 +71,7 @@ pub fn fence(
         if matches!(result, Some(Err(_)))
             && !off
             && watchdog::is_on(pipeline.status.cib())
-            && ring.is_some_and(|ring| has_rebooted(&control, &name, ring))
+            && ring.is_some_and(|ring| is_back_after_reboot(&control, &name, &ring))
         {
             pipeline.has_changed = true;
             return Ok(Outcome::Reached(format!("{name} was reset, and is back")));
@@ -79,6 +83,24 @@ pub fn fence(
         pipeline.finish(&Goal::Clean(name.clone()), &forecast)?;
         Ok(Outcome::Reached(format!("{name} was fenced")))
     })
+}
+
+fn current_ring(control: &Control) -> Option<RingName> {
+    control.status().ok()?.ring
+}
+
+fn is_back_after_reboot(control: &Control, node: &str, before: &RingName) -> bool {
+    let deadline = Instant::now() + STARTUP;
+    let has_returned = |ring: RingName| {
+        ring.sequence > before.sequence && before.members.iter().all(|id| ring.members.contains(id))
+    };
+    while !has_rebooted(control, node, before.sequence) {
+        if Instant::now() > deadline || !current_ring(control).is_some_and(has_returned) {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+    true
 }
 
 /// Whether the node has booted, and has met other nodes only in rings after the one with this sequence number.
