@@ -9,7 +9,7 @@ use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
 
 use super::{Leader, Timer};
-use crate::context::{Call, Context, Phase};
+use crate::context::{Call, Context, Peer, Phase};
 use crate::status::{delete_all, modify_status};
 use crate::{attributes, remote};
 
@@ -96,6 +96,12 @@ impl Leader {
         lacks_device: bool,
     ) {
         self.confirm_action(number, true);
+        // The wait for a watchdog fails when the target's fencer is back, and its controller starts after that.
+        let peer = cx.peers.by_name(target).and_then(|node| cx.peers.get(node));
+        let may_be_back = |peer: &Peer| !peer.online && (peer.member || !cx.is_ring_settled());
+        if peer.is_some_and(may_be_back) && (cx.has_watchdog || cx.arms_watchdogs) {
+            self.pause_for_controller(cx);
+        }
         // During a pause, the actions that do not depend on it continue.
         match count_failure(cx, target, reason, lacks_device) {
             Some(Duration::ZERO) => self.restart_transition(cx, "Stonith failed"),

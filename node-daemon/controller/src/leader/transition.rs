@@ -280,11 +280,15 @@ impl Leader {
     /// The scheduler would fence a member that has lost its controller, so scheduling waits for the restart.
     pub(super) fn await_controllers(&mut self, cx: &Context) {
         if lacks_controller(cx) {
-            let timeout = cx.tolerance.max(CONTROLLER_RETURNS);
-            self.timers.arm(Timer::ControllerReturn, cx.now.elapsed + timeout);
+            self.pause_for_controller(cx);
         } else {
             self.timers.cancel(&Timer::ControllerReturn);
         }
+    }
+
+    pub(super) fn pause_for_controller(&mut self, cx: &Context) {
+        let timeout = cx.tolerance.max(CONTROLLER_RETURNS);
+        self.timers.arm(Timer::ControllerReturn, cx.now.elapsed + timeout);
     }
 }
 

@@ -47,7 +47,7 @@ fn draw(seed: u64) -> History {
     history
 }
 
-fn play(history: &History, seed: u64, has_watchdog: bool) -> Scene {
+fn settled(seed: u64, has_watchdog: bool) -> Scene {
     let mut bed = Bed { watchdogs: has_watchdog, ..Bed::three() };
     bed.options.extend(has_watchdog.then_some(("stonith-watchdog-timeout", "10s")));
     let mut scene = bed.dark(seed);
@@ -56,6 +56,11 @@ fn play(history: &History, seed: u64, has_watchdog: bool) -> Scene {
     scene.world.watchdogs_pause = true;
     scene.world.start_all();
     scene.settle();
+    scene
+}
+
+fn play(history: &History, seed: u64, has_watchdog: bool) -> Scene {
+    let mut scene = settled(seed, has_watchdog);
     for (fault, seconds) in history {
         scene.world.fault(fault.clone());
         scene.run(*seconds as f64);
@@ -104,4 +109,23 @@ fn a_node_that_was_stopped_in_maintenance_is_not_counted_as_reset() {
     history.push((maintenance(1, false), 0));
     let scene = play(&history, 1, true);
     assert_eq!((second_copies(&scene), scene.places("d")), (vec![], vec![id(2)]));
+}
+
+#[test]
+fn a_node_that_is_back_within_the_wait_is_not_fenced_while_its_controller_starts() {
+    for (delay, is_fenced_again) in [(0.5, false), (4.0, true)] {
+        let mut scene = settled(1, true);
+        scene.world.fault(Fault::Fencing(false));
+        scene.world.kill(id(2));
+        scene.run(6.0);
+        scene.world.start(id(2));
+        scene.world.take_down(id(2), Room::Controller);
+        let attempts = scene.reality().orders.len();
+        scene.until("it is back", |world| world.nodes[&id(2)].membership().members.len() == 3);
+        assert!(attempts > 0 && scene.places("d").is_empty());
+        scene.run(delay);
+        scene.world.respawn(id(2), Room::Controller);
+        scene.run(3.0);
+        assert_eq!(scene.reality().orders.len() > attempts, is_fenced_again, "{delay}");
+    }
 }
