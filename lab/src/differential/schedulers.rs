@@ -36,7 +36,10 @@ pub fn disagreements(pacemaker: &Cluster, binary: &Path, begun: SystemTime) -> B
 
 /// `None` if the simulation fails, which explains nothing.
 fn actions(program: &Path, input: &Path) -> Option<Vec<String>> {
+    // Pacemaker's shadow file would appear in the host's CIB directory, which the machines of other tests share.
+    let shadows = tempfile::tempdir().unwrap();
     let mut command = clean_command(program);
+    command.env("CIB_shadow_dir", shadows.path());
     let text =
         Outcome::of(command.arg0("crm_simulate").args(["--simulate", "-x"]).arg(input)).ok()?;
     let lines = text
