@@ -111,7 +111,9 @@ fn a_node_that_has_come_back_under_another_id_is_not_fenced_for_its_former_one()
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
         scene.world.modify(id(1), 0, "nodes", "<node id='7' uname='node2'/>");
-        scene.run(1.0);
+        // Its next join would remove the entry.
+        scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
+        scene.run(0.2);
         assert_eq!(scene.select("//node[@uname='node2']", "id"), ["2", "7"]);
         (1..=3).for_each(|node| scene.world.kill(id(node)));
         // Somebody who never was there was fenced already.
