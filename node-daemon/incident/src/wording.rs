@@ -73,6 +73,22 @@ impl Display for NodeEnd {
     }
 }
 
+/// A cause with the resets that followed it, by node and reason. A reset replaces a cause that is only inferred.
+pub(crate) fn summary(cause: &Cause, resets: &BTreeMap<String, String>) -> String {
+    let cause = match cause {
+        _ if resets.is_empty() => Some(cause.to_string()),
+        Cause::Halted { .. } | Cause::Silent { .. } | Cause::Unknown { .. } => None,
+        Cause::Partition { node } => {
+            Some(format!("network failure: {node} could not reach the other nodes"))
+        }
+        _ => Some(cause.to_string()),
+    };
+    let resets = resets.iter().map(|(node, reason)| {
+        format!("{node} was reset after it had stopped feeding its watchdog, because {reason}")
+    });
+    Vec::from_iter(cause.into_iter().chain(resets)).join("; ")
+}
+
 impl Display for Cause {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {

@@ -526,6 +526,57 @@ fn failed_or_delayed_fencing_has_its_cause_and_repeats_are_folded() {
     }
 }
 
+fn with_watchdogs() -> Scene {
+    let bed = Bed { watchdogs: true, ..Bed::three() };
+    let mut scene = bed.option("stonith-watchdog-timeout", "20").dark(1);
+    scene.world.watchdog_timeout = Some(Duration::from_secs(5));
+    scene.world.start_all();
+    scene.settle();
+    scene.world.fault(Fault::Fencing(false));
+    scene
+}
+
+#[test]
+fn a_reset_without_fencing_is_named_and_is_an_outage_of_the_resources() {
+    let mut scene = with_watchdogs();
+    let slow = Delay { before_ms: 18_000, after_ms: 0 };
+    scene.world.fault(Fault::Slow("d".into(), "stop".into(), slow));
+    scene.world.fault(Fault::Cut(vec![id(2)]));
+    scene.world.fault(Fault::CutLine(id(1), id(3)));
+    scene.run(60.0);
+    scene.world.mend();
+    scene.until("one ring", |world| world.is_one_ring());
+    scene.settle();
+    for subject in ["node2", "d"] {
+        let Incident { summary, outages, .. } = latest(&mut scene, subject);
+        assert_eq!(
+            summary,
+            "network failure: node2 could not reach the other nodes; \
+             node2 was reset after it had stopped feeding its watchdog, because its fencer is unfit"
+        );
+        let of_d = outages.iter().find(|outage| outage.of.resource() == Some("d")).unwrap();
+        assert!(matches!(of_d.duration_ms, Some(55_000..90_000)), "{of_d:?}");
+    }
+}
+
+#[test]
+fn a_fenced_node_that_is_back_within_the_wait_has_one_incident() {
+    for victim in [id(2), id(3)] {
+        let mut scene = with_watchdogs();
+        scene.world.fault(Fault::Reboot(id(1), victim));
+        scene.run(1.0);
+        scene.world.kill(victim);
+        scene.run(6.0);
+        scene.world.start(victim);
+        scene.run(40.0);
+        let report = explain(&scene.world.records(id(1)), &name(victim), 9);
+        let incidents = Vec::from_iter(report.incidents.iter().map(|it| describe(Some(it))));
+        let [incident] = &report.incidents[..] else { panic!("{}", incidents.join("\n")) };
+        assert!(matches!(incident.cause, Cause::FenceRequest { .. }), "{incident:?}");
+        assert!(incident.fencing.iter().any(|note| note.contains("had rebooted")), "{incident:?}");
+    }
+}
+
 #[test]
 fn a_switchover_by_roll_is_attributed_to_the_roll_alone() {
     let mut scene = cluster(3, 1);

@@ -22,6 +22,8 @@ pub(super) struct Case {
     pub steps: BTreeSet<usize>,
     /// Indices into [`Cases::outages`]. An outage may belong to two cases: a ban, and the fencing after a failed stop.
     pub outages: BTreeSet<usize>,
+    /// The nodes that were reset while they did not feed their watchdogs, each with its reason.
+    pub resets: BTreeMap<String, String>,
 }
 
 pub(super) struct Downtime {
@@ -76,8 +78,8 @@ impl Cases {
     }
 
     pub fn open(&mut self, cause: Cause, opened: usize) -> usize {
-        let (nodes, resources, steps, outages) = Default::default();
-        self.all.push(Case { cause, opened, nodes, resources, steps, outages });
+        let (nodes, resources, steps, outages, resets) = Default::default();
+        self.all.push(Case { cause, opened, nodes, resources, steps, outages, resets });
         self.all.len() - 1
     }
 

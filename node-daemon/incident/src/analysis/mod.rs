@@ -23,6 +23,7 @@ use self::timeline::Timeline;
 use crate::event::Event;
 use crate::exchange::Records;
 use crate::report::{Cause, Incident, Outage, Report, Step};
+use crate::wording::summary;
 
 /// The last `count` incidents of a node or resource, or of the whole cluster if `name` is empty.
 pub fn explain(records: &Records, name: &str, count: usize) -> Report {
@@ -82,8 +83,15 @@ fn fencing_notes(timeline: &Timeline<'_>, case: &Case) -> Vec<String> {
     let survivor = entries().find(|entry| matches!(entry.event, Event::Ring(_)));
     let needs_fencing = !matches!(case.cause, Cause::Shutdown { .. } | Cause::ClusterDown { .. });
     let mut notes: Vec<(String, usize)> = Vec::new();
+    let mut booted = BTreeSet::new();
     for entry in entries() {
+        if entry.event == (Event::Started { same_boot: false }) {
+            booted.insert(&entry.node);
+        }
         let note = match &entry.event {
+            Event::Fenced { target, ok: false, .. } if booted.contains(target) => {
+                format!("{target} had rebooted before its fencing was confirmed")
+            }
             Event::FenceDelayed { .. }
             | Event::FenceAgentFailed { .. }
             | Event::Fenced { ok: false, .. } => entry.to_string(),
@@ -145,7 +153,7 @@ fn incident(
     };
     Incident {
         began_ms,
-        summary: case.cause.to_string(),
+        summary: summary(&case.cause, &case.resets),
         occurrences,
         fencing: fencing_notes(timeline, case),
         cause: case.cause.clone(),

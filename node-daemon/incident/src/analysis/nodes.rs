@@ -273,6 +273,7 @@ impl Cases {
             Event::Started { .. } | Event::Stopped | Event::Keepalives { .. } => {
                 if let Some(state) = self.nodes.get(me).filter(|state| state.is_open()) {
                     self.all[state.case].steps.insert(index);
+                    self.note_reset(timeline, index, state.case);
                 }
             }
             Event::Steady { .. } => {
@@ -286,7 +287,29 @@ impl Cases {
         }
     }
 
+    /// A node that returns before the others have quorum is not fenced, so only its boot shows what it has lost.
+    fn note_reset(&mut self, timeline: &Timeline<'_>, index: usize, case: usize) {
+        let Some((suspension, reason)) = timeline.suspension_before_boot(index) else { return };
+        let node = &timeline[index].node;
+        // The reset is more recent than the stops for lack of quorum, which are incidents of their own.
+        self.all[case].opened = index;
+        self.all[case].steps.insert(suspension);
+        self.all[case].resets.insert(node.clone(), reason.to_owned());
+        let began_ms = self.absent_since(node).unwrap_or(timeline.time(suspension));
+        self.lost_in_reset(case, node, began_ms);
+    }
+
     fn fenced(&mut self, timeline: &Timeline<'_>, index: usize, node: &str, ok: bool) {
+        // Several requests share one fencing, and all fail when the node returns.
+        if let Some(state) = self.current(timeline, index, node)
+            && !ok
+            && !state.is_open()
+            && state.fencing == Fencing::Failed
+        {
+            let case = state.case;
+            self.all[case].steps.insert(index);
+            return;
+        }
         // Both halves of a two-node cluster have quorum. The one that fences the other carries on.
         if let Some(winner) = self.nodes.get_mut(&timeline[index].node).filter(|_| ok) {
             winner.is_excluded = false;

@@ -154,6 +154,21 @@ impl Cases {
         self.resources.leftovers.retain(|((_, node), _)| *node != fencing.node);
     }
 
+    pub(super) fn lost_in_reset(&mut self, case: usize, node: &str, began_ms: i64) {
+        let active = std::mem::take(&mut self.resources.active);
+        let lost: BTreeSet<_>;
+        (lost, self.resources.active) = active.into_iter().partition(|(_, on)| on == node);
+        for (resource, _) in lost {
+            let outage = self.begin_resource_outage(
+                case,
+                Unavailable::Resource { resource },
+                node,
+                began_ms,
+            );
+            self.outages[outage].is_upper_bound = true;
+        }
+    }
+
     pub(super) fn all_resources_lost(
         &mut self,
         case: usize,

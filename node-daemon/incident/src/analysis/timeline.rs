@@ -65,6 +65,20 @@ impl<'r> Timeline<'r> {
         self.entries[..index].iter().map(|(entry, _)| *entry).enumerate().rev()
     }
 
+    /// If this entry is a boot, and the node's watchdog was not being fed before it: that entry, and its reason.
+    pub fn suspension_before_boot(&self, index: usize) -> Option<(usize, &'r str)> {
+        let boot = &self[index];
+        if boot.event != (Event::Started { same_boot: false }) {
+            return None;
+        }
+        let mut earlier = self.before(index).filter(|(_, entry)| entry.node == boot.node);
+        earlier.find_map(|(index, entry)| match &entry.event {
+            Event::Keepalives { suspended } => Some(suspended.as_deref().map(|why| (index, why))),
+            Event::Started { same_boot: false } => Some(None),
+            _ => None,
+        })?
+    }
+
     /// The later entries of the node that recorded this one.
     pub fn next_of_node(&self, index: usize) -> impl Iterator<Item = (usize, &'r Entry)> {
         let node = &self.entries[index].0.node;

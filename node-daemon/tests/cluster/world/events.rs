@@ -22,6 +22,8 @@ pub struct Records {
     /// Nodes that have started since they last lost power.
     booted: BTreeSet<NodeId>,
     links_up: BTreeSet<(NodeId, NodeId)>,
+    /// Nodes that do not feed their watchdogs.
+    unfed: BTreeSet<NodeId>,
     answers: VecDeque<Message>,
     /// Not the world's, so that recording changes no seed's run.
     random: fastrand::Rng,
@@ -29,12 +31,13 @@ pub struct Records {
 
 impl Records {
     pub fn new(seed: u64) -> Records {
-        let (disks, booted, links_up, answers) = Default::default();
-        Records { disks, booted, links_up, answers, random: fastrand::Rng::with_seed(seed) }
+        let (disks, booted, links_up, unfed, answers) = Default::default();
+        Records { disks, booted, links_up, unfed, answers, random: fastrand::Rng::with_seed(seed) }
     }
 
     pub(super) fn open(&mut self, node: NodeId, messaging: Messaging, run: u64) -> Messaging {
         self.links_up.retain(|(from, _)| *from != node);
+        self.unfed.remove(&node);
         let stored = self.stored(node);
         let disk = self.disks.entry(node).or_default().clone();
         let sink = Box::new(move |stream, line| disk.lock().unwrap().push((stream, line)));
@@ -70,6 +73,13 @@ impl Records {
     pub(super) fn link(&mut self, messaging: &mut Messaging, of: NodeId, peer: NodeId, up: bool) {
         if if up { self.links_up.insert((of, peer)) } else { self.links_up.remove(&(of, peer)) } {
             messaging.record(Event::Link { peer: name(peer), link: 0, up, working: up.into() });
+        }
+    }
+
+    pub(super) fn keepalives(&mut self, messaging: &mut Messaging, node: NodeId, is_fed: bool) {
+        if if is_fed { self.unfed.remove(&node) } else { self.unfed.insert(node) } {
+            let suspended = (!is_fed).then(|| "its fencer is unfit".to_owned());
+            messaging.record(Event::Keepalives { suspended });
         }
     }
 

@@ -56,7 +56,9 @@ impl World {
             if is_well && !sim.hanging.contains(&Room::Fencer) {
                 sim.trusted_until = self.now + plan.trust;
             }
-            if sim.trusted_until < self.now {
+            let is_fed = sim.trusted_until >= self.now;
+            self.events.keepalives(&mut sim.messaging, node, is_fed);
+            if !is_fed {
                 continue;
             }
             let due = self.now + plan.device;
