@@ -7,14 +7,10 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use cluster_lab::recipe::Site;
-use cluster_lab::{Image, Machine, Outcome, poll};
+use cluster_lab::{Image, Machine, Outcome, Status, poll};
 
 /// Includes the grace period of an NFS server.
 pub const RECOVERY: Duration = Duration::from_secs(300);
-
-/// A dead board is tried for `stonith-timeout`, also after the watchdog has fenced its node. It would reboot a node whose
-/// power returns earlier.
-const BOARD_ATTEMPTS: Duration = Duration::from_secs(70);
 
 /// Under emulation, only a release build is fast enough.
 static IMAGE: LazyLock<Image> = LazyLock::new(|| {
@@ -124,6 +120,12 @@ impl<'s> Writers<'s> {
             (!victim.is_on()).then(|| start.elapsed())
         });
         let down = down.expect("the node keeps running");
+        // On shared storage, the others write until they notice the loss, so only later writes show a recovery.
+        if !is_exclusive {
+            let survivor = self.site.nodes.iter().find(|node| is_other(node)).unwrap();
+            let is_fenced = |status: &Status| status.online.len() == 2 && status.unclean.is_empty();
+            poll(RECOVERY, || Status::of(survivor).filter(is_fenced)).expect("no fencing");
+        }
         let writer = self.progress(is_other);
         let resumed = start.elapsed();
         let synced = BTreeSet::from_iter(self.site.nodes.iter().flat_map(Self::synced));
@@ -139,8 +141,5 @@ impl<'s> Writers<'s> {
             self.site.nodes.iter().all(|node| node.is_on() == is_other(node)),
             "{fault:?}: another node is down"
         );
-        if fault == Fault::PowerLoss {
-            std::thread::sleep(BOARD_ATTEMPTS.saturating_sub(start.elapsed()));
-        }
     }
 }
