@@ -79,9 +79,8 @@ impl Agent<'_> {
     /// With `archive_mode = on`, neither a former primary nor its successor archives what the former had left.
     pub(super) fn archive_leftovers(&self, timeout: Duration) -> Result {
         let (saved, mut left, started) = (self.saved(), self.data.unarchived(), Instant::now());
-        if !left.is_empty()
-            && (!self.data.is_standby() || self.data.configured("archive_mode")? != "on")
-        {
+        let is_primary = self.server.runs() && !self.data.is_standby();
+        if !left.is_empty() && (is_primary || self.data.configured("archive_mode")? != "on") {
             left.clear();
         }
         let archive = |name: &str, path: &str| {

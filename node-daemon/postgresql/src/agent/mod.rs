@@ -2,10 +2,12 @@
 
 mod archive;
 mod checks;
+mod election;
 mod primary;
 mod promotion;
 mod rejoin;
 mod replica;
+mod shutdown;
 mod slots;
 
 use std::ffi::OsString;
@@ -13,7 +15,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use crate::error::{Exit, Result, failed};
-use crate::host::cluster::{Attribute, Cluster};
+use crate::host::cluster::Cluster;
 use crate::host::command::SECOND;
 use crate::host::data::Data;
 use crate::host::queries::{Ping, brief, is_about_a_file};
@@ -121,44 +123,6 @@ impl Agent<'_> {
         self.converge(None).map(drop)
     }
 
-    fn stop(&self) -> Result {
-        for job in [rejoin::JOB, archive::JOB, checks::JOB] {
-            self.runtime.cancel(job);
-        }
-        let (was_running, started) = (self.server.runs(), Instant::now());
-        self.server.halt()?;
-        for flag in [PENDING, checks::ACCESS, replica::TARGET] {
-            self.runtime.clear(flag);
-        }
-        self.runtime.reset_timers();
-        use Attribute::{Ballot, Lag, Outage, Score, Standby, Summary, Vote, Waiting};
-        self.cluster.retract(&[Vote, Ballot, Standby, Score, Lag, Waiting, Summary, Outage]);
-        if was_running {
-            attempt(self.cluster.past().and_then(|past| self.state.note_stop(&past)));
-            attempt(self.close_quorum());
-            if meta("notify_promote_uname").is_empty() && self.state.is_current() {
-                // A stop that times out gets the node fenced.
-                attempt(self.archive_leftovers(
-                    (self.parameters.timeout / 3).saturating_sub(started.elapsed()),
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    fn demote(&self) -> Result {
-        if self.server.runs() && !self.data.is_standby() {
-            // Shortens the shutdown, while clients can still write.
-            attempt(self.server.sql_within(self.parameters.timeout / 6, "CHECKPOINT"));
-            self.server.halt()?;
-            self.runtime.set(PENDING, "")?;
-            attempt(self.cluster.past().and_then(|past| self.vote(&past)));
-        }
-        self.runtime.reset_timers();
-        self.cluster.retract(&[Attribute::Score, Attribute::Summary, Attribute::Outage]);
-        Ok(())
-    }
-
     fn notify(&self) -> Result {
         let event = format!("{}-{}", meta("notify_type"), meta("notify_operation"));
         let is_failover = !meta("notify_promote_uname").is_empty();
@@ -166,7 +130,7 @@ impl Agent<'_> {
         match event.as_str() {
             "pre-promote" if is_replica => {
                 self.cancel_rejoin()?;
-                self.vote(&self.cluster.past()?).map(drop)
+                self.vote_for(&meta("notify_promote_uname"))
             }
             "post-promote" if is_replica => self.converge(None).map(drop),
             "post-start" if is_replica && !is_failover => {

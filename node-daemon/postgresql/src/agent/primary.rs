@@ -12,10 +12,11 @@ use crate::rules::history::is_end_of_record;
 use crate::rules::integrity::Integrity;
 use crate::rules::record::{Past, Promotion, Quorum, Record, Standbys};
 use crate::rules::slots;
+use crate::rules::standby_names::StandbyNames;
 use crate::rules::{Nodes, listed};
 
 /// The start time of the server that is known to be the cluster's primary.
-const CONFIRMED: &str = "primary";
+pub(super) const CONFIRMED: &str = "primary";
 /// How long a standby keeps its slot without a connection or a heartbeat.
 const SILENCE: Duration = Duration::from_secs(15);
 
@@ -34,6 +35,7 @@ impl Agent<'_> {
     }
 
     pub(super) fn note_primary(&self) -> Result {
+        attempt(self.state.adopt(true));
         self.runtime.set(
             CONFIRMED,
             &self.server.postmaster().map(|postmaster| postmaster.started).unwrap_or_default(),
@@ -83,34 +85,18 @@ impl Agent<'_> {
         following.len() > 1 && following.is_superset(&record.quorum.members())
     }
 
-    /// For the stop of an instance that has been the primary. No promotion runs at the same time.
-    pub(super) fn close_quorum(&self) -> Result {
-        if !self.runtime.has(CONFIRMED) {
-            return Ok(());
-        }
-        self.runtime.clear(CONFIRMED);
-        let past = self.cluster.past_in_force()?;
-        if let Some(mut record) =
-            past.record().filter(|_| past.has_primary(&self.parameters.node)).cloned()
-            && let Some((found, Integrity::Intact)) = self.state.inspect(&past)?
-            && found.wal.timeline() == record.history.timeline()
-        {
-            record.close(found.wal.end);
-            self.cluster.require_quorum()?;
-            self.cluster.store(&record, &past)?;
-        }
-        Ok(())
-    }
-
     /// Returns warnings. Nothing here fails a primary that serves.
     pub(super) fn monitor_primary(&self, facts: &Facts) -> Vec<String> {
         let mut warnings =
             Vec::from_iter(self.state.advance(facts.flushed).err().map(|error| error.reason));
+        // The agent of 0.4.0 may have promoted this server.
+        attempt(self.state.adopt(true));
         let mut summary = "primary".to_owned();
         let record = self.manage_standbys(facts);
         let is_lasting = self.runtime.lasting("unrecorded", record.is_err()) >= GRACE / 2;
         match record {
             Ok(record) => {
+                self.send_heartbeat(record.history.timeline(), true);
                 summary += &format!(", timeline {}", record.history.timeline());
                 if record.quorum.standbys == Standbys::None {
                     warnings.push("no replica would take over after a crash".to_owned());
@@ -160,16 +146,25 @@ impl Agent<'_> {
         }
     }
 
-    /// Who acknowledges commits under the settings in force. `admitted` is `None` if replicas may stream without slots.
-    pub(super) fn quorum(&self, facts: &Facts, past: &Past, admitted: Option<&Nodes>) -> Quorum {
-        let (names, others) = (&facts.standby_names, self.parameters.copies.saturating_sub(1));
+    /// Who acknowledges commits if they wait for `count` of `names`. `admitted` is `None` if replicas may stream without
+    /// slots.
+    pub(super) fn quorum(
+        &self,
+        (names, count): (&StandbyNames, usize),
+        past: &Past,
+        admitted: Option<&Nodes>,
+    ) -> Quorum {
+        let others = self.parameters.copies.saturating_sub(1);
         // A database that has never been synchronous is meant to be so.
         let accepts_loss = self.parameters.asynchronous
             || past.record().is_none_or(|record| {
                 matches!(record.quorum.standbys, Standbys::Asynchronous { .. })
             });
-        let standbys = match (facts.acknowledgements(), admitted) {
-            (0, _) if accepts_loss => Standbys::Asynchronous { of: others },
+        let standbys = match (count, admitted) {
+            (0, _) if accepts_loss => Standbys::Asynchronous {
+                of: others,
+                streaming: admitted.cloned().unwrap_or_default(),
+            },
             (0, _) => Standbys::None,
             (count, Some(admitted)) if !names.has_wildcard() => Standbys::Named {
                 count,
@@ -220,7 +215,7 @@ impl Agent<'_> {
         }
         let facts = &self.drop_slots(facts, &admitted)?;
         let standbys = (!record.mixed).then(|| &(&admitted | &record.unmanaged) | &slotless);
-        let quorum = self.quorum(facts, &past, standbys.as_ref());
+        let quorum = self.quorum(facts.synchrony(), &past, standbys.as_ref());
         if quorum != record.quorum {
             record.change(quorum, facts.flushed);
             let senders = facts.senders.iter().filter(|sender| sender.uses_its_slot());
@@ -251,8 +246,11 @@ impl Agent<'_> {
             !past.promotion().is_some_and(is_later),
             "the cluster has recorded a later promotion",
         )?;
-        let record =
-            Record::first(found.system, found.wal.history.recent(), self.quorum(facts, past, None));
+        let record = Record::first(
+            found.system,
+            found.wal.history.recent(),
+            self.quorum(facts.synchrony(), past, None),
+        );
         Ok(Record { mixed: true, ..record })
     }
 }

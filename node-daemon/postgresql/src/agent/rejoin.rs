@@ -51,6 +51,7 @@ impl Agent<'_> {
             format!("{cause}, and rejoin is off"),
         )?;
         self.missing_mount().map_or(Ok(()), |problem| Err(failed(problem)))?;
+        self.state.adopt(false)?;
         self.cluster.retract_vote()?;
         self.cluster.retract(&[Attribute::Score, Attribute::Standby]);
         self.runtime.set(PENDING, "")?;

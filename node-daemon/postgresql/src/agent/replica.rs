@@ -10,7 +10,7 @@ use crate::host::command::{Run, SECOND, within};
 use crate::host::queries::Peer;
 use crate::host::server::{Mode, Upstream};
 use crate::rules::facts::Facts;
-use crate::rules::history::{Lsn, Wal};
+use crate::rules::history::{Lsn, Timeline, Wal};
 use crate::rules::integrity::{Found, Integrity};
 use crate::rules::record::Past;
 use crate::rules::{MIB, slots};
@@ -34,7 +34,7 @@ pub enum Progress {
 impl Agent<'_> {
     /// Returns warnings. Only a monitor reports, because a changed attribute aborts the transition.
     pub(super) fn monitor_replica(&self, facts: Option<&Facts>) -> Result<Option<String>> {
-        if let Some(facts) = facts.filter(|facts| self.server.needs_higher_limits(facts)) {
+        if let Some(facts) = facts.filter(|facts| self.server.needs_restart(facts)) {
             self.server.unblock_replay(facts)?;
         }
         // The lag is rounded, because each new value runs the scheduler.
@@ -99,8 +99,8 @@ impl Agent<'_> {
             self.runtime.lasting(timer, false);
         }
         attempt(self.state.advance(facts.flushed));
-        self.send_heartbeat(upstream, true);
-        let is_eligible = lag <= MAX_LAG && self.handicap(facts, true).is_none();
+        self.send_heartbeat(upstream.timeline, true);
+        let is_eligible = lag <= MAX_LAG && self.handicap(true).is_none();
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
         attempt(self.tidy_replica_slots(facts));
         let is_due = self.runtime.is_due("upkeep", GRACE);
@@ -120,9 +120,9 @@ impl Agent<'_> {
         Ok(())
     }
 
-    fn send_heartbeat(&self, upstream: &Upstream, streams: bool) {
+    pub(super) fn send_heartbeat(&self, timeline: Timeline, streams: bool) {
         if let Some(postmaster) = self.server.postmaster() {
-            self.cluster.send_heartbeat(upstream.timeline, &postmaster.started, streams);
+            self.cluster.send_heartbeat(timeline, &postmaster.started, streams);
         }
     }
 
@@ -146,7 +146,9 @@ impl Agent<'_> {
         let copy = self.state.inspect(&past)?;
         let source = match self.server.primary(primary) {
             Ok(source) => source,
-            Err(error) if copy.is_some() => return self.resume().map(|()| error.reason),
+            Err(error) if copy.is_some() && self.data.is_standby() => {
+                return self.resume().map(|()| error.reason);
+            }
             Err(error) => return Ok(error.reason),
         };
         let is_recorded = past.promotion().is_some_and(|last| {
@@ -165,9 +167,16 @@ impl Agent<'_> {
             };
         };
         self.check_system(found.system, source.system)?;
-        if integrity == Integrity::Foreign {
+        let has_diverged = found.wal.shared_with(&source.wal.history) != Some(found.wal.end);
+        if (has_diverged || integrity == Integrity::Foreign) && self.needs_consent(&past) {
+            Ok(format!(
+                "this copy has been a primary outside the cluster, and may have commits that {primary} lacks; \
+                 to clone it, move {} away",
+                self.parameters.pgdata.display()
+            ))
+        } else if integrity == Integrity::Foreign {
             rejoin(Method::Clone, &integrity.to_string())
-        } else if found.wal.shared_with(&source.wal.history) != Some(found.wal.end) {
+        } else if has_diverged {
             rejoin(Method::Rewind, "has diverged from the primary")
         } else if found.wal.end > source.wal.end {
             self.server.disconnect()?;
@@ -183,6 +192,14 @@ impl Agent<'_> {
         }
     }
 
+    /// Whether the copy was run by hand, the cluster has had an outage since it last followed, and no administrator has
+    /// chosen between the two histories.
+    fn needs_consent(&self, past: &Past) -> bool {
+        past.record().zip(self.state.load()).is_some_and(|(record, state)| {
+            state.by_hand && !record.forced && !state.history.includes(&record.history)
+        })
+    }
+
     /// Streams from the primary, of whose WAL the copy has a prefix.
     pub(super) fn attach(
         &self,
@@ -191,6 +208,7 @@ impl Agent<'_> {
         mut found: Found,
         integrity: Integrity,
     ) -> Result<String> {
+        self.state.adopt(false)?;
         if self.runtime.has(PENDING) {
             self.resume()?;
             within(self.parameters.timeout / 4, || !self.server.is_starting());
@@ -217,7 +235,7 @@ impl Agent<'_> {
         let is_new = self.runtime.lasting("disconnected", true) < GRACE / 2;
         if let Some(facts) = self.server.facts().ok().filter(|_| is_current && is_new) {
             let lag = source.wal.end.saturating_sub(facts.replayed);
-            if lag <= MAX_LAG && self.handicap(&facts, true).is_none() {
+            if lag <= MAX_LAG && self.handicap(true).is_none() {
                 self.cluster.report(Attribute::Score, Some(self.score(&facts, lag)));
             }
         }
@@ -268,7 +286,7 @@ impl Agent<'_> {
                 .write_histories(own.timeline() + 1..upstream.timeline + 1, &source.wal.history)?;
         }
         if mode != Mode::Unverified {
-            self.send_heartbeat(&upstream, false);
+            self.send_heartbeat(upstream.timeline, false);
             self.cluster.retract_vote()?;
         }
         self.server.follow(Some(&upstream))?;

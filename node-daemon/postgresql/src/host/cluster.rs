@@ -31,7 +31,8 @@ pub enum Attribute {
     Standby,
 }
 
-/// An intact replica follows the primary of this timeline, and asks for a slot.
+/// An intact copy is the primary of this timeline, or follows it and asks for a slot. Like every transient attribute, it
+/// is deleted when its node leaves the cluster.
 pub struct Heartbeat {
     pub timeline: Timeline,
     /// Its server's start time.
@@ -167,8 +168,16 @@ impl<'p> Cluster<'p> {
         all.filter_map(|(node, text)| Some((node, serde_json::from_str(&text).ok()?))).collect()
     }
 
+    /// The votes of this agent and of 0.3.0, and how many of them are this agent's.
+    pub fn votes(self, past: &Past) -> (Votes, usize) {
+        let (mut votes, ballots) = (self.legacy_votes(past), self.ballots());
+        let count = ballots.len();
+        votes.extend(ballots);
+        (votes, count)
+    }
+
     /// The votes as 0.3.0 casts them.
-    pub fn legacy_votes(self, past: &Past) -> Votes {
+    fn legacy_votes(self, past: &Past) -> Votes {
         let parse = |text: &str| {
             let [timeline, _, system, end] = Vec::from_iter(text.split(' '))[..] else {
                 return None;
@@ -184,6 +193,7 @@ impl<'p> Cluster<'p> {
                 },
                 integrity: if is_foreign { Integrity::Foreign } else { Integrity::Intact },
                 serves: true,
+                by_hand: false,
             })
         };
         self.values(Attribute::Vote).into_iter().map(|(node, text)| (node, parse(&text))).collect()

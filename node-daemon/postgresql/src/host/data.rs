@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::command::Run;
 use super::wal::{Tail, WalDirectory, history_name};
@@ -17,8 +17,10 @@ use crate::rules::{MIB, System};
 pub struct Control {
     pub system: System,
     pub timeline: Timeline,
-    checkpoint: Lsn,
+    pub checkpoint: Lsn,
     pub is_shut_down: bool,
+    /// A standby is in this state unless it is still recovering from its crash as a primary.
+    pub is_in_archive_recovery: bool,
     /// The settings in which a replica must not be below the primary that wrote its WAL.
     pub limits: Vec<(String, u64)>,
     pub wal: WalDirectory,
@@ -44,6 +46,10 @@ impl Control {
         }
         Ok(files.into_iter().map(|(.., path)| path).collect())
     }
+}
+
+fn micros(time: std::io::Result<SystemTime>) -> Option<u64> {
+    Some(time.ok()?.duration_since(UNIX_EPOCH).ok()?.as_micros() as u64)
 }
 
 pub fn is_empty(directory: &Path) -> bool {
@@ -83,6 +89,17 @@ impl Data<'_> {
         self.has("standby.signal")
     }
 
+    pub fn make_standby(self) -> Result {
+        match self.is_standby() {
+            true => Ok(()),
+            false => self.0.write_as_user(&self.path("standby.signal"), b""),
+        }
+    }
+
+    pub fn major_version(self) -> Option<u32> {
+        fs::read_to_string(self.path("PG_VERSION")).ok()?.trim().parse().ok()
+    }
+
     pub fn control(self) -> Result<Control> {
         let text = self.0.tool("pg_controldata").arg(&self.0.pgdata).text()?;
         let lines = text.lines().filter_map(|line| line.split_once(':'));
@@ -103,11 +120,13 @@ impl Data<'_> {
             },
         );
         let parse = || {
+            let state = fields.get("Database cluster state")?;
             Some(Control {
                 system: fields.get("Database system identifier")?.parse().ok()?,
                 timeline: fields.get("Latest checkpoint's TimeLineID")?.parse().ok()?,
                 checkpoint: parse_lsn(fields.get("Latest checkpoint location")?)?,
-                is_shut_down: fields.get("Database cluster state")?.starts_with("shut down"),
+                is_shut_down: state.starts_with("shut down"),
+                is_in_archive_recovery: *state == "in archive recovery",
                 limits: limits.collect(),
                 wal: WalDirectory {
                     path: self.path("pg_wal"),
@@ -131,6 +150,7 @@ impl Data<'_> {
             system: control.system,
             wal: tail.wal,
             created: self.created(),
+            started: self.started(),
             has_backup_label: self.has("backup_label"),
             has_standby_signal: self.is_standby(),
         }))
@@ -138,10 +158,13 @@ impl Data<'_> {
 
     /// See [`Found::created`].
     pub fn created(self) -> u64 {
-        let time = self.path("global/pg_control").metadata().and_then(|file| file.created());
-        time.ok()
-            .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
-            .map_or(0, |age| age.as_micros() as u64)
+        micros(self.path("global/pg_control").metadata().and_then(|file| file.created()))
+            .unwrap_or(0)
+    }
+
+    /// See [`Found::started`]. Each postmaster writes this file.
+    pub fn started(self) -> Option<u64> {
+        micros(self.path("postmaster.opts").metadata().and_then(|file| file.modified()))
     }
 
     /// The subdirectories that can each be on a disk of their own.

@@ -24,7 +24,7 @@ SELECT jsonb_build_object(
     'settings', (SELECT jsonb_object_agg(name, setting) FROM settings WHERE name LIKE 'max%' OR name IN (
         'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',
         'recovery_min_apply_delay', 'server_version_num', 'synchronous_commit', 'wal_keep_size', 'wal_log_hints',
-        'default_transaction_read_only')),
+        'default_transaction_read_only', 'wal_receiver_status_interval')),
     'senders', ARRAY(SELECT jsonb_build_object('name', application_name, 'slot', slot_name, 'flushed', flush_lsn - '0/0',
             'acknowledges', state = 'streaming' AND sync_priority > 0)
         FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
@@ -38,6 +38,8 @@ SELECT jsonb_build_object(
         WHERE entry ~* '^synchronous_commit=(?!on|true|yes|1|remote_apply)'),
     'overridden', ARRAY(SELECT name FROM files
         WHERE name ~ '^recovery_target(_(lsn|name|time|timeline|xid))?$' AND setting NOT IN ('', 'latest')
+            OR name = 'recovery_min_apply_delay' AND setting ~ '[1-9]'
+            OR name = 'promote_trigger_file' AND setting <> ''
             OR name = 'hot_standby' AND setting ~* '^(of|f|n|0)'
             OR name IN ('primary_conninfo', 'primary_slot_name') AND sourcefile LIKE '%/postgresql.auto.conf'),
     -- A change that waits for a restart is also listed as an error.

@@ -15,7 +15,7 @@ use super::runtime::{Runtime, parse_pid};
 use crate::error::{Context, Exit, Result};
 use crate::parameters::Parameters;
 use crate::rules::facts::Facts;
-use crate::rules::history::{History, Timeline};
+use crate::rules::history::{History, Lsn, Timeline};
 use crate::rules::{Node, slots};
 
 const CONFIGURATION: &str = "postgresql.conf";
@@ -169,9 +169,7 @@ impl<'p> Server<'p> {
     pub fn launch(self, upstream: Option<&Upstream>, archive: Option<&History>) -> Result {
         self.halt()?;
         let data = Data(self.0);
-        if !data.is_standby() {
-            self.0.write_as_user(&data.path("standby.signal"), b"")?;
-        }
+        data.make_standby()?;
         self.follow(upstream)?;
         let control = data.control()?;
         self.0
@@ -181,7 +179,11 @@ impl<'p> Server<'p> {
             .args(control.unused_timelines()?)
             .run()?;
         let mut options = Vec::from(RECOVERY_TARGETS.map(|name| format!("--{name}=")));
-        options.push("--hot_standby=on".to_owned());
+        // A replica connects to a new primary only when it has replayed all its WAL.
+        options.extend(["--hot_standby=on", "--recovery_min_apply_delay=0"].map(String::from));
+        if data.major_version().is_some_and(|version| version < 16) {
+            options.push("--promote_trigger_file=".to_owned());
+        }
         if let Some(history) = archive {
             data.write_histories(control.timeline.max(2)..history.timeline() + 1, history)?;
             options.push(format!("--recovery_target_timeline={}", history.timeline()));
@@ -215,9 +217,13 @@ impl<'p> Server<'p> {
         Exit::Failed.unless(self.runs(), self.0.see_log("PostgreSQL does not start"))
     }
 
-    /// After the shutdown checkpoint, only the archiver and slow replicas are left. They get 2 s: the election and the
-    /// job `archive` finish their work.
     pub fn halt(self) -> Result {
+        self.halt_after(|| {})
+    }
+
+    /// After the shutdown checkpoint, only the archiver and the WAL senders are left. They get 2 s, and then as long as
+    /// `linger` runs. The job `archive` finishes the archiver's work.
+    pub fn halt_after(self, linger: impl FnOnce()) -> Result {
         if let Some(postmaster) = self.postmaster() {
             let _ = kill_process(postmaster.pid, Signal::INT);
             let started = Instant::now();
@@ -227,6 +233,9 @@ impl<'p> Server<'p> {
             };
             within(self.0.timeout / 2, || !self.owns(postmaster.pid) || is_clean());
             if !within(2 * SECOND, || !self.owns(postmaster.pid)) {
+                linger();
+            }
+            if self.owns(postmaster.pid) {
                 // The postmaster also signals the commands that its children run.
                 let _ = kill_process(postmaster.pid, Signal::QUIT);
                 within(SECOND, || !self.owns(postmaster.pid));
@@ -237,32 +246,41 @@ impl<'p> Server<'p> {
         Exit::Failed.unless(is_gone, "PostgreSQL survives SIGKILL")
     }
 
-    /// A number that changes while the recovery advances, also before the server accepts queries. The title of the
-    /// startup process names its segment. If it has none yet, it is syncing the data directory, which can take long.
-    pub fn recovery_progress(self) -> u64 {
-        let title =
-            self.processes().into_iter().map(title_of).find(|title| title.contains(": startup"));
-        let Some(title) = title else { return 0 };
-        let segment = title.split([' ', '\0']).find(|word| word.len() == 24);
-        match (self.facts(), segment) {
-            (Ok(facts), _) => facts.replayed,
-            (_, Some(name)) => {
-                name.get(8..).and_then(|number| u64::from_str_radix(number, 16).ok()).unwrap_or(0)
-            }
-            (_, None) => super::runtime::uptime().as_secs(),
-        }
+    pub fn is_sending(self) -> bool {
+        self.title_with(": walsender").is_some()
     }
 
-    /// Whether the replay has paused because the primary has raised a limit.
-    pub fn needs_higher_limits(self, facts: &Facts) -> bool {
+    fn title_with(self, text: &str) -> Option<String> {
+        self.processes().into_iter().map(title_of).find(|title| title.contains(text))
+    }
+
+    /// The beginning of the segment that the startup process names in its title.
+    pub fn replayed_segment(self) -> Option<Lsn> {
+        let (title, wal) = (self.title_with(": startup")?, Data(self.0).control().ok()?.wal);
+        title.split([' ', '\0']).find_map(|word| wal.parse_name(word)?.1)
+    }
+
+    /// A number that changes while the recovery advances, also before the server accepts queries. Before its first
+    /// segment, the startup process syncs the data directory, which can take long.
+    pub fn recovery_progress(self) -> u64 {
+        if self.title_with(": startup").is_none() {
+            return 0;
+        }
+        let replayed = self.facts().ok().map(|facts| facts.replayed);
+        replayed.or_else(|| self.replayed_segment()).unwrap_or(super::runtime::uptime().as_secs())
+    }
+
+    /// Whether a replica lacks an override, or its replay has paused because the primary has raised a limit.
+    pub fn needs_restart(self, facts: &Facts) -> bool {
         let is_low = |(name, needed): &(String, u64)| facts.number(name) < Some(*needed);
-        facts.is_paused
-            && Data(self.0).control().is_ok_and(|control| control.limits.iter().any(is_low))
+        facts.lacks_overrides()
+            || facts.is_paused
+                && Data(self.0).control().is_ok_and(|control| control.limits.iter().any(is_low))
     }
 
     /// Removes what holds up the replay. A replica neither connects nor is promoted before it has replayed its WAL.
     pub fn unblock_replay(self, facts: &Facts) -> Result {
-        if self.needs_higher_limits(facts) || facts.is_paused && !self.is_guarded() {
+        if self.needs_restart(facts) || facts.is_paused && !self.is_guarded() {
             self.launch(self.upstream().as_ref(), None)?;
         } else if facts.is_paused {
             self.0.log("resuming the paused replay");

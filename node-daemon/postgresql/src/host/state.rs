@@ -1,7 +1,7 @@
 //! Stores the [`CopyState`], and the position that the copy has reached.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster_files::{AtomicFile, sync_parent};
 
@@ -10,12 +10,17 @@ use super::data::Data;
 use crate::error::{Context, Result};
 use crate::parameters::Parameters;
 use crate::rules::history::{History, Lsn, is_end_of_record};
-use crate::rules::integrity::{CopyState, Found, Integrity, assess};
+use crate::rules::integrity::{CopyState, Found, Integrity, assess, served_by_hand};
 use crate::rules::record::Past;
 
 /// Not the node's directory, which is reset when a node leaves or joins a cluster.
 const DIRECTORY: &str = "/var/lib/understudy-postgresql";
 const FORMAT: u32 = 1;
+
+fn read(path: &Path) -> Option<CopyState> {
+    let state: CopyState = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+    (state.format == FORMAT).then_some(state)
+}
 
 #[derive(Clone, Copy)]
 pub struct State<'p>(pub &'p Parameters);
@@ -26,8 +31,7 @@ impl State<'_> {
     }
 
     pub fn load(self) -> Option<CopyState> {
-        let state: CopyState = serde_json::from_slice(&fs::read(self.path("json")).ok()?).ok()?;
-        (state.format == FORMAT).then_some(state)
+        read(&self.path("json"))
     }
 
     fn write(self, extension: &str, content: &[u8]) -> Result {
@@ -65,6 +69,16 @@ impl State<'_> {
         })
     }
 
+    pub fn has_served_by_hand(self) -> bool {
+        self.load().is_some_and(|state| state.by_hand)
+    }
+
+    /// The copy's commits are the cluster's from now on: as the running primary's, or by following a primary.
+    pub fn adopt(self, is_primary: bool) -> Result {
+        let started = Data(self.0).started().filter(|_| is_primary);
+        self.update(|state| (state.by_hand, state.started) = (false, started))
+    }
+
     fn reached(self) -> Lsn {
         fs::read_to_string(self.path("position"))
             .ok()
@@ -92,6 +106,8 @@ impl State<'_> {
             is_stopped: false,
             mount_point: Data(self.0).mount_point(),
             wal_directory: fs::read_link(Data(self.0).path("pg_wal")).ok(),
+            started: None,
+            by_hand: false,
         }
     }
 
@@ -115,6 +131,8 @@ impl State<'_> {
         if integrity != old.as_ref().map_or(Integrity::Intact, |old| old.integrity) {
             self.0.log(&format!("this copy {integrity}"));
         }
+        let by_hand = served_by_hand(&self.0.node, &found, old.as_ref(), integrity, past);
+        let started = old.as_ref().and_then(|old| old.started);
         let mut history = old.map(|old| old.history).unwrap_or_default();
         if integrity != Integrity::Foreign && !history.includes(&found.wal.history) {
             history = found.wal.history.recent();
@@ -122,7 +140,7 @@ impl State<'_> {
         if *past == Past::Nothing {
             self.forget_position();
         }
-        self.save(&self.describe(&found, integrity, history))?;
+        self.save(&CopyState { by_hand, started, ..self.describe(&found, integrity, history) })?;
         Ok(Some((found, integrity)))
     }
 

@@ -42,20 +42,22 @@ impl WalDirectory {
         self.path.join(format!("{timeline:08X}{}", self.segment(position)))
     }
 
+    /// The timeline in the name of a segment or history file, and the first position of a segment.
+    pub fn parse_name(&self, name: &str) -> Option<(Timeline, Option<Lsn>)> {
+        let field = |at: usize| u32::from_str_radix(name.get(at..at + 8)?, 16).ok();
+        if name.get(8..) == Some(".history") {
+            return Some((field(0)?, None));
+        }
+        let begin = u64::from(field(8)?) << 32 | (u64::from(field(16)?) * self.segment_size);
+        (name.len() == 24).then_some((field(0)?, Some(begin)))
+    }
+
     /// Segments with their first position, and history files, in ascending order.
     pub fn files(&self) -> io::Result<Vec<(Timeline, Option<Lsn>, PathBuf)>> {
-        let parse = |name: &str| {
-            let field = |at: usize| u32::from_str_radix(name.get(at..at + 8)?, 16).ok();
-            if name.get(8..) == Some(".history") {
-                return Some((field(0)?, None));
-            }
-            let begin = u64::from(field(8)?) << 32 | (u64::from(field(16)?) * self.segment_size);
-            (name.len() == 24).then_some((field(0)?, Some(begin)))
-        };
         let mut files = Vec::new();
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
-            let parsed = entry.file_name().to_str().and_then(parse);
+            let parsed = entry.file_name().to_str().and_then(|name| self.parse_name(name));
             files.extend(parsed.map(|(timeline, begin)| (timeline, begin, entry.path())));
         }
         files.sort();

@@ -66,11 +66,11 @@ impl Facts {
 
     /// For how many standbys a commit waits by default.
     pub fn acknowledgements(&self) -> usize {
-        if matches!(self.setting("synchronous_commit"), "off" | "local") {
-            0
-        } else {
-            self.standby_names.count
-        }
+        self.standby_names.acknowledgements(self.setting("synchronous_commit"))
+    }
+
+    pub fn synchrony(&self) -> (&StandbyNames, usize) {
+        (&self.standby_names, self.acknowledgements())
     }
 
     pub fn lack_of_standbys(&self) -> Option<String> {
@@ -92,8 +92,10 @@ impl Facts {
         self.setting("default_transaction_read_only") == "on"
     }
 
-    pub fn is_delayed(&self) -> bool {
+    /// The agent of 0.4.0 did not override these settings when it started a replica.
+    pub fn lacks_overrides(&self) -> bool {
         self.number("recovery_min_apply_delay") > Some(0)
+            || !self.setting("promote_trigger_file").is_empty()
     }
 
     /// Why a failover from this server could lose acknowledged commits.
@@ -128,10 +130,9 @@ impl Facts {
                 count > 0 && count + 2 > copies,
                 "after a failover, too few copies would be left for synchronous commits",
             ),
-            (self.is_delayed(), "recovery_min_apply_delay is set, which can hold up a failover"),
             (
-                !self.setting("promote_trigger_file").is_empty(),
-                "promote_trigger_file bypasses the election",
+                self.number("wal_receiver_status_interval") == Some(0),
+                "wal_receiver_status_interval is 0, so this copy acknowledges commits late or never",
             ),
             (
                 self.is_read_only(),

@@ -28,6 +28,8 @@ pub struct Found {
     /// When `pg_control` was created, in microseconds; 0 if the file system does not record that. Inode numbers
     /// would not do: they are reused, and some change with each mount.
     pub created: u64,
+    /// When a server was last started on it, in microseconds.
+    pub started: Option<u64>,
     pub has_backup_label: bool,
     pub has_standby_signal: bool,
 }
@@ -46,6 +48,11 @@ pub struct CopyState {
     pub mount_point: Option<PathBuf>,
     /// The target of `pg_wal`, if that is a link.
     pub wal_directory: Option<PathBuf>,
+    /// [`Found::started`] of the server that the cluster knows as its primary.
+    pub started: Option<u64>,
+    /// See [`served_by_hand`].
+    #[serde(default)]
+    pub by_hand: bool,
 }
 
 /// `reached` is a position that the copy is known to have had.
@@ -71,7 +78,9 @@ pub fn assess(
         return if past.may_be_mixed() { Integrity::Intact } else { Integrity::Restored };
     };
     let is_replaced = state.created != found.created;
-    let may_be_writable = state.is_promoted || past.has_primary(node);
+    // A promotion by hand can have the timeline and position of the cluster's.
+    let may_be_writable =
+        state.is_promoted && state.history.includes(&found.wal.history) || past.has_primary(node);
     match state.integrity {
         _ if !found.has_standby_signal && !may_be_writable => Integrity::Foreign,
         Integrity::Foreign if !is_replaced => Integrity::Foreign,
@@ -82,16 +91,105 @@ pub fn assess(
     }
 }
 
+/// Whether the copy has been a primary outside the cluster, perhaps as the only one, and so may have commits that
+/// clients rely on.
+pub fn served_by_hand(
+    node: &str,
+    found: &Found,
+    state: Option<&CopyState>,
+    integrity: Integrity,
+    past: &Past,
+) -> bool {
+    let has_served = match (integrity, state) {
+        (_, Some(state)) if state.by_hand && state.created == found.created => true,
+        (Integrity::Foreign, _) => state.is_none_or(|state| state.integrity != Integrity::Foreign),
+        (Integrity::Intact, Some(CopyState { started: Some(known), .. })) => {
+            !found.has_standby_signal && found.started != Some(*known)
+        }
+        _ => false,
+    };
+    let is_superseded = past.record().zip(state).is_some_and(|(record, state)| {
+        state.history.includes(&record.history) && !record.is_continued_by(node, &found.wal)
+    });
+    has_served && !is_superseded && *past != Past::Nothing
+}
+
 #[cfg(test)]
 mod tests {
     use super::Integrity::{Foreign, Intact, Restored};
     use super::*;
     use crate::rules::record::{Quorum, Record, Standbys};
 
+    type Change = fn(&mut Found, &mut CopyState);
+
+    fn past() -> Past {
+        let quorum = Quorum { primary: "a".into(), standbys: Standbys::None };
+        let mut record = Record::first(1, History::parse(2, "1 0/8"), quorum);
+        record.reached.insert("a".into(), 32);
+        Past::Recorded(record)
+    }
+
+    /// Its state is in the format of 0.4.0.
+    fn replica() -> (Found, CopyState) {
+        let found = Found {
+            system: 1,
+            wal: Wal { history: History::parse(2, "1 0/8"), end: 50 },
+            created: 2,
+            started: Some(3),
+            has_backup_label: false,
+            has_standby_signal: true,
+        };
+        let stored = r#"{"format":1,"integrity":"intact","history":[[1,0]],"created":2,
+            "is_promoted":false,"is_stopped":false,"mount_point":"/","wal_directory":null}"#;
+        (found, serde_json::from_str(stored).unwrap())
+    }
+
+    #[test]
+    fn service_by_hand_is_noticed_unless_the_cluster_has_continued_without_the_copy() {
+        let cases: [(&str, &str, Change, bool); 6] = [
+            ("a replica's restart", "b", |_, state| state.started = Some(1), false),
+            ("a primary of 0.4.0", "a", |found, _| found.has_standby_signal = false, false),
+            (
+                "a crashed primary",
+                "a",
+                |found, state| (found.has_standby_signal, state.started) = (false, Some(3)),
+                false,
+            ),
+            (
+                "a primary's restart",
+                "a",
+                |found, state| (found.has_standby_signal, state.started) = (false, Some(1)),
+                true,
+            ),
+            (
+                "a promotion at the end",
+                "b",
+                |found, _| found.wal.history = History::parse(3, "1 0/8\n2 0/20"),
+                true,
+            ),
+            (
+                "an earlier promotion",
+                "b",
+                |found, _| found.wal.history = History::parse(3, "1 0/8\n2 0/10"),
+                false,
+            ),
+        ];
+        for (name, node, change, expected) in cases {
+            let (mut found, mut state) = replica();
+            state.history = found.wal.history.clone();
+            change(&mut found, &mut state);
+            let integrity = assess(node, &found, Some(&state), 50, &past());
+            assert_eq!(
+                served_by_hand(node, &found, Some(&state), integrity, &past()),
+                expected,
+                "{name}"
+            );
+        }
+    }
+
     #[test]
     fn each_way_of_going_back_or_astray_is_noticed() {
-        type Change = fn(&mut Found, &mut CopyState);
-        let cases: [(&str, Change, Integrity); 9] = [
+        let cases: [(&str, Change, Integrity); 10] = [
             ("a crash", |_, _| {}, Intact),
             ("a snapshot", |found, _| found.wal.end = 49, Restored),
             ("a base backup", |found, _| found.has_backup_label = true, Restored),
@@ -103,6 +201,11 @@ mod tests {
             ),
             ("a second start", |_, state| state.integrity = Restored, Restored),
             ("a removed signal", |found, _| found.has_standby_signal = false, Foreign),
+            (
+                "a former primary's manual promotion to the cluster's timeline",
+                |found, state| (found.has_standby_signal, state.is_promoted) = (false, true),
+                Foreign,
+            ),
             ("a signal put back", |_, state| state.integrity = Foreign, Foreign),
             (
                 "a manual promotion",
@@ -110,20 +213,9 @@ mod tests {
                 Foreign,
             ),
         ];
-        let history = History::parse(2, "1 0/8");
-        let quorum = Quorum { primary: "a".into(), standbys: Standbys::None };
-        let past = Past::Recorded(Record::first(1, history.clone(), quorum));
+        let past = past();
         for (name, change, expected) in cases {
-            let mut found = Found {
-                system: 1,
-                wal: Wal { history: history.clone(), end: 50 },
-                created: 2,
-                has_backup_label: false,
-                has_standby_signal: true,
-            };
-            let stored = r#"{"format":1,"integrity":"intact","history":[[1,0]],"created":2,
-                "is_promoted":false,"is_stopped":false,"mount_point":"/","wal_directory":null}"#;
-            let mut state = serde_json::from_str(stored).unwrap();
+            let (mut found, mut state) = replica();
             assert_eq!(assess("b", &found, None, 0, &past), Restored);
             change(&mut found, &mut state);
             assert_eq!(assess("b", &found, Some(&state), 50, &past), expected, "{name}");

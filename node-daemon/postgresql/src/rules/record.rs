@@ -21,8 +21,13 @@ pub enum Standbys {
     Any { count: usize, of: usize },
     /// Nobody.
     None,
-    /// Nobody, and the administrator accepts the loss. The best of the other copies is promoted.
-    Asynchronous { of: usize },
+    /// Nobody, and the administrator accepts the loss. Any copy that was `streaming` may take over, or else the best
+    /// of all other copies, which are `of` in number.
+    Asynchronous {
+        of: usize,
+        #[serde(default)]
+        streaming: Nodes,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -35,7 +40,7 @@ impl Quorum {
     /// The nodes that it names.
     pub fn members(&self) -> Nodes {
         let mut members = match &self.standbys {
-            Standbys::Named { of, .. } => of.clone(),
+            Standbys::Named { of, .. } | Standbys::Asynchronous { streaming: of, .. } => of.clone(),
             _ => Nodes::new(),
         };
         members.insert(self.primary.clone());
@@ -61,6 +66,9 @@ pub struct Record {
     pub unmanaged: Nodes,
     /// A node may still run the agent of 0.3.0, which uses no slot.
     pub mixed: bool,
+    /// An administrator has forced the last promotion, and so has given up the commits of other copies.
+    #[serde(default)]
+    pub forced: bool,
 }
 
 impl Record {
@@ -77,7 +85,20 @@ impl Record {
             listed: Vec::new(),
             unmanaged: Nodes::new(),
             mixed: false,
+            forced: false,
         }
+    }
+
+    /// Whether a copy was current when it left the history: the cluster is not known to have continued without it.
+    pub fn is_continued_by(&self, node: &str, wal: &Wal) -> bool {
+        let ends = self.earlier.iter().map(|(_, end)| end);
+        let latest = self.reached.values().chain(ends).copied().fold(self.floor, Lsn::max);
+        let is_closed =
+            matches!(&self.quorum.standbys, Standbys::Named { of, .. } if of.is_empty());
+        let serving =
+            self.earlier.last().filter(|_| is_closed).map_or(&self.quorum, |last| &last.0);
+        wal.history.includes(&self.history)
+            && (serving.members().contains(node) || wal.shared_with(&self.history) >= Some(latest))
     }
 
     /// The record for promoting `wal`. The election has shown that no commit beyond `acknowledged` was acknowledged.
@@ -103,11 +124,16 @@ impl Record {
         }
     }
 
-    /// The primary has stopped at `end`, so an election no longer needs its vote.
-    pub fn close(&mut self, end: Lsn) {
-        if !matches!(self.quorum.standbys, Standbys::Asynchronous { .. }) {
-            let standbys = Standbys::Named { count: 1, of: Nodes::new() };
-            self.change(Quorum { standbys, ..self.quorum.clone() }, end);
+    /// The primary has stopped at `end`, so an election no longer needs its vote. Asynchronous commits may be lost in
+    /// a crash, but not in a clean stop.
+    pub fn close(&mut self, end: Lsn, is_clean: bool) {
+        match self.quorum.standbys {
+            Standbys::Asynchronous { .. } if is_clean => self.floor = self.floor.max(end),
+            Standbys::Asynchronous { .. } => {}
+            _ => {
+                let standbys = Standbys::Named { count: 1, of: Nodes::new() };
+                self.change(Quorum { standbys, ..self.quorum.clone() }, end);
+            }
         }
     }
 
@@ -196,7 +222,8 @@ mod tests {
     #[test]
     fn format_1_is_read_unless_an_older_agent_has_promoted_since() {
         let text = r#"{"format":1,"system":7,"history":[[1,0],[3,80]],"floor":8,
-            "earlier":[[{"primary":"a","standbys":"none"},16],[{"primary":"a","standbys":{"any":{"count":1,"of":2}}},80]],
+            "earlier":[[{"primary":"a","standbys":{"asynchronous":{"of":2}}},8],
+                [{"primary":"a","standbys":"none"},16],[{"primary":"a","standbys":{"any":{"count":1,"of":2}}},80]],
             "quorum":{"primary":"b","standbys":{"named":{"count":1,"of":["c"]}}},
             "reached":{"b":80},"listed":["c"],"unmanaged":[],"mixed":false}"#;
         let record: Record = serde_json::from_str(text).unwrap();

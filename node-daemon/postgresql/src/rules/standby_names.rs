@@ -12,6 +12,11 @@ pub struct StandbyNames {
 }
 
 impl StandbyNames {
+    /// For how many standbys a commit waits under this value of `synchronous_commit`.
+    pub fn acknowledgements(&self, synchronous_commit: &str) -> usize {
+        if matches!(synchronous_commit, "off" | "local") { 0 } else { self.count }
+    }
+
     pub fn has_wildcard(&self) -> bool {
         self.names.iter().any(|name| name == "*")
     }

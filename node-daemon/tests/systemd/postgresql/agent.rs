@@ -306,6 +306,8 @@ fn a_restored_or_manually_promoted_copy_does_not_count() {
     bert.until("ls /space/*/*/*");
     bert.run(&format!("db stop; mv -T {DATA}/pg_wal /wal; ln -s /wal {DATA}/pg_wal; systemctl start postgresql@15-main"));
     bert.run("pg_ctlcluster 15 main promote; systemctl stop postgresql@15-main");
+    cleo.run(&psql("create table beyond ()"));
+    cleo.until(r#"db monitor || true; grep '"quorum":.*"of":."anna".}' /share/db-record"#);
     crash(cleo);
     anna.run("db notify CRM_meta_notify_operation=promote");
     bert.exits(

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::history::{Lsn, Wal};
+use super::history::{Lsn, Timeline, Wal};
 use super::integrity::Integrity;
 use super::record::{Past, Quorum, Record, Standbys};
 use super::{Node, Nodes, System, listed};
@@ -17,6 +17,9 @@ pub struct Vote {
     pub integrity: Integrity,
     /// Its server runs, so others can stream from it.
     pub serves: bool,
+    /// It has been a primary outside the cluster.
+    #[serde(default)]
+    pub by_hand: bool,
 }
 
 /// `None` stands for an instance without a usable copy.
@@ -56,6 +59,14 @@ pub enum Obstacle {
     Behind(Node),
     #[error("{} have replicated a manual promotion; force the copy that you want to keep", listed(.0))]
     ManualFailover(Nodes),
+    #[error("{0} has been a primary outside the cluster; force the copy that you want to keep")]
+    ServedByHand(Node),
+    #[error("{0} and {1} have different histories; force the copy that you want to keep")]
+    Diverged(Node, Node),
+    #[error(
+        "an absent copy may have taken over meanwhile: ruling that out needs {needed} intact copies, not {has}"
+    )]
+    Outdated { needed: usize, has: usize },
 }
 
 pub struct Election<'e> {
@@ -63,6 +74,8 @@ pub struct Election<'e> {
     pub votes: &'e Votes,
     /// `clone-max`.
     pub copies: usize,
+    /// The nodes that have stayed in the cluster since the last primary served, and so have missed no change of `past`.
+    pub present: &'e Nodes,
 }
 
 impl Election<'_> {
@@ -81,6 +94,23 @@ impl Election<'_> {
             }
             decision => decision,
         }
+    }
+
+    /// The record for promoting this WAL, with `acknowledged` from its [`Decision::Promote`].
+    pub fn record(
+        &self,
+        (system, wal): (System, &Wal),
+        acknowledged: Option<Lsn>,
+        timeline: Timeline,
+        quorum: Quorum,
+    ) -> Record {
+        let Some((record, acknowledged)) = self.past.record().zip(acknowledged) else {
+            return Record::first(system, wal.fork(timeline), quorum);
+        };
+        let mut record = record.promoted(wal, timeline, acknowledged, quorum);
+        // No quorum covers the commits that were made by hand.
+        record.floor = record.floor.max(self.served_by_hand(system).unwrap_or(0));
+        record
     }
 
     /// The copies to fetch from, each if those before it fail. A server may run and refuse connections, as with a full disk.
@@ -105,6 +135,7 @@ impl Election<'_> {
         if let Some(nodes) = self.manual_failover(own.system) {
             return Err(Obstacle::ManualFailover(nodes));
         }
+        let by_hand = self.served_by_hand(own.system)?;
         if own.integrity != Integrity::Intact {
             return Err(Obstacle::NotIntact(own.integrity));
         }
@@ -113,23 +144,47 @@ impl Election<'_> {
             self.intact(own.system)
                 .all(|(_, vote)| vote.wal.timeline() <= record.history.timeline())
         };
-        match self.past.record().filter(is_current) {
-            Some(record) => self.by_record(record, own),
+        let decision = match self.past.record().filter(is_current) {
+            Some(record) => self.by_record(record, own, by_hand),
             None => self.by_count(candidate, own),
+        }?;
+        // An arbiter or a reinstalled node can give quorum to a node whose CIB has missed a failover.
+        let (needed, has) = (self.copies / 2 + 1, self.intact(own.system).count());
+        if has < needed && self.present.is_empty() && *self.past != Past::Nothing {
+            return Err(Obstacle::Outdated { needed, has });
         }
+        Ok(decision)
     }
 
-    fn by_record(&self, record: &Record, own: &Vote) -> Result<Decision, Obstacle> {
+    /// The end of the commits that the last primary has made by hand. If another copy has continued the latest known
+    /// WAL that way, only an administrator can choose.
+    fn served_by_hand(&self, system: System) -> Result<Lsn, Obstacle> {
+        let is_current = |(node, vote): &(&Node, &Vote)| {
+            self.past.record().is_none_or(|record| record.is_continued_by(node, &vote.wal))
+        };
+        let mut end = 0;
+        for (node, vote) in self.of(system).filter(|(_, vote)| vote.by_hand).filter(is_current) {
+            if vote.integrity != Integrity::Intact || !self.past.has_primary(node) {
+                return Err(Obstacle::ServedByHand(node.clone()));
+            }
+            end = vote.wal.end;
+        }
+        Ok(end)
+    }
+
+    /// The candidate needs at least the WAL up to `floor`.
+    fn by_record(&self, record: &Record, own: &Vote, floor: Lsn) -> Result<Decision, Obstacle> {
         let held = |vote: &Vote| vote.wal.shared_with(&record.history);
         let witnesses = self.witnesses(record);
-        // Nothing would reveal that a lone primary's whole host was rolled back. Nor could it commit.
-        let trusts_primary = self.votes.len() > 1 || self.copies <= 2;
+        // Nothing would reveal that a lone primary's whole host was rolled back.
+        let trusts_primary = self.intact(own.system).count() >= self.copies.min(2)
+            || self.present.contains(&record.quorum.primary);
         let earlier = record.earlier.iter().map(|(quorum, end)| (quorum, *end));
         let limits = earlier
             .chain([(&record.quorum, Lsn::MAX)])
             .map(|(quorum, end)| (limit(quorum, &witnesses, trusts_primary).min(end), quorum));
         let (limit, quorum) = limits.max_by_key(|(limit, _)| *limit).expect("the current quorum");
-        let needed = Some(limit.max(record.floor));
+        let needed = Some(limit.max(record.floor).max(floor));
 
         let source = self
             .sources(own)
@@ -182,6 +237,16 @@ impl Election<'_> {
             _ => {}
         }
         let best = self.intact(own.system).max_by_key(|(_, vote)| rank(vote));
+        // The votes of 0.3.0 have 0 for the beginning of their timeline.
+        if let Some((leader, best)) = best
+            && let Some((rival, _)) = self.intact(own.system).find(|(_, vote)| {
+                vote.wal.timeline() == best.wal.timeline()
+                    && vote.wal.history.begin().min(best.wal.history.begin()) > 0
+                    && !vote.wal.history.includes(&best.wal.history)
+            })
+        {
+            return Err(Obstacle::Diverged(leader.clone(), rival.clone()));
+        }
         Ok(match best.filter(|(_, vote)| rank(vote) > rank(own)) {
             Some((node, _)) => Decision::Fetch(node.clone()),
             None => Decision::Promote { acknowledged: None, ahead: None },
@@ -242,7 +307,10 @@ fn limit(quorum: &Quorum, witnesses: &BTreeMap<&Node, Lsn>, trusts_primary: bool
     let (count, mut positions) = match &quorum.standbys {
         Standbys::Named { count, of } => (*count, of.iter().map(position).collect()),
         Standbys::Any { count, of } => (*count, others(*of)),
-        Standbys::Asynchronous { of } if primary == Lsn::MAX => (1, others(*of)),
+        Standbys::Asynchronous { of, streaming } if primary == Lsn::MAX => {
+            let best = streaming.iter().filter_map(|node| witnesses.get(node)).max();
+            (1, best.map_or_else(|| others(*of), |best| vec![*best]))
+        }
         Standbys::Asynchronous { .. } | Standbys::None => return position(&quorum.primary),
     };
     positions.sort_unstable();

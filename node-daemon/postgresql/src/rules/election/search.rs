@@ -14,6 +14,8 @@ enum Mutation {
     UnnoticedPromotion,
     UnrecordedStandby,
     ForgottenQuorums,
+    UnnoticedAbsence,
+    UnnoticedService,
 }
 
 /// A row is identified by its index and the timeline that wrote it, or 0 if that was not the cluster's.
@@ -22,6 +24,7 @@ struct Disk {
     rows: Vec<Timeline>,
     history: History,
     integrity: Integrity,
+    by_hand: bool,
 }
 
 impl Disk {
@@ -29,9 +32,14 @@ impl Disk {
         Wal { history: self.history.clone(), end: self.rows.len() as Lsn }
     }
 
+    fn vote(&self) -> Vote {
+        let Disk { integrity, by_hand, .. } = *self;
+        Vote { system: 1, wal: self.wal(), integrity, serves: true, by_hand }
+    }
+
     fn prefix(&self, length: usize, integrity: Integrity) -> Disk {
         let history = self.history.up_to(self.rows[length - 1]).unwrap_or(self.history.clone());
-        Disk { rows: self.rows[..length].to_vec(), history, integrity }
+        Disk { rows: self.rows[..length].to_vec(), history, integrity, by_hand: false }
     }
 }
 
@@ -44,7 +52,11 @@ struct World {
     admitted: Vec<bool>,
     count: usize,
     acknowledged: Vec<Timeline>,
-    /// Each write, promotion, restore and change of the quorum takes one.
+    /// A node that has left the cluster, with the record in its CIB.
+    absent: Option<(usize, Record)>,
+    /// The node that was run by hand during this outage, with all rows that any copy had.
+    emergency: Option<usize>,
+    /// Each write, promotion, restore, absence and change of the quorum takes one.
     budget: u8,
 }
 
@@ -64,14 +76,28 @@ impl World {
     fn new(nodes: usize, count: usize, budget: u8) -> World {
         let (history, admitted) =
             (History::parse(1, ""), Vec::from_iter((0..nodes).map(|node| node > 0)));
-        let mut disks =
-            vec![
-                Disk { rows: vec![1], history: history.clone(), integrity: Integrity::Intact };
-                nodes
-            ];
+        let mut disks = vec![
+            Disk {
+                rows: vec![1],
+                history: history.clone(),
+                integrity: Integrity::Intact,
+                by_hand: false
+            };
+            nodes
+        ];
         disks[0].rows.push(1);
         let record = Record::first(1, history, quorum(0, &admitted, count));
-        World { disks, record, primary: Some(0), admitted, count, acknowledged: vec![1], budget }
+        World {
+            disks,
+            record,
+            primary: Some(0),
+            admitted,
+            count,
+            acknowledged: vec![1],
+            absent: None,
+            emergency: None,
+            budget,
+        }
     }
 
     /// Commits are acknowledged as early as possible.
@@ -106,7 +132,7 @@ impl World {
             self.then(0, |world| world.primary = None),
             self.then(1, |world| {
                 world.primary = None;
-                world.record.close(source.wal().end);
+                world.record.close(source.wal().end, true);
             }),
             self.then(1, |world| world.disks[primary].rows.push(source.history.timeline())),
         ];
@@ -123,18 +149,80 @@ impl World {
                     record(world);
                 }
             }));
+            if self.is_absent(node) {
+                continue;
+            }
             let streams =
                 disk.integrity != Integrity::Foreign && disk.wal().is_prefix_of(&source.wal());
             let stepped = match streams {
                 false => source.prefix(source.rows.len(), Integrity::Restored),
                 true if disk.rows.len() == source.rows.len() => {
-                    Disk { integrity: Integrity::Intact, ..disk.clone() }
+                    Disk { integrity: Integrity::Intact, by_hand: false, ..disk.clone() }
                 }
                 true => source.prefix(disk.rows.len() + 1, disk.integrity),
             };
             next.push(self.then(0, |world| world.disks[node] = stepped));
         }
         next
+    }
+
+    fn is_absent(&self, node: usize) -> bool {
+        self.absent.as_ref().is_some_and(|(absent, _)| *absent == node)
+    }
+
+    /// One node at a time leaves the cluster, and gets the current CIB when it meets the others again.
+    fn absences(&self) -> Vec<Option<World>> {
+        if self.absent.is_some() {
+            return vec![self.then(0, |world| world.absent = None)];
+        }
+        let leave = |node| {
+            self.then(1, |world| {
+                world.absent = Some((node, world.record.clone()));
+                world.primary.take_if(|primary| *primary == node);
+            })
+        };
+        (0..self.disks.len()).map(leave).collect()
+    }
+
+    /// During an outage, an administrator runs a copy that has every row. The last primary needs no promotion.
+    fn emergency(&self, node: usize, mutation: Option<Mutation>) -> Option<World> {
+        let disk = &self.disks[node];
+        let is_complete = |other: &Disk| {
+            other.integrity == Integrity::Intact && disk.rows.starts_with(&other.rows)
+        };
+        let is_current = disk.history == self.record.history && self.disks.iter().all(is_complete);
+        if self.primary.is_some() || self.emergency.is_some() || !is_current {
+            return None;
+        }
+        self.then(1, |world| {
+            let served = &mut world.disks[node];
+            if self.record.quorum.primary == name(node) {
+                served.rows.push(disk.history.timeline());
+            } else {
+                served.rows.push(0);
+                served.history = disk.wal().fork(disk.history.timeline() + 1);
+                served.integrity = Integrity::Foreign;
+            }
+            served.by_hand = mutation != Some(Mutation::UnnoticedService);
+            world.emergency = Some(node);
+        })
+    }
+
+    /// The absent node boots first. An arbiter gives it quorum, or reinstalled nodes do.
+    fn lone_election(&self, mutation: Option<Mutation>) -> Result<(), &'static str> {
+        let Some((node, record)) = &self.absent else { return Ok(()) };
+        let (copies, disk) = (self.disks.len(), &self.disks[*node]);
+        let mut votes = Votes::from_iter((0..copies).map(|other| (name(other), None)));
+        votes.insert(name(*node), Some(disk.vote()));
+        let is_unnoticed = mutation == Some(Mutation::UnnoticedAbsence);
+        let present = &Nodes::from_iter(is_unnoticed.then(|| name(*node)));
+        let past = &Past::Recorded(record.clone());
+        match (Election { past, votes: &votes, copies, present }).decide(&name(*node), false) {
+            Decision::Promote { .. } if !disk.rows.starts_with(&self.acknowledged) => {
+                Err("lost row")
+            }
+            _ => Ok(()),
+        }
     }
 
     fn by_hand(&self, node: usize, mutation: Option<Mutation>) -> Vec<Option<World>> {
@@ -145,6 +233,7 @@ impl World {
             rows: [&disk.rows[..], &[0]].concat(),
             history: disk.wal().fork(disk.history.timeline() + 1),
             integrity: noticed(Integrity::Foreign, Mutation::UnnoticedPromotion),
+            by_hand: false,
         };
         let restored = (1..disk.rows.len()).map(|length| {
             disk.prefix(length, noticed(Integrity::Restored, Mutation::UnnoticedRestore))
@@ -161,30 +250,32 @@ impl World {
             (self.disks.len(), Past::Recorded(self.record.clone()), Vec::new());
         for set in 1..1 << copies {
             let voters = Vec::from_iter((0..copies).filter(|node| set & 1 << node != 0));
-            let vote = |disk: &Disk| Vote {
-                system: 1,
-                wal: disk.wal(),
-                integrity: disk.integrity,
-                serves: true,
-            };
+            if voters.iter().any(|node| self.is_absent(*node)) {
+                continue;
+            }
             let votes = Votes::from_iter(
-                voters.iter().map(|node| (name(*node), Some(vote(&self.disks[*node])))),
+                voters.iter().map(|node| (name(*node), Some(self.disks[*node].vote()))),
             );
+            let present = &Nodes::from_iter(voters.iter().copied().map(name));
+            let emergency = self.emergency.filter(|node| voters.contains(node));
+            let needed = emergency.map_or(&self.acknowledged, |node| &self.disks[node].rows);
             let is_witness = |node: usize| {
                 voters.contains(&node) && self.disks[node].integrity == Integrity::Intact
             };
             let mut is_decided = false;
             for &candidate in &voters {
                 let disk = &self.disks[candidate];
-                let source = match (Election { past: &past, votes: &votes, copies })
-                    .decide(&name(candidate), false)
-                {
+                let election = Election { past: &past, votes: &votes, copies, present };
+                let source = match election.decide(&name(candidate), false) {
                     Decision::Wait(obstacle) => {
-                        is_decided |= matches!(obstacle, Obstacle::ManualFailover(_));
+                        is_decided |= matches!(
+                            obstacle,
+                            Obstacle::ManualFailover(_) | Obstacle::ServedByHand(_)
+                        );
                         None
                     }
                     Decision::Fetch(source) => Some(source),
-                    Decision::Promote { .. } if !disk.rows.starts_with(&self.acknowledged) => {
+                    Decision::Promote { .. } if !disk.rows.starts_with(needed) => {
                         return Err("lost row");
                     }
                     Decision::Promote { acknowledged, ahead } => {
@@ -192,7 +283,11 @@ impl World {
                         let admitted = Vec::from_iter(
                             (0..copies).map(|node| node != candidate && is_witness(node)),
                         );
-                        next.extend(self.promotions(candidate, acknowledged, &admitted));
+                        let timeline = self.record.history.timeline().max(disk.history.timeline());
+                        let quorum = quorum(candidate, &admitted, self.count);
+                        let record =
+                            election.record((1, &disk.wal()), acknowledged, timeline + 1, quorum);
+                        next.extend(self.promotions(candidate, &record, &admitted, needed));
                         ahead
                     }
                 };
@@ -213,21 +308,18 @@ impl World {
     fn promotions(
         &self,
         node: usize,
-        acknowledged: Option<Lsn>,
+        record: &Record,
         admitted: &[bool],
+        needed: &[Timeline],
     ) -> [Option<World>; 2] {
-        let (wal, quorum) = (self.disks[node].wal(), quorum(node, admitted, self.count));
-        let timeline = self.record.history.timeline().max(wal.timeline()) + 1;
-        let record = match acknowledged {
-            Some(acknowledged) => self.record.promoted(&wal, timeline, acknowledged, quorum),
-            None => Record::first(1, wal.fork(timeline), quorum),
-        };
         [false, true].map(|succeeds| {
             self.then(1, |world| {
                 (world.record, world.admitted) = (record.clone(), admitted.to_vec());
+                (world.emergency, world.disks[node].by_hand) = (None, false);
+                world.acknowledged = needed.to_vec();
                 if succeeds {
                     world.disks[node].history = record.history.clone();
-                    world.disks[node].rows.push(timeline);
+                    world.disks[node].rows.push(record.history.timeline());
                     world.primary = Some(node);
                 }
             })
@@ -260,10 +352,16 @@ fn search(start: World, mutation: Option<Mutation>) -> Result<usize, (&'static s
             result => result.map_err(|violation| (violation, Box::new(world.clone())))?,
         };
         for (node, disk) in world.disks.iter().enumerate() {
-            if Some(node) != world.primary && !disk.rows.contains(&0) {
+            if Some(node) != world.primary
+                && !disk.rows.contains(&0)
+                && world.emergency != Some(node)
+            {
                 next.extend(world.by_hand(node, mutation));
             }
+            next.push(world.emergency(node, mutation));
         }
+        world.lone_election(mutation).map_err(|violation| (violation, Box::new(world.clone())))?;
+        next.extend(world.absences());
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         queue
             .extend(next.into_iter().flatten().filter(|world| seen.insert(hasher.hash_one(world))));
@@ -275,7 +373,7 @@ fn search(start: World, mutation: Option<Mutation>) -> Result<usize, (&'static s
 #[test]
 fn no_history_loses_a_row_or_waits_needlessly() {
     let more: u8 = std::env::var("ELECTION_DEPTH").map_or(0, |depth| depth.parse().unwrap());
-    for (nodes, count, budget) in [(2, 1, 2), (3, 1, 2), (5, 2, 0)] {
+    for (nodes, count, budget) in [(2, 1, 3), (3, 1, 2), (5, 2, 0)] {
         let states = search(World::new(nodes, count, budget + more), None).unwrap();
         println!("{nodes} nodes, budget {}: {states} states", budget + more);
     }
@@ -284,8 +382,16 @@ fn no_history_loses_a_row_or_waits_needlessly() {
 #[test]
 fn the_search_finds_the_loss_after_each_mutation() {
     use Mutation::*;
-    for mutation in [UnnoticedRestore, UnnoticedPromotion, UnrecordedStandby, ForgottenQuorums] {
-        let found = search(World::new(3, 1, 2), Some(mutation)).map_err(|(violation, _)| violation);
+    for (mutation, nodes, budget) in [
+        (UnnoticedRestore, 3, 2),
+        (UnnoticedPromotion, 3, 2),
+        (UnrecordedStandby, 3, 2),
+        (ForgottenQuorums, 3, 2),
+        (UnnoticedAbsence, 2, 3),
+        (UnnoticedService, 3, 1),
+    ] {
+        let found = search(World::new(nodes, 1, budget), Some(mutation))
+            .map_err(|(violation, _)| violation);
         assert_eq!(found, Err("lost row"), "{mutation:?}");
     }
 }
