@@ -18,7 +18,7 @@ use crate::rules::{Nodes, listed};
 /// The start time of the server that is known to be the cluster's primary.
 pub(super) const CONFIRMED: &str = "primary";
 /// How long a standby keeps its slot without a connection or a heartbeat.
-const SILENCE: Duration = Duration::from_secs(15);
+pub(super) const SILENCE: Duration = Duration::from_secs(15);
 
 pub(super) fn intact_voters(votes: &Votes) -> impl Iterator<Item = String> {
     let intact = votes
@@ -229,6 +229,8 @@ impl Agent<'_> {
             self.cluster.store(&record, &past)?;
         }
         self.create_slots(facts, &admitted, &rejoining)?;
+        attempt(self.drop_orphaned_slots(facts));
+        attempt(self.renew_idle_slots(facts));
         Ok(record)
     }
 

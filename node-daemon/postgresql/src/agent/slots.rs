@@ -1,6 +1,7 @@
 //! Creates, advances and drops the agent's replication slots.
 
-use super::{Agent, attempt};
+use super::primary::SILENCE;
+use super::{Agent, GRACE, attempt};
 use crate::error::{Context, Result};
 use crate::rules::facts::Facts;
 use crate::rules::history::format_lsn;
@@ -34,6 +35,38 @@ impl Agent<'_> {
         if has_changed { self.server.facts() } else { Ok(facts.clone()) }
     }
 
+    /// Replaces each idle slot that holds back VACUUM. PostgreSQL cannot clear a slot's `xmin`, so the new slot retains
+    /// WAL only from the last checkpoint on. A replica gets some time to reconnect first.
+    pub(super) fn renew_idle_slots(&self, facts: &Facts) -> Result {
+        for slot in facts.slots.iter().filter(|slot| slot.is_ours()) {
+            let is_stale = slot.has_xmin && !slot.is_active;
+            let idle = self.runtime.lasting(&format!("idle-{}", slot.name), is_stale);
+            if is_stale && (slot.is_reserve() || idle >= SILENCE) {
+                self.parameters
+                    .log(&format!("renewing the slot {}, which holds back VACUUM", slot.name));
+                self.drop_slot(slot)?;
+                self.create_slot(&slot.name, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the reserves of nodes that have been removed from the cluster.
+    pub(super) fn drop_orphaned_slots(&self, facts: &Facts) -> Result {
+        let reserves = || facts.slots.iter().filter(|slot| slot.is_ours() && slot.is_reserve());
+        if reserves().next().is_none() || !self.runtime.is_due("orphans", GRACE) {
+            return Ok(());
+        }
+        let nodes = self.cluster.nodes()?;
+        let wanted = Vec::from_iter(nodes.iter().map(|node| slots::reserve(&slots::name(node))));
+        for slot in reserves().filter(|slot| !wanted.contains(&slot.name)) {
+            self.parameters
+                .log(&format!("dropping the slot {}, whose node was removed", slot.name));
+            self.drop_slot(slot)?;
+        }
+        Ok(())
+    }
+
     fn is_too_large(&self, facts: &Facts, slot: &Slot) -> bool {
         let limit = facts.number("max_slot_wal_keep_size").map_or(SLOT_LIMIT, |_| u64::MAX);
         let kept_anyway = facts.number("wal_keep_size").unwrap_or(0).max(64) * MIB;
@@ -44,13 +77,14 @@ impl Agent<'_> {
     /// A replica keeps only [`PEERS`], and only if PostgreSQL limits it: in maintenance, nothing advances it.
     pub(super) fn tidy_replica_slots(&self, facts: &Facts) -> Result {
         let is_limited = facts.number("max_slot_wal_keep_size").is_some();
+        let is_useful = |slot: &Slot| {
+            slot.name == PEERS && is_limited && !slot.has_xmin && !self.is_too_large(facts, slot)
+        };
         let ours = || facts.slots.iter().filter(|slot| slot.is_ours());
         if is_limited && facts.slot(PEERS).is_none() {
             attempt(self.create_slot(PEERS, ours().max_by_key(|slot| slot.retained)));
         }
-        ours()
-            .filter(|slot| slot.name != PEERS || !is_limited || self.is_too_large(facts, slot))
-            .try_for_each(|slot| self.drop_slot(slot))
+        ours().filter(|slot| !is_useful(slot)).try_for_each(|slot| self.drop_slot(slot))
     }
 
     /// The slot also keeps the files that a former primary has yet to archive.
@@ -94,7 +128,7 @@ impl Agent<'_> {
     }
 
     fn create_slot(&self, name: &str, like: Option<&Slot>) -> Result {
-        let query = match like {
+        let query = match like.filter(|slot| !slot.has_xmin) {
             Some(slot) => {
                 format!("SELECT pg_copy_physical_replication_slot('{}', '{name}')", slot.name)
             }

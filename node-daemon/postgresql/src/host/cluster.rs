@@ -217,6 +217,17 @@ impl<'p> Cluster<'p> {
         self.tool("crm_attribute").args(arguments).run().context(format!("cannot set {name}"))
     }
 
+    /// All nodes of the cluster, online or not.
+    pub fn nodes(self) -> Result<Nodes> {
+        let text = self.tool("crm_node").arg("-l").text().context("cannot list the nodes")?;
+        let nodes = Nodes::from_iter(
+            text.lines().filter_map(|line| Some(line.split_whitespace().nth(1)?.to_owned())),
+        );
+        Exit::Failed
+            .unless(nodes.contains(&self.parameters.node), "the list of nodes is incomplete")?;
+        Ok(nodes)
+    }
+
     /// A change without quorum is discarded when the partitions merge.
     pub fn require_quorum(self) -> Result {
         let has_quorum =

@@ -30,6 +30,7 @@ SELECT jsonb_build_object(
         FROM pg_stat_replication LEFT JOIN pg_replication_slots ON active_pid = pid
         WHERE state IN ('catchup', 'streaming')),
     'slots', ARRAY(SELECT jsonb_build_object('name', slot_name, 'is_logical', slot_type = 'logical', 'is_active', active,
+            'has_xmin', coalesce(xmin, catalog_xmin) IS NOT NULL,
             'retained', CASE WHEN wal_status <> 'lost' THEN greatest(flushed - restart_lsn, 0) END)
         FROM pg_replication_slots WHERE NOT temporary),
     'waiting_commit', (SELECT min(query_start)::text FROM pg_stat_activity WHERE wait_event = 'SyncRep'),

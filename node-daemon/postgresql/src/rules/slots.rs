@@ -15,6 +15,8 @@ pub struct Slot {
     pub name: String,
     pub is_logical: bool,
     pub is_active: bool,
+    /// Set by `hot_standby_feedback`, and inherited by a copy of the slot. Only a streaming replica advances it.
+    pub has_xmin: bool,
     /// Bytes of WAL; `None` if PostgreSQL has invalidated the slot, or it was never used.
     pub retained: Option<u64>,
 }
