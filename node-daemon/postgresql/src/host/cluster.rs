@@ -213,8 +213,13 @@ impl<'p> Cluster<'p> {
     fn set_property(self, suffix: &str, value: &str) -> Result {
         let [name, set] =
             [suffix, "state"].map(|suffix| format!("{}-{suffix}", self.parameters.name));
-        let arguments = ["-t", "crm_config", "-n", &name, "-v", value, "-s", &set];
-        self.tool("crm_attribute").args(arguments).run().context(format!("cannot set {name}"))
+        let mut command = self.tool("crm_attribute");
+        command.args(["-t", "crm_config", "-n", &name, "-v", value]);
+        // After a rename of the resource, its properties are in the set of its former id.
+        if self.property(suffix)?.is_none() {
+            command.args(["-s", &set]);
+        }
+        command.run().context(format!("cannot set {name}"))
     }
 
     /// All nodes of the cluster, online or not.

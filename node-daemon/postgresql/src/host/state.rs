@@ -34,6 +34,24 @@ impl State<'_> {
         read(&self.path("json"))
     }
 
+    /// Takes over the files that this copy had under another resource id. They are moved, so that deleting the current
+    /// ones always makes the copy count as restored.
+    fn follow_rename(self) -> Result {
+        let paths = fs::read_dir(DIRECTORY).into_iter().flatten().flatten().map(|file| file.path());
+        let mut others = paths.filter(|path| {
+            path.extension().is_some_and(|extension| extension == "json")
+                && *path != self.path("json")
+        });
+        let describes_copy = |state: CopyState| state.pgdata.as_ref() == Some(&self.0.pgdata);
+        let Some(former) = others.find(|path| read(path).is_some_and(describes_copy)) else {
+            return Ok(());
+        };
+        let _ = fs::rename(former.with_extension("position"), self.path("position"));
+        fs::rename(&former, self.path("json"))
+            .and_then(|()| sync_parent(&former))
+            .context(format!("cannot rename {}", former.display()))
+    }
+
     fn write(self, extension: &str, content: &[u8]) -> Result {
         let path = self.path(extension);
         if fs::read(&path).is_ok_and(|stored| stored == content) {
@@ -48,7 +66,8 @@ impl State<'_> {
     /// An intact copy stays usable if the system disk is full: its old state can only make it count for less, or be
     /// judged by an older position.
     fn save(self, state: &CopyState) -> Result {
-        let result = self.write("json", &serde_json::to_vec(state).context("invalid state")?);
+        let state = CopyState { pgdata: Some(self.0.pgdata.clone()), ..state.clone() };
+        let result = self.write("json", &serde_json::to_vec(&state).context("invalid state")?);
         match result {
             Err(error) if state.integrity == Integrity::Intact => eprintln!("{error}"),
             other => other?,
@@ -106,6 +125,7 @@ impl State<'_> {
             is_stopped: false,
             mount_point: Data(self.0).mount_point(),
             wal_directory: fs::read_link(Data(self.0).path("pg_wal")).ok(),
+            pgdata: None,
             started: None,
             by_hand: false,
         }
@@ -113,6 +133,7 @@ impl State<'_> {
 
     /// Assesses the copy, and stores the result, because a start removes the evidence.
     pub fn inspect(self, past: &Past) -> Result<Option<(Found, Integrity)>> {
+        self.follow_rename()?;
         let (old, reached) = (self.load(), self.reached());
         let Some(found) = Data(self.0).find()? else {
             // A disk may yet be mounted, so the state stays.

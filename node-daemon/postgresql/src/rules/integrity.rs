@@ -48,6 +48,8 @@ pub struct CopyState {
     pub mount_point: Option<PathBuf>,
     /// The target of `pg_wal`, if that is a link.
     pub wal_directory: Option<PathBuf>,
+    /// Identifies the state after the resource has been renamed.
+    pub pgdata: Option<PathBuf>,
     /// [`Found::started`] of the server that the cluster knows as its primary.
     pub started: Option<u64>,
     /// See [`served_by_hand`].
