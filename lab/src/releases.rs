@@ -28,6 +28,11 @@ impl Release {
         Release("fa81fc42".to_owned())
     }
 
+    /// Its PostgreSQL agent leaves slots that hold back VACUUM.
+    pub fn v0_4() -> Release {
+        Release("a371e72c".to_owned())
+    }
+
     pub fn daemon(&self) -> PathBuf {
         self.file("debug/node-daemon")
     }

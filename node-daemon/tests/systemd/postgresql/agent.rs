@@ -22,15 +22,15 @@ const PARAMETERS: [&str; 12] = [
 ];
 
 /// The guide's servers, with `anna` as the primary. `db ACTION [PARAMETER=VALUE]` runs the agent.
-fn site() -> Site {
+pub(super) fn site() -> Site {
     site_with(&current_agent())
 }
 
-fn current_agent() -> String {
+pub(super) fn current_agent() -> String {
     format!("exec '{BINARY}' postgresql-agent $1")
 }
 
-fn site_with(agent: &str) -> Site {
+pub(super) fn site_with(agent: &str) -> Site {
     let site = Site::boot();
     let parameters = with_lab_addresses(&PARAMETERS.map(|it| format!("OCF_RESKEY_{it}")).join(" "));
     let db = format!(
@@ -56,7 +56,7 @@ fn site_with(agent: &str) -> Site {
 }
 
 /// Runs the monitors of the primary and of these replicas.
-fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
+pub(super) fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
     let lag = "/share/db-lag@$(hostname)";
     wait_until("the replicas stream", || {
         let streaming = replicas
@@ -68,14 +68,14 @@ fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
     });
 }
 
-fn elect(candidate: &Machine, voter: &Machine) {
+pub(super) fn elect(candidate: &Machine, voter: &Machine) {
     candidate.run("db start");
     voter.run("db start");
     voter.until("db notify CRM_meta_notify_operation=promote; test -e /share/db-vote@$(hostname)");
     candidate.run("db promote");
 }
 
-fn crash(node: &Machine) {
+pub(super) fn crash(node: &Machine) {
     node.run(&format!("kill -KILL $(head -1 {DATA}/postmaster.pid)"));
     node.until("db monitor && exit 1; test $? = 7");
     node.run("db demote; db stop");

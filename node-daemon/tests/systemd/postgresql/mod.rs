@@ -1,6 +1,8 @@
 //! The PostgreSQL guide, with a client that writes throughout.
 
 mod agent;
+mod guide;
+mod upkeep;
 
 use cluster_lab::postgresql::{CREATE_TABLE, Client, Database};
 use cluster_lab::recipe::{FLOATING_ADDRESS, Site};
