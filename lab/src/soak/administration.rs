@@ -20,11 +20,13 @@ const ARCHIVE: &str = r"
     min_wal_size = 32MB";
 
 /// Adds a slow archive, and scales the WAL down.
-pub(super) fn prepare<const N: usize>(site: &Site<N>) {
+pub(super) fn prepare<const N: usize>(site: &Site<N>, has_feedback: bool) {
+    note(format!("hot_standby_feedback {has_feedback}"));
+    let settings = format!("{ARCHIVE}\nhot_standby_feedback = {has_feedback}");
     site.client.run("mkdir -m 777 /share/archive");
     site.nodes
         .iter()
-        .for_each(|node| node.write("/etc/postgresql/15/main/conf.d/soak.conf", ARCHIVE));
+        .for_each(|node| node.write("/etc/postgresql/15/main/conf.d/soak.conf", &settings));
 }
 
 impl<const N: usize> Soak<'_, N> {

@@ -35,7 +35,8 @@ struct Soak<'a, const N: usize> {
 pub fn run<const N: usize>(binary: &Path, seed: u32, count: u32, kinds: &[Fault]) -> bool {
     let mut site = Site::<N>::formed_of(std::array::from_fn(|index| NAMES[index]), binary);
     let passed =
-        catch_unwind(AssertUnwindSafe(|| Soak::set_up(&site).run(seed, count, kinds))).is_ok();
+        catch_unwind(AssertUnwindSafe(|| Soak::set_up(&site, seed).run(seed, count, kinds)))
+            .is_ok();
     if !passed {
         println!("FAILED with seed {seed}");
         for node in &site.nodes {
@@ -47,7 +48,7 @@ pub fn run<const N: usize>(binary: &Path, seed: u32, count: u32, kinds: &[Fault]
 }
 
 impl<'a, const N: usize> Soak<'a, N> {
-    fn set_up(site: &'a Site<N>) -> Self {
+    fn set_up(site: &'a Site<N>, seed: u32) -> Self {
         for node in &site.nodes {
             record(
                 node,
@@ -59,7 +60,7 @@ impl<'a, const N: usize> Soak<'a, N> {
         for listing in listings("postgresql", "Set up") {
             site.run_listing(&if N == 5 { for_five(&listing) } else { listing });
             if !site.lab.folder().join("archive").exists() {
-                administration::prepare(site);
+                administration::prepare(site, seed % 2 == 1);
             }
         }
         site.nodes.iter().for_each(witness::install);
@@ -95,6 +96,7 @@ impl<'a, const N: usize> Soak<'a, N> {
                 (faulted, Instant::now(), self.wait_for_recovery())
             });
 
+            self.check_horizons(primary);
             let written = self.client.written();
             let lost = written.lost(&self.database.rows());
             assert!(lost.is_empty(), "acknowledged rows are lost: {lost:?}");
@@ -153,6 +155,26 @@ impl<'a, const N: usize> Soak<'a, N> {
             }
             step.join().unwrap()
         })
+    }
+
+    /// No slot or replica may keep the oldest `xmin` or the retained WAL where it is now.
+    fn check_horizons(&self, primary: &Machine) {
+        let now =
+            sql(primary, "select pg_snapshot_xmin(pg_current_snapshot()), pg_current_wal_lsn()");
+        let now = now.unwrap();
+        let (xid, position) = now.trim().split_once('|').unwrap();
+        let behind = format!(
+            "select slot_name from pg_replication_slots
+             where age(xmin) > age('{xid}'::xid) or restart_lsn < '{position}'
+             union all select application_name from pg_stat_replication where age(backend_xmin) > age('{xid}'::xid)"
+        );
+        let mut found = Vec::new();
+        let has_advanced = crate::poll(RECOVERY_TIMEOUT, || {
+            found = Vec::from_iter(self.site.nodes.iter().map(|node| sql(node, &behind).text()));
+            sleep(Duration::from_secs(1));
+            found.iter().all(String::is_empty).then_some(())
+        });
+        assert!(has_advanced.is_some(), "these hold back VACUUM or WAL, by node: {found:?}");
     }
 
     fn primary(&self) -> Option<&Machine> {
