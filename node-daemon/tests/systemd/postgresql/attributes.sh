@@ -8,6 +8,6 @@ attrd_updater*" -Q -A") cat /dev/null "/share/$2"@* ;;
 crm_attribute*" -v "*) echo "$6" >"/share/$4" ;;
 crm_attribute*" -G -q -d "*) cat "/share/$4" 2>/dev/null || echo "$8" ;;
 "crm_node -q") echo 1 ;;
-"crm_node -l") printf '1 %s member\n' $(cat /share/nodes 2>/dev/null || echo anna bert cleo) ;;
+"crm_node -l") (cat /share/nodes 2>/dev/null || echo anna bert cleo) | xargs printf '1 %s member\n' ;;
 *) exit 64 ;;
 esac
