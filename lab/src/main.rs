@@ -65,7 +65,7 @@ enum Command {
         /// The kinds of fault [default: all]
         #[arg(long, value_delimiter = ',')]
         only: Option<Vec<Fault>>,
-        /// Use five nodes instead of three
+        /// Use five nodes instead of the seed's two or three
         #[arg(long)]
         five: bool,
     },
@@ -135,8 +135,8 @@ fn run(Options { command, binary }: Options) -> Result<bool, String> {
         }
         Command::Sweep(sweep) => sweep.run(binary)?,
         Command::Soak { seed, count, only, five } => {
-            let run = if five { soak::run::<5> } else { soak::run::<3> };
-            run(&binary?, seed, count, only.as_deref().unwrap_or(Fault::value_variants()))
+            let kinds = only.as_deref().unwrap_or(Fault::value_variants());
+            soak::run(&binary?, seed, count, kinds, five)
         }
         Command::Show { seed, length } => {
             write!(std::io::stdout(), "{}", generate(seed.into(), length.steps.into())).is_ok()

@@ -84,16 +84,9 @@ impl<const N: usize> Site<N> {
 
     /// A VM has the package already.
     fn install(self, binary: impl AsRef<Path>) -> Self {
-        let binary = binary.as_ref().canonicalize().expect("the binary does not exist");
         let nodes =
             Vec::from_iter(self.nodes.iter().filter(|node| node.kind() != Kind::Vm).cloned());
-        // `install` would leave Debian's tools in place. Purging their packages takes much longer.
-        let install = format!(
-            "dpkg -L corosync pacemaker pacemaker-cli-utils | grep -E 'bin/|/init.d/|[.]service$' | xargs rm -f
-             '{}' install",
-            binary.display()
-        );
-        run_on_all(&nodes, &install);
+        run_on_all(&nodes, &installation(binary.as_ref()));
         if is_draft() {
             let agents = format!("'{}'/node-daemon/agents/*", project().display());
             let copy = format!("install -Dt /usr/lib/ocf/resource.d/understudy {agents}");
@@ -114,6 +107,15 @@ impl<const N: usize> Site<N> {
         // Every node sees the whole host's load, and would run one action at a time.
         anna.run("crm_attribute --name load-threshold --update 9000%");
         self
+    }
+
+    pub(crate) fn add_arbiter(&self, binary: &Path) {
+        let (host, node) = (self.lab.add("arbiter", Kind::Systemd), self.any_node());
+        host.wait_for_boot();
+        host.run(&format!("rm -rf /etc/corosync; {}", installation(binary)));
+        let token = node.run("understudy token --quiet");
+        host.run(&format!("understudy arbiter --join {} {token}", node.address()));
+        self.until_all_online();
     }
 
     /// Runs the `sh` listings under a heading of a recipe's guide, such as `Set up`, and returns their output.
@@ -170,6 +172,15 @@ impl<const N: usize> Site<N> {
             node.until_online(&self.nodes.each_ref().map(Machine::name).join(" "));
         }
     }
+}
+
+/// `install` would leave Debian's tools in place. Purging their packages takes much longer.
+fn installation(binary: &Path) -> String {
+    format!(
+        "dpkg -L corosync pacemaker pacemaker-cli-utils | grep -E 'bin/|/init.d/|[.]service$' | xargs rm -f
+         '{}' install",
+        binary.canonicalize().expect("the binary does not exist").display()
+    )
 }
 
 /// Machines with systemd, which boot again 5 s after fencing.

@@ -7,27 +7,9 @@ use fastrand::Rng;
 
 use super::faults::{DROP_WAL, Fault, pause};
 use super::{Soak, note, sql};
-use crate::recipe::Site;
 use crate::{Machine, run_on_all, wait_for};
 
 const HOME: &str = "cd /var/lib/postgresql/15";
-const ARCHIVE: &str = r"
-    archive_mode = on
-    archive_command = 'while test -e /share/archive/hangs; do sleep 1; done; f=/share/archive/%f; gzip -1 <%p >$f.$$ && mv $f.$$ $f'
-    restore_command = 'while test -e /share/archive/hangs; do sleep 1; done; sleep .3; test -e /share/archive/%f && gunzip </share/archive/%f >%p'
-    wal_keep_size = 48MB
-    max_wal_size = 64MB
-    min_wal_size = 32MB";
-
-/// Adds a slow archive, and scales the WAL down.
-pub(super) fn prepare<const N: usize>(site: &Site<N>, has_feedback: bool) {
-    note(format!("hot_standby_feedback {has_feedback}"));
-    let settings = format!("{ARCHIVE}\nhot_standby_feedback = {has_feedback}");
-    site.client.run("mkdir -m 777 /share/archive");
-    site.nodes
-        .iter()
-        .for_each(|node| node.write("/etc/postgresql/15/main/conf.d/soak.conf", &settings));
-}
 
 impl<const N: usize> Soak<'_, N> {
     /// Returns the nodes that have lost power, or `None` if the fault is no administration.
@@ -38,7 +20,7 @@ impl<const N: usize> Soak<'_, N> {
         replicas: &[&'m Machine],
         random: &mut Rng,
     ) -> Option<Vec<&'m Machine>> {
-        let (replica, console) = (replicas[0], replicas[1]);
+        let (replica, console) = (replicas[0], replicas.get(1).unwrap_or(&primary));
         let command = |line: &str| {
             note(format!("{line} {}", replica.name()));
             console.run(&format!("understudy {line} {}", replica.name()));
@@ -52,7 +34,20 @@ impl<const N: usize> Soak<'_, N> {
             lost.push(node);
         };
         let successor = || wait_for("another primary", || self.primary());
+        let until_candidate =
+            || replica.until("attrd_updater -n master-db -Q | grep 'value=\"[1-9]'");
         match fault {
+            Fault::Switchover => {
+                until_candidate();
+                if random.bool() {
+                    command("resource move db");
+                } else {
+                    note(format!("node standby {}", primary.name()));
+                    replica.run(&format!("understudy node standby {}", primary.name()));
+                    self.wait_for_the_others();
+                    replica.run(&format!("understudy node online {}", primary.name()));
+                }
+            }
             Fault::Standby => {
                 command("node standby");
                 // Until the primary has recorded the stop, an election waits for that replica.
@@ -70,7 +65,7 @@ impl<const N: usize> Soak<'_, N> {
                 command("maintenance off");
             }
             Fault::Pin => {
-                replica.until("attrd_updater -n master-db -Q | grep 'value=\"[1-9]'");
+                until_candidate();
                 command("resource move --pin db");
                 self.client.wait_for_writes("writes on the preferred node");
                 lose(replica);
@@ -134,16 +129,16 @@ impl<const N: usize> Soak<'_, N> {
             Fault::AlterSystem => self.alter_system(primary, replicas, random, &mut lose),
             Fault::Archive => {
                 note("hangs");
-                console.run("touch /share/archive/hangs");
+                self.site.client.run("touch /share/archive/hangs");
                 sql(primary, "select pg_switch_wal()").unwrap();
                 if random.bool() {
                     lose(primary);
                 } else {
-                    replica.until("attrd_updater -n master-db -Q | grep 'value=\"[1-9]'");
+                    until_candidate();
                     command("resource move db");
                 }
                 self.wait_for_the_others();
-                console.run("rm /share/archive/hangs");
+                self.site.client.run("rm /share/archive/hangs");
             }
             Fault::BulkLoad => {
                 note(format!("{} lags", replica.name()));
@@ -180,7 +175,8 @@ impl<const N: usize> Soak<'_, N> {
         random: &mut Rng,
         lose: &mut impl FnMut(&'m Machine),
     ) {
-        let (node, setting, value) = match random.u8(..5) {
+        let first = if self.settings.is_asynchronous { 3 } else { 0 };
+        let (node, setting, value) = match random.u8(first..5) {
             0 => (primary, "synchronous_standby_names", ""),
             1 => (primary, "synchronous_commit", "local"),
             2 => (replicas[0], "synchronous_standby_names", ""),

@@ -21,6 +21,7 @@ pub enum Fault {
     KilledServer,
     AllOff,
     InterruptedRewind,
+    Switchover,
     Standby,
     Maintenance,
     Pin,
@@ -30,6 +31,14 @@ pub enum Fault {
     Archive,
     BulkLoad,
     FullDisk,
+}
+
+impl Fault {
+    /// The least number of nodes. Some faults disable a replica and the primary at once.
+    pub(super) fn nodes(self) -> usize {
+        use Fault::{Maintenance, ManualPromotion, Restore, Standby};
+        if matches!(self, Standby | Maintenance | Restore | ManualPromotion) { 3 } else { 2 }
+    }
 }
 
 impl<const N: usize> Soak<'_, N> {
@@ -47,7 +56,7 @@ impl<const N: usize> Soak<'_, N> {
         let (role, victim) =
             if hits_primary { ("primary", primary) } else { ("replica", replicas[0]) };
         note(format!("{role} {}", victim.name()));
-        if random.bool() {
+        if N > 2 && random.bool() {
             self.lag(replicas[1]);
         }
         if rewinds || (hits_primary && random.bool()) {
@@ -103,12 +112,12 @@ impl<const N: usize> Soak<'_, N> {
                 in_parallel(nodes, Machine::cut_power);
                 random.shuffle(&mut nodes);
                 for (running, node) in nodes.iter().enumerate() {
-                    if running == N - 1 && random.bool() {
+                    if N > 2 && running == N - 1 && random.bool() {
                         self.wait_for_the_others();
                     }
                     pause(
                         &format!("{} on", node.name()),
-                        [1, 8, 20][running.saturating_sub(N - 3)],
+                        [1, 8, 20][(running + 3).saturating_sub(N)],
                         random,
                     );
                     node.power_on();
@@ -148,7 +157,8 @@ impl<const N: usize> Soak<'_, N> {
         target
             .filter(&format!("tcp sport 5432 quota over {} kbytes drop", random.u32(1000..16_000)));
         let file = wait_for("pg_rewind writes a file", || file_being_rewound(target));
-        let victim = if random.u8(..3) > 0 { target } else { source };
+        // A lone copy that has rebooted waits for an administrator.
+        let victim = if N == 2 || random.u8(..3) > 0 { target } else { source };
         victim.cut_power();
         note(format!(
             "{} off while pg_rewind writes {:?}",

@@ -2,9 +2,10 @@
 
 mod administration;
 mod faults;
+mod settings;
 mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -12,6 +13,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 pub use faults::Fault;
+use settings::Settings;
 
 use crate::postgresql::{CREATE_TABLE, Client, Database, local_query};
 use crate::recipe::{FLOATING_ADDRESS, Site, listings};
@@ -27,16 +29,41 @@ const CREATE_PAGES: &str = "create table pages as select generate_series(1, 5000
 
 struct Soak<'a, const N: usize> {
     site: &'a Site<N>,
+    settings: Settings,
     database: Database,
     client: Client,
 }
 
 /// Injects `count` faults of these kinds, and returns whether all checks passed. Stops at the first failure.
-pub fn run<const N: usize>(binary: &Path, seed: u32, count: u32, kinds: &[Fault]) -> bool {
+pub fn run(binary: &Path, seed: u32, count: u32, kinds: &[Fault], has_five_nodes: bool) -> bool {
+    let settings = Settings::of(seed, has_five_nodes);
+    println!("{settings:?}");
+    let kinds = Vec::from_iter(kinds.iter().copied().filter(|it| it.nodes() <= settings.nodes));
+    if kinds.is_empty() {
+        println!("these faults need more nodes");
+        return false;
+    }
+    let run = match settings.nodes {
+        2 => run_on::<2>,
+        5 => run_on::<5>,
+        _ => run_on::<3>,
+    };
+    run(binary, settings, seed, count, &kinds)
+}
+
+fn run_on<const N: usize>(
+    binary: &Path,
+    settings: Settings,
+    seed: u32,
+    count: u32,
+    kinds: &[Fault],
+) -> bool {
     let mut site = Site::<N>::formed_of(std::array::from_fn(|index| NAMES[index]), binary);
-    let passed =
-        catch_unwind(AssertUnwindSafe(|| Soak::set_up(&site, seed).run(seed, count, kinds)))
-            .is_ok();
+    if N == 2 {
+        site.add_arbiter(binary);
+    }
+    let soak = || Soak::set_up(&site, settings).run(seed, count, kinds);
+    let passed = catch_unwind(AssertUnwindSafe(soak)).is_ok();
     if !passed {
         println!("FAILED with seed {seed}");
         for node in &site.nodes {
@@ -48,7 +75,7 @@ pub fn run<const N: usize>(binary: &Path, seed: u32, count: u32, kinds: &[Fault]
 }
 
 impl<'a, const N: usize> Soak<'a, N> {
-    fn set_up(site: &'a Site<N>, seed: u32) -> Self {
+    fn set_up(site: &'a Site<N>, settings: Settings) -> Self {
         for node in &site.nodes {
             record(
                 node,
@@ -57,10 +84,11 @@ impl<'a, const N: usize> Soak<'a, N> {
                 "journalctl --boot --follow --no-tail -o short-precise",
             );
         }
+        site.client.run("mkdir -m 777 /share/archive");
         for listing in listings("postgresql", "Set up") {
-            site.run_listing(&if N == 5 { for_five(&listing) } else { listing });
-            if !site.lab.folder().join("archive").exists() {
-                administration::prepare(site, seed % 2 == 1);
+            site.run_listing(&settings.adapt(&listing));
+            for node in &site.nodes {
+                node.write("/etc/postgresql/15/main/conf.d/soak.conf", settings.configuration());
             }
         }
         site.nodes.iter().for_each(witness::install);
@@ -69,7 +97,7 @@ impl<'a, const N: usize> Soak<'a, N> {
         let conninfo = format!("host={FLOATING_ADDRESS} user=soak password=soak");
         let database = Database::new(&site.client, &conninfo);
         database.query(&format!("{CREATE_TABLE}; {CREATE_PAGES}")).unwrap();
-        let soak = Soak { site, client: Client::start(&database, 1), database };
+        let soak = Soak { site, settings, client: Client::start(&database, 1), database };
         soak.wait_for_recovery();
         soak
     }
@@ -78,6 +106,7 @@ impl<'a, const N: usize> Soak<'a, N> {
         let mut random = fastrand::Rng::with_seed(seed.into());
         let (mut round, mut counts) = (Vec::new(), BTreeMap::<_, u32>::new());
         let (device, mut fencings, mut samples) = (self.site.lab.fence_device(), 0, 0);
+        let mut lost = BTreeSet::new();
         for number in 1..=count {
             if round.is_empty() {
                 round = kinds.to_vec();
@@ -85,6 +114,7 @@ impl<'a, const N: usize> Soak<'a, N> {
             }
             let fault = round.pop().unwrap();
             *counts.entry(fault).or_default() += 1;
+            let (replicated, server) = self.replicated();
             sleep(Duration::from_millis(random.u64(..3000)));
             let start = Instant::now();
             note(format!("{number} {} {fault:?}", self.site.client.run("date +%T").trim()));
@@ -98,8 +128,12 @@ impl<'a, const N: usize> Soak<'a, N> {
 
             self.check_horizons(primary);
             let written = self.client.written();
-            let lost = written.lost(&self.database.rows());
-            assert!(lost.is_empty(), "acknowledged rows are lost: {lost:?}");
+            let mut missing = written.lost(&self.database.rows());
+            missing.retain(|row| lost.insert(*row));
+            let has_crashed = fault != Fault::Switchover && self.replicated().1 != server;
+            let may_lose =
+                |row: &u64| self.settings.is_asynchronous && has_crashed && *row > replicated;
+            assert!(missing.iter().all(may_lose), "acknowledged rows are lost: {missing:?}");
             let fenced = device.targets().split_off(fencings);
             fencings += fenced.len();
             for target in &fenced {
@@ -121,11 +155,20 @@ impl<'a, const N: usize> Soak<'a, N> {
             );
         }
         println!(
-            "seed {seed}: {count} faults passed {counts:?}; {} rows acknowledged, none lost; \
+            "seed {seed}: {count} faults passed {counts:?}; {} rows acknowledged, {} lost; \
              {} primaries in turn; {fencings} fencings; {samples} checks of the status in outages",
             self.client.acknowledged(),
+            lost.len(),
             witness::check(&self.site.nodes)
         );
+    }
+
+    /// The last row that all copies have, and the start time of the primary's server.
+    fn replicated(&self) -> (u64, String) {
+        let last =
+            |node| sql(node, "select max(number) from rows").unwrap().trim().parse().unwrap();
+        let last = self.site.nodes.iter().map(last).min().unwrap();
+        (last, self.database.query("select pg_postmaster_start_time()").unwrap())
     }
 
     /// Runs a step, and checks `status` whenever an outage lasts.
@@ -201,7 +244,8 @@ impl<'a, const N: usize> Soak<'a, N> {
         let primary = self.primary().ok_or("no primary")?;
         let (last, _) = *self.client.written().acknowledged.get(before).ok_or("no writes")?;
         let states = sql(primary, "select state, sync_state from pg_stat_replication").text();
-        if states != "streaming|quorum\n".repeat(N - 1) {
+        let kind = if self.settings.is_asynchronous { "async" } else { "quorum" };
+        if states != format!("streaming|{kind}\n").repeat(N - 1) {
             return Err(format!("the replicas' states are {states:?}"));
         }
         let digest = format!(
@@ -219,18 +263,6 @@ impl<'a, const N: usize> Soak<'a, N> {
         }
         Ok(primary)
     }
-}
-
-/// Adapts a listing of the guide as its section on five nodes says.
-fn for_five(listing: &str) -> String {
-    let policy = r#"| sed -e '/^nodes/s/]/, "dora", "emil"]/; s/clone-max = 3/clone-max = 5/' \
-        -e '/^hosts/s/"$/ dora=10.78.0.4 emil=10.78.0.5"/' \
-        -e '/^.resource.power-[bc]/,/^$/H' \
-        -e '${p; x; s/bert/dora/g; s/102/104/; s/cleo/emil/g; s/103/105/}' >postgresql.toml"#;
-    listing
-        .replace("ANY 1 (", r#"ANY 2 ("dora", "emil", "#)
-        .replace("# on bert and cleo", "# on bert and cleo and dora and emil")
-        .replace(">postgresql.toml", policy)
 }
 
 /// Runs a query on the node's own server.
