@@ -1,7 +1,7 @@
 //! The agent's guards, on real servers. The tests call its actions in place of a cluster, to fix the order of faults.
 
 use cluster_lab::recipe::{Site, listings, with_lab_addresses};
-use cluster_lab::{Machine, Release, run_on_all, wait_until};
+use cluster_lab::{Machine, Release, TIMEOUT, poll, run_on_all, wait_until};
 
 use super::{DATA, psql, until_replicas, write_locally};
 use crate::setup::BINARY;
@@ -57,15 +57,16 @@ pub(super) fn site_with(agent: &str) -> Site {
 
 /// Runs the monitors of the primary and of these replicas.
 pub(super) fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
-    let lag = "/share/db-lag@$(hostname)";
-    wait_until("the replicas stream", || {
-        let streaming = replicas
-            .iter()
-            .filter(|node| node.sh(&format!("db monitor || true; test -e {lag}")).succeeded());
-        let count = streaming.count();
+    let monitor = "lag=/share/db-lag@$(hostname); flock /share/lock rm -f $lag
+                   db monitor || true; tail -5 /var/log/postgresql/db.log; test -e $lag";
+    let mut waiting = Vec::new();
+    let have_streamed = poll(TIMEOUT, || {
+        let outcomes = replicas.iter().map(|node| node.sh(monitor));
+        waiting = outcomes.filter(|it| !it.succeeded()).map(|it| it.text()).collect();
         primary.sh("db monitor");
-        count == replicas.len()
+        waiting.is_empty().then_some(())
     });
+    assert!(have_streamed.is_some(), "the replicas do not stream:\n{}", waiting.join("\n"));
 }
 
 pub(super) fn elect(candidate: &Machine, voter: &Machine) {

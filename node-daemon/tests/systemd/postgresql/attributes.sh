@@ -1,6 +1,9 @@
 #!/bin/bash
 # Replaces attrd_updater, crm_attribute and crm_node, with a file in /share for each value.
 shopt -s nullglob
+# As with the real tools, no reader sees a partial change.
+exec 9>>/share/lock
+flock 9
 case "${0##*/} $*" in
 attrd_updater*" -U "*) echo "name=\"$2\" host=\"$HOSTNAME\" value=\"$4\"" >"/share/$2@$HOSTNAME" ;;
 attrd_updater*" -D"*) rm -f "/share/$2@$HOSTNAME" ;;
