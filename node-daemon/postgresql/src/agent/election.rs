@@ -9,6 +9,7 @@ use super::{Agent, GRACE, PENDING, attempt};
 use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, Heartbeat};
 use crate::host::command::{SECOND, while_advancing, within};
+use crate::host::queries::Peer;
 use crate::host::runtime::uptime;
 use crate::host::server::Mode;
 use crate::rules::election::{Decision, Election, Obstacle, Vote, Votes};
@@ -60,8 +61,15 @@ impl Agent<'_> {
     pub(super) fn vote_for(&self, candidate: &str) -> Result {
         let past = self.cluster.past()?;
         if self.vote(&past)?.is_some_and(|own| !own.serves) && candidate != self.parameters.node {
-            within(2 * SECOND, || self.cluster.values(Attribute::Vote).contains_key(candidate));
-            let (mut votes, _) = self.cluster.votes(&past);
+            let mut votes = Votes::new();
+            within(2 * SECOND, || {
+                (votes, _) = self.cluster.votes(&past);
+                // A busy cluster notifies one node at a time, so the candidate may vote only after this action.
+                if !votes.contains_key(candidate) {
+                    votes.extend(self.server.peer(candidate).map(vote_of));
+                }
+                votes.contains_key(candidate)
+            });
             if votes.contains_key(candidate) {
                 votes.retain(|node, _| node == candidate || *node == self.parameters.node);
             }
@@ -145,16 +153,7 @@ impl Agent<'_> {
                 {
                     peer.wal.end = peer.wal.end.min(own.end);
                 }
-                votes.insert(
-                    node,
-                    Some(Vote {
-                        system: peer.system,
-                        wal: peer.wal,
-                        integrity: Integrity::Intact,
-                        serves: true,
-                        by_hand: false,
-                    }),
-                );
+                votes.extend([vote_of(peer)]);
             }
         }
     }
@@ -311,6 +310,11 @@ impl Agent<'_> {
             "100"
         }
     }
+}
+
+fn vote_of(peer: Peer) -> (Node, Option<Vote>) {
+    let Peer { node, system, wal, .. } = peer;
+    (node, Some(Vote { system, wal, integrity: Integrity::Intact, serves: true, by_hand: false }))
 }
 
 /// See [`Election::present`].

@@ -33,6 +33,13 @@ const USAGE: &str = "usage: postgresql {start|stop|monitor|promote|demote|notify
 const PENDING: &str = "pending";
 /// How long a state may last before it is reported. Each switchover passes through several.
 const GRACE: Duration = Duration::from_secs(10);
+/// The timer from the first notification of a promotion to the last.
+const PROMOTION: &str = "promotion";
+/// How long a replica's monitor stands back for a promotion.
+const QUICK_PROMOTION: Duration = Duration::from_secs(2);
+/// How long a start waits for a rejoin. If that ends in time, the primary admits the replica when it is notified of the
+/// start, and not at its next monitor. A longer wait could delay a failover.
+const QUICK_REJOIN: Duration = Duration::from_secs(3);
 /// How long a server may refuse all connections, as during its own recovery from a backend's crash.
 const CRASH_RECOVERY: Duration = Duration::from_secs(20);
 
@@ -120,13 +127,28 @@ impl Agent<'_> {
         }
         self.cluster.retract_vote()?;
         self.runtime.set(PENDING, "")?;
-        self.converge(None).map(drop)
+        self.converge(None)?;
+        self.runtime.wait_for(rejoin::JOB, QUICK_REJOIN.min(self.parameters.timeout / 4));
+        Ok(())
+    }
+
+    fn is_replica(&self) -> bool {
+        self.runtime.has(PENDING) || self.server.runs() && self.data.is_standby()
+    }
+
+    /// Whether a replica was just notified of a promotion. Its monitor would delay the next notification, and its
+    /// reports would abort the transition, which repeats the votes.
+    fn awaits_promotion(&self) -> bool {
+        self.runtime.age(PROMOTION).is_some_and(|age| age < QUICK_PROMOTION) && self.is_replica()
     }
 
     fn notify(&self) -> Result {
         let event = format!("{}-{}", meta("notify_type"), meta("notify_operation"));
         let is_failover = !meta("notify_promote_uname").is_empty();
-        let is_replica = self.runtime.has(PENDING) || self.server.runs() && self.data.is_standby();
+        let is_replica = self.is_replica();
+        if matches!(event.as_str(), "pre-demote" | "pre-promote" | "post-promote") {
+            self.runtime.lasting(PROMOTION, is_failover && event != "post-promote");
+        }
         match event.as_str() {
             "pre-promote" if is_replica => {
                 self.cancel_rejoin()?;
@@ -151,6 +173,10 @@ impl Agent<'_> {
 
     fn monitor(&self) -> Result<Exit> {
         let is_pending = self.runtime.has(PENDING);
+        let is_probe = self.parameters.interval.is_zero();
+        if !is_probe && self.awaits_promotion() {
+            return Ok(Exit::Ok);
+        }
         let (mut facts, mut warnings) = (None, Vec::new());
         if !(is_pending || self.server.is_starting() && self.data.is_standby()) {
             if !self.server.runs() {
@@ -161,7 +187,6 @@ impl Agent<'_> {
             }
             facts = self.query(&mut warnings)?;
         }
-        let is_probe = self.parameters.interval.is_zero();
         let is_replica =
             facts.as_ref().map_or(is_pending || self.data.is_standby(), |facts| facts.is_replica);
         if !is_replica {

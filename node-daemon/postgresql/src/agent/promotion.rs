@@ -104,12 +104,8 @@ impl Agent<'_> {
         admitted.remove(&parameters.node);
         let facts = self.finish_replay(found.wal.end)?;
         let facts = facts.map(|facts| self.drop_slots(&facts, &admitted)).transpose()?;
-        let stored = self
-            .cluster
-            .stored_record()
-            .ok()
-            .flatten()
-            .filter(|record| record.system == found.system);
+        let stored = past.record().cloned().or_else(|| self.cluster.stored_record().ok()?);
+        let stored = stored.filter(|record| record.system == found.system);
         let used = tally
             .votes
             .values()
@@ -119,9 +115,11 @@ impl Agent<'_> {
         let used = used
             .chain(past.promotion().map(|last| last.timeline))
             .chain(stored.map(|record| record.history.timeline()));
-        let timeline = self.free_timeline(
-            used.max().unwrap_or(0).saturating_add(1 + self.skipped_timelines(tally)),
-        );
+        let mut timeline =
+            used.max().unwrap_or(0).saturating_add(1 + self.skipped_timelines(tally));
+        if facts.as_ref().is_none_or(|facts| facts.has_archive) {
+            timeline = self.free_timeline(timeline);
+        }
         let mixed = past.may_be_mixed() && tally.ballots < parameters.copies;
         let mut unmanaged =
             past.record().map(|record| record.unmanaged.clone()).unwrap_or_default();

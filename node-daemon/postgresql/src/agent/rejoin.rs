@@ -178,8 +178,10 @@ impl Agent<'_> {
         {
             return Ok(false);
         }
-        while server.primary(&source.node)?.facts.checkpoint_timeline < source.wal.timeline() {
+        let mut checkpointed = source.facts.checkpoint_timeline;
+        while checkpointed < source.wal.timeline() {
             std::thread::sleep(SECOND / 2);
+            checkpointed = server.primary(&source.node)?.facts.checkpoint_timeline;
         }
         server.sql_within(DAY, "CHECKPOINT")?;
         server.halt()?;

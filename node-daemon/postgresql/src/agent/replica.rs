@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::rejoin::{self, Method};
-use super::{Agent, GRACE, PENDING, attempt};
+use super::{Agent, GRACE, PENDING, PROMOTION, attempt};
 use crate::error::{Result, failed};
 use crate::host::cluster::Attribute;
 use crate::host::command::{Run, SECOND, within};
@@ -95,7 +95,7 @@ impl Agent<'_> {
     }
 
     fn stream(&self, upstream: &Upstream, facts: &Facts, lag: u64) -> Result {
-        for timer in ["disconnected", "admission"] {
+        for timer in ["disconnected", "admission", PROMOTION] {
             self.runtime.lasting(timer, false);
         }
         attempt(self.state.advance(facts.flushed));
@@ -220,9 +220,9 @@ impl Agent<'_> {
             let has_caught_up = || self.server.facts().is_ok_and(|facts| facts.flushed >= target);
             if !has_caught_up() {
                 self.connect(source, &found.wal, Mode::Unverified)?;
-            }
-            if !within(SECOND, has_caught_up) {
-                return Ok(format!("catching up with {}", source.node));
+                if !within(SECOND, has_caught_up) {
+                    return Ok(format!("catching up with {}", source.node));
+                }
             }
             found = self.data.find()?.ok_or_else(|| failed("the WAL is unreadable"))?;
             self.state.trust(&found, &source.wal.history, false)?;
@@ -230,10 +230,10 @@ impl Agent<'_> {
         }
         self.runtime.clear(TARGET);
         let mode = self.mode(source, past).unwrap_or(Mode::Slot);
-        self.connect(source, &found.wal, mode)?;
+        let facts = self.connect(source, &found.wal, mode)?;
         let is_current = source.wal.end.saturating_sub(found.wal.end) <= 16 * MIB;
         let is_new = self.runtime.lasting("disconnected", true) < GRACE / 2;
-        if let Some(facts) = self.server.facts().ok().filter(|_| is_current && is_new) {
+        if let Some(facts) = facts.filter(|_| is_current && is_new) {
             let lag = source.wal.end.saturating_sub(facts.replayed);
             if lag <= MAX_LAG && self.handicap(true).is_none() {
                 self.cluster.report(Attribute::Score, Some(self.score(&facts, lag)));
@@ -273,7 +273,8 @@ impl Agent<'_> {
         Ok(Mode::NoSlot)
     }
 
-    pub(super) fn connect(&self, source: &Peer, own: &Wal, mode: Mode) -> Result {
+    /// Returns what the server then reports.
+    pub(super) fn connect(&self, source: &Peer, own: &Wal, mode: Mode) -> Result<Option<Facts>> {
         let upstream =
             Upstream { node: source.node.clone(), timeline: source.wal.timeline(), mode };
         self.state.update(|state| state.history = source.wal.history.recent())?;
@@ -290,10 +291,11 @@ impl Agent<'_> {
             self.cluster.retract_vote()?;
         }
         self.server.follow(Some(&upstream))?;
-        if let Some(facts) = self.server.facts().ok().filter(|facts| facts.lag.is_none()) {
-            attempt(self.server.unblock_replay(&facts));
+        let facts = self.server.facts().ok();
+        if let Some(facts) = facts.as_ref().filter(|facts| facts.lag.is_none()) {
+            attempt(self.server.unblock_replay(facts));
         }
-        Ok(())
+        Ok(facts)
     }
 
     /// PostgreSQL would ask for the rest of that record, from a segment that the new timeline may never reach.

@@ -116,27 +116,34 @@ impl Agent<'_> {
 
     /// The nodes that are only `expected` get a reserve slot.
     pub(super) fn create_slots(&self, facts: &Facts, admitted: &Nodes, expected: &Nodes) -> Result {
-        for name in
-            admitted.iter().map(|node| slots::name(node)).filter(|name| facts.slot(name).is_none())
-        {
-            self.create_slot(&name, facts.slot(&slots::reserve(&name)).or(facts.slot(PEERS)))?;
-        }
         let away = expected.difference(admitted).filter(|node| **node != self.parameters.node);
-        away.map(|node| slots::reserve(&slots::name(node)))
-            .filter(|name| facts.slot(name).is_none())
-            .try_for_each(|name| self.create_slot(&name, facts.slot(PEERS)))
+        let mut names = Vec::from_iter(admitted.iter().map(|node| slots::name(node)));
+        names.extend(away.map(|node| slots::reserve(&slots::name(node))));
+        names.retain(|name| facts.slot(name).is_none());
+        let like = |name: &str| facts.slot(&slots::reserve(name)).or(facts.slot(PEERS));
+        let queries = Vec::from_iter(names.iter().map(|name| creation(name, like(name))));
+        if queries.is_empty() {
+            return Ok(());
+        }
+        self.server
+            .sql_within(self.parameters.timeout / 6, &queries.join("; "))
+            .map(drop)
+            .context(format!("cannot create the slots {}", names.join(", ")))
     }
 
     fn create_slot(&self, name: &str, like: Option<&Slot>) -> Result {
-        let query = match like.filter(|slot| !slot.has_xmin) {
-            Some(slot) => {
-                format!("SELECT pg_copy_physical_replication_slot('{}', '{name}')", slot.name)
-            }
-            None => format!("SELECT pg_create_physical_replication_slot('{name}', true)"),
-        };
         self.server
-            .sql_within(self.parameters.timeout / 6, &query)
+            .sql_within(self.parameters.timeout / 6, &creation(name, like))
             .map(drop)
             .context(format!("cannot create the slot {name}"))
+    }
+}
+
+fn creation(name: &str, like: Option<&Slot>) -> String {
+    match like.filter(|slot| !slot.has_xmin) {
+        Some(slot) => {
+            format!("SELECT pg_copy_physical_replication_slot('{}', '{name}')", slot.name)
+        }
+        None => format!("SELECT pg_create_physical_replication_slot('{name}', true)"),
     }
 }

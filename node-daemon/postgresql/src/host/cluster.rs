@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
 
-use super::command::{Run, SECOND, time_limit};
+use super::command::{Run, SECOND, in_parallel};
 use super::runtime::uptime;
 use crate::error::{Context, Exit, Result, failed};
 use crate::parameters::Parameters;
@@ -53,15 +53,14 @@ impl<'p> Cluster<'p> {
         Cluster { parameters, deadline }
     }
 
-    fn tool(self, name: &str) -> Command {
+    fn tool(self, name: &str, arguments: &[&str]) -> Result<String> {
         let left = self
             .deadline
             .map_or(30 * SECOND, |end| end.saturating_duration_since(std::time::Instant::now()));
         let path = std::env::var("PATH").unwrap_or("/usr/sbin:/usr/bin:/sbin:/bin".into());
-        let mut command = Command::new("timeout");
+        let mut command = Command::new(name);
         command.env("PATH", format!("/usr/libexec/understudy/bin:{path}"));
-        command.args(time_limit(left)).arg(name).stdin(Stdio::null());
-        command
+        command.args(arguments).stdin(Stdio::null()).text_within(left)
     }
 
     fn name(self, attribute: Attribute) -> String {
@@ -73,12 +72,15 @@ impl<'p> Cluster<'p> {
 
     /// `None` deletes it.
     pub fn set(self, attribute: Attribute, value: Option<&str>) -> Result {
-        let (name, mut command) = (self.name(attribute), self.tool("attrd_updater"));
-        command.args(["-n", &name, if value.is_some() { "-U" } else { "-D" }]).args(value);
+        let name = self.name(attribute);
+        let mut arguments = vec!["-n", &name, if value.is_some() { "-U" } else { "-D" }];
+        arguments.extend(value);
         if matches!(attribute, Attribute::Ballot | Attribute::Vote | Attribute::Standby) {
-            command.arg("-p");
+            arguments.push("-p");
         }
-        command.run().context(format!("cannot update node attribute {name}"))
+        self.tool("attrd_updater", &arguments)
+            .map(drop)
+            .context(format!("cannot update node attribute {name}"))
     }
 
     /// For a value that the next monitor sets again.
@@ -89,12 +91,11 @@ impl<'p> Cluster<'p> {
     }
 
     pub fn retract(self, attributes: &[Attribute]) {
-        attributes.iter().for_each(|attribute| self.report(*attribute, None));
+        in_parallel(attributes, |attribute| self.report(*attribute, None));
     }
 
     pub fn values(self, attribute: Attribute) -> BTreeMap<Node, String> {
-        let text =
-            self.tool("attrd_updater").args(["-n", &self.name(attribute), "-Q", "-A"]).text();
+        let text = self.tool("attrd_updater", &["-n", &self.name(attribute), "-Q", "-A"]);
         let pair = |line: &str| {
             let (node, value) =
                 line.split_once(" host=\"")?.1.strip_suffix('"')?.split_once("\" value=\"")?;
@@ -113,11 +114,10 @@ impl<'p> Cluster<'p> {
         let name = self.name(Attribute::Score);
         let attribute = ["-t", "nodes", "-n", &name];
         let run = |action: &[&str]| {
-            self.tool("crm_attribute")
-                .args(attribute)
-                .args(action)
-                .args(["-N", &self.parameters.node])
-                .text()
+            self.tool(
+                "crm_attribute",
+                &[&attribute, action, &["-N", &self.parameters.node]].concat(),
+            )
         };
         if run(&["-G", "-q", "-d", "0"]).is_ok_and(|score| score == "-INFINITY") {
             return Ok(());
@@ -202,29 +202,30 @@ impl<'p> Cluster<'p> {
     fn property(self, suffix: &str) -> Result<Option<String>> {
         let name = format!("{}-{suffix}", self.parameters.name);
         let arguments = ["-t", "crm_config", "-n", &name, "-G", "-q", "-d", "::"];
-        let value = self
-            .tool("crm_attribute")
-            .args(arguments)
-            .text()
-            .context(format!("cannot read {name}"))?;
+        let value =
+            self.tool("crm_attribute", &arguments).context(format!("cannot read {name}"))?;
         Ok((value != "::").then_some(value))
     }
 
     fn set_property(self, suffix: &str, value: &str) -> Result {
+        self.write_property(suffix, value, false)
+    }
+
+    /// `is_known` saves the query of whether it exists.
+    fn write_property(self, suffix: &str, value: &str, is_known: bool) -> Result {
         let [name, set] =
             [suffix, "state"].map(|suffix| format!("{}-{suffix}", self.parameters.name));
-        let mut command = self.tool("crm_attribute");
-        command.args(["-t", "crm_config", "-n", &name, "-v", value]);
+        let mut arguments = vec!["-t", "crm_config", "-n", &name, "-v", value];
         // After a rename of the resource, its properties are in the set of its former id.
-        if self.property(suffix)?.is_none() {
-            command.args(["-s", &set]);
+        if !is_known && self.property(suffix)?.is_none() {
+            arguments.extend(["-s", &set]);
         }
-        command.run().context(format!("cannot set {name}"))
+        self.tool("crm_attribute", &arguments).map(drop).context(format!("cannot set {name}"))
     }
 
     /// All nodes of the cluster, online or not.
     pub fn nodes(self) -> Result<Nodes> {
-        let text = self.tool("crm_node").arg("-l").text().context("cannot list the nodes")?;
+        let text = self.tool("crm_node", &["-l"]).context("cannot list the nodes")?;
         let nodes = Nodes::from_iter(
             text.lines().filter_map(|line| Some(line.split_whitespace().nth(1)?.to_owned())),
         );
@@ -236,7 +237,7 @@ impl<'p> Cluster<'p> {
     /// A change without quorum is discarded when the partitions merge.
     pub fn require_quorum(self) -> Result {
         let has_quorum =
-            self.tool("crm_node").arg("-q").text().context("cannot read the quorum state")? == "1";
+            self.tool("crm_node", &["-q"]).context("cannot read the quorum state")? == "1";
         Exit::Failed.unless(has_quorum, "the partition has no quorum")
     }
 
@@ -266,10 +267,12 @@ impl<'p> Cluster<'p> {
     }
 
     pub fn store(self, record: &Record, past: &Past) -> Result {
-        self.set_property("record", &serde_json::to_string(record).context("invalid record")?)?;
+        let text = serde_json::to_string(record).context("invalid record")?;
+        let is_known = past.record().is_some();
+        self.write_property("record", &text, is_known)?;
         match Promotion::of(record) {
             promotion if past.promotion().as_ref() == Some(&promotion) => Ok(()),
-            promotion => self.set_property("promotion", &promotion.to_string()),
+            promotion => self.write_property("promotion", &promotion.to_string(), is_known),
         }
     }
 

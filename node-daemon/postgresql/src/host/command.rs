@@ -1,19 +1,27 @@
 //! Runs programs. Whatever changes the server's files runs as its user, who could otherwise redirect root with a link.
 
 use std::ffi::OsStr;
-use std::io::Write;
+use std::io::{Read, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use crate::error::{Context, Result, failed};
 use crate::parameters::Parameters;
 
 pub const SECOND: Duration = Duration::from_secs(1);
+/// The error of a program that has exceeded its time limit.
+pub const TIMED_OUT: &str = "timed out";
 
 pub trait Run {
-    /// The output, or the first line of the error output.
-    fn text(&mut self) -> Result<String>;
+    /// The output, or the first line of the error output. The program is killed at the limit, or with the action,
+    /// whose process group it shares.
+    fn text_within(&mut self, limit: Duration) -> Result<String>;
+
+    fn text(&mut self) -> Result<String> {
+        self.text_within(Duration::MAX)
+    }
 
     fn run(&mut self) -> Result {
         self.text().map(drop)
@@ -21,22 +29,42 @@ pub trait Run {
 }
 
 impl Run for Command {
-    fn text(&mut self) -> Result<String> {
-        let output = self.output().context(self.get_program().display())?;
-        if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned());
+    fn text_within(&mut self, limit: Duration) -> Result<String> {
+        let child = self.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let mut child = child.context(self.get_program().display())?;
+        let (output, errors) = (read_all(child.stdout.take()), read_all(child.stderr.take()));
+        let output = output.recv_timeout(limit.max(SECOND / 10));
+        if output.is_err() {
+            let _ = child.kill();
         }
-        Err(match (String::from_utf8_lossy(&output.stderr).lines().next(), output.status.code()) {
-            (_, Some(124 | 137)) => failed("timed out"),
-            (Some(line), _) => failed(line.trim_start_matches("psql: error: ")),
-            (None, _) => failed(output.status.to_string()),
+        let status = child.wait().context(self.get_program().display())?;
+        let output = output.map_err(|_| failed(TIMED_OUT))?;
+        if status.success() {
+            return Ok(output.trim_end().to_owned());
+        }
+        Err(match errors.recv().unwrap_or_default().lines().next() {
+            Some(line) => failed(line.trim_start_matches("psql: error: ")),
+            None => failed(status.to_string()),
         })
     }
 }
 
-/// The arguments of `timeout`. The program stays in our process group, so it is killed with the action.
-pub fn time_limit(limit: Duration) -> [String; 3] {
-    ["--foreground".into(), "--signal=KILL".into(), format!("{:.3}", limit.as_secs_f32().max(0.1))]
+fn read_all(pipe: Option<impl Read + Send + 'static>) -> Receiver<String> {
+    let (sender, receiver) = channel();
+    std::thread::spawn(move || {
+        let mut bytes = Vec::new();
+        let _ = pipe.map(|mut pipe| pipe.read_to_end(&mut bytes));
+        sender.send(String::from_utf8_lossy(&bytes).into_owned())
+    });
+    receiver
+}
+
+/// Runs programs that do not depend on each other.
+pub fn in_parallel<T: Sync, R: Send>(items: &[T], run: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    std::thread::scope(|scope| {
+        let threads = Vec::from_iter(items.iter().map(|item| scope.spawn(|| run(item))));
+        threads.into_iter().map(|thread| thread.join().expect("the thread has panicked")).collect()
+    })
 }
 
 /// Polls until `is_done`, and returns false after the timeout.
@@ -118,5 +146,21 @@ impl Parameters {
             .arg(&self.logfile)
             .arg(line)
             .run();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str, limit: Duration) -> std::result::Result<String, String> {
+        Command::new("sh").args(["-c", script]).text_within(limit).map_err(|error| error.reason)
+    }
+
+    #[test]
+    fn a_program_gives_its_output_or_its_first_error() {
+        assert_eq!(shell("seq 99999 >&2; echo fine", Duration::MAX), Ok("fine".into()));
+        assert_eq!(shell("seq 99999; seq 99999 >&2; exit 1", Duration::MAX), Err("1".into()));
+        assert_eq!(shell("exec sleep 9999", Duration::ZERO), Err(TIMED_OUT.into()));
     }
 }

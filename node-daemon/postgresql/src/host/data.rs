@@ -188,8 +188,8 @@ impl Data<'_> {
         })
     }
 
-    /// Undoes `ALTER SYSTEM` for the settings that match by name and quoted value.
-    pub fn reset_overrides(self, matches: impl Fn(&str, &str) -> bool) -> Result {
+    /// Undoes `ALTER SYSTEM` for the settings that match by name and quoted value. Returns whether there were any.
+    pub fn reset_overrides(self, matches: impl Fn(&str, &str) -> bool) -> Result<bool> {
         let path = self.path("postgresql.auto.conf");
         let text = self.0.as_user("cat").arg(&path).output().context("cannot run cat")?;
         let (mut kept, mut removed) = (Vec::new(), Vec::new());
@@ -205,7 +205,7 @@ impl Data<'_> {
             self.0.write_as_user(&path, &kept)?;
             self.0.log(&format!("removed {} from {}", removed.join(", "), path.display()));
         }
-        Ok(())
+        Ok(!removed.is_empty())
     }
 
     /// Writes the missing history files of these timelines. PostgreSQL stops at the first gap when it looks for the

@@ -20,6 +20,7 @@ SELECT jsonb_build_object(
     'is_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
     'has_conflict', EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
         AND (wait_event LIKE 'RecoveryConflict%' OR wait_event_type IN ('Lock', 'BufferPin'))),
+    'has_archive', EXISTS (SELECT FROM files WHERE name = 'restore_command' AND setting <> ''),
     'standby_names', current_setting('synchronous_standby_names'),
     'settings', (SELECT jsonb_object_agg(name, setting) FROM settings WHERE name LIKE 'max%' OR name IN (
         'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::command::{Run, SECOND, time_limit};
+use super::command::{Run, SECOND};
 use super::server::Server;
-use crate::error::{Context, Error, Result, failed};
+use crate::error::{Context, Error, Exit, Result, failed};
 use crate::rules::facts::Facts;
 use crate::rules::history::{History, Lsn, Timeline, Wal, parse_lsn};
 use crate::rules::{Node, System};
@@ -52,12 +52,9 @@ pub enum Ping {
 }
 
 impl Server<'_> {
-    fn psql(self, timeout: Duration) -> Command {
+    fn psql(self) -> Command {
         let mut command = self.0.as_user("env");
-        command
-            .args([OPTIONS, "timeout"])
-            .args(time_limit(timeout))
-            .arg(self.0.bindir.join("psql"));
+        command.arg(OPTIONS).arg(self.0.bindir.join("psql"));
         command.args(["-XAtqw", "-v", "ON_ERROR_STOP=1"]);
         command
     }
@@ -73,8 +70,13 @@ impl Server<'_> {
 
     /// Falls back to a replication connection, which does not count towards `max_connections`.
     pub fn sql_within(self, timeout: Duration, query: &str) -> Result<String> {
+        // Callers poll, and two refused logins each time would slow down the recovery.
+        Exit::Failed.unless(!self.is_starting(), "the database system is starting up")?;
         let run = |database| {
-            self.psql(timeout).args(self.socket()?).args(["-d", database, "-c", query]).text()
+            self.psql()
+                .args(self.socket()?)
+                .args(["-d", database, "-c", query])
+                .text_within(timeout)
         };
         run("postgres").or_else(|error| match error.reason.starts_with("connection to server") {
             true => run("dbname=postgres replication=database").map_err(|_| error),
@@ -103,20 +105,18 @@ impl Server<'_> {
         }
     }
 
-    fn remote(self, node: &str, replication: &str) -> Command {
-        let mut command = self.psql((self.0.timeout / 4).max(3 * SECOND));
+    fn remote(self, node: &str, replication: &str, queries: &[&str]) -> Result<String> {
+        let mut command = self.psql();
         command.args(["-d", &format!("{} replication={replication}", self.0.conninfo(node))]);
-        command.args(["-c", "IDENTIFY_SYSTEM"]);
         command
+            .args(["-c", "IDENTIFY_SYSTEM"])
+            .args(queries.iter().flat_map(|query| ["-c", query]));
+        command.text_within((self.0.timeout / 4).max(3 * SECOND)).map_err(brief)
     }
 
     /// Uses a replication connection, because commits that wait for a replica can occupy all others.
     pub fn peer(self, node: &str) -> Result<Peer> {
-        let text = self
-            .remote(node, "database")
-            .args(["-c", include_str!("peer.sql")])
-            .text()
-            .map_err(brief)?;
+        let text = self.remote(node, "database", &[include_str!("peer.sql")])?;
         let parse = || {
             let (identity, facts) = text.split_once('\n')?;
             let facts: PeerFacts = serde_json::from_str(facts).ok()?;
@@ -142,7 +142,7 @@ impl Server<'_> {
     /// Tries both kinds of connection, because `pg_hba.conf` has separate rules for them.
     pub fn check_access(self, node: &str) -> Result {
         self.peer(node)?;
-        self.remote(node, "true").run().map_err(brief)
+        self.remote(node, "true", &[]).map(drop)
     }
 }
 

@@ -69,6 +69,11 @@ impl Runtime<'_> {
         self.unchanged(name, holds.then_some(""))
     }
 
+    /// [`lasting`](Self::lasting) for a timer that runs. It starts none.
+    pub fn age(self, name: &str) -> Option<Duration> {
+        self.has(&format!("{TIMER}{name}")).then(|| self.lasting(name, true))
+    }
+
     /// True once in each period, at its end.
     pub fn is_due(self, name: &str, period: Duration) -> bool {
         let is_due = self.lasting(name, true) >= period;
@@ -104,6 +109,13 @@ impl Runtime<'_> {
 
     pub fn runs(self, name: &str) -> bool {
         File::open(self.0.join(name)).is_ok_and(|lock| lock.try_lock().is_err())
+    }
+
+    pub fn wait_for(self, name: &str, timeout: Duration) {
+        let deadline = uptime() + timeout;
+        while self.runs(name) && uptime() < deadline {
+            std::thread::sleep(SECOND / 100);
+        }
     }
 
     /// Returns whether the job was running.

@@ -9,7 +9,7 @@ use std::time::Instant;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
-use super::command::{Run, SECOND, within};
+use super::command::{Run, SECOND, in_parallel, within};
 use super::data::Data;
 use super::runtime::{Runtime, parse_pid};
 use crate::error::{Context, Exit, Result};
@@ -19,6 +19,8 @@ use crate::rules::history::{History, Lsn, Timeline};
 use crate::rules::{Node, slots};
 
 const CONFIGURATION: &str = "postgresql.conf";
+/// The start time of the server that has loaded a configuration without an upstream.
+const DISCONNECTED: &str = "disconnected";
 /// Reaching any of them would make a replica writable.
 pub const RECOVERY_TARGETS: [&str; 5] = [
     "recovery_target",
@@ -146,9 +148,15 @@ impl<'p> Server<'p> {
         (text == self.configuration(Some(&upstream))).then_some(upstream)
     }
 
-    pub fn follow(self, upstream: Option<&Upstream>) -> Result {
+    /// Returns whether `ALTER SYSTEM` had set another upstream.
+    fn reset_upstream(self) -> Result<bool> {
         Data(self.0)
-            .reset_overrides(|name, _| matches!(name, "primary_conninfo" | "primary_slot_name"))?;
+            .reset_overrides(|name, _| matches!(name, "primary_conninfo" | "primary_slot_name"))
+    }
+
+    pub fn follow(self, upstream: Option<&Upstream>) -> Result {
+        self.runtime().clear(DISCONNECTED);
+        self.reset_upstream()?;
         self.runtime().set(CONFIGURATION, &self.configuration(upstream))?;
         if let Some(postmaster) = self.postmaster() {
             let _ = kill_process(postmaster.pid, Signal::HUP);
@@ -156,11 +164,17 @@ impl<'p> Server<'p> {
         Ok(())
     }
 
-    /// Stops streaming. A reload alone waits for the replay.
+    /// Stops streaming. A reload alone waits for the replay. It takes long with TLS, so it is not repeated.
     pub fn disconnect(self) -> Result {
+        let is_disconnected = || self.is_rid_of(": walreceiver", Signal::TERM);
+        let started = self.postmaster().map(|postmaster| postmaster.started).unwrap_or_default();
+        let has_reloaded = self.runtime().get(DISCONNECTED).as_ref() == Some(&started);
+        if has_reloaded && !self.reset_upstream()? && is_disconnected() {
+            return Ok(());
+        }
         self.follow(None)?;
-        match within(2 * SECOND, || self.is_rid_of(": walreceiver", Signal::TERM)) {
-            true => Ok(()),
+        match within(2 * SECOND, is_disconnected) {
+            true => self.runtime().set(DISCONNECTED, &started),
             false => self.halt(),
         }
     }
@@ -190,8 +204,9 @@ impl<'p> Server<'p> {
         } else {
             options.extend([NO_ARCHIVE, "--recovery_target_timeline=latest"].map(String::from));
         }
-        for (name, needed) in &control.limits {
-            if data.configured(name)?.parse().is_ok_and(|value: u64| value < *needed) {
+        let configured = in_parallel(&control.limits, |(name, _)| data.configured(name));
+        for ((name, needed), value) in control.limits.iter().zip(configured) {
+            if value?.parse().is_ok_and(|value: u64| value < *needed) {
                 options.push(format!("--{name}={needed}"));
             }
         }

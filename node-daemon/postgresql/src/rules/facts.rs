@@ -21,6 +21,8 @@ pub struct Facts {
     pub is_paused: bool,
     /// A query holds up the replay.
     pub has_conflict: bool,
+    /// The files set `restore_command`.
+    pub has_archive: bool,
     pub standby_names: StandbyNames,
     pub settings: BTreeMap<String, String>,
     pub senders: Vec<Sender>,
