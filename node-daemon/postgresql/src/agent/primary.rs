@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::shutdown::PLANNED;
 use super::{Agent, GRACE, attempt};
 use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, PRIMARY_SCORE};
@@ -36,6 +37,7 @@ impl Agent<'_> {
 
     pub(super) fn note_primary(&self) -> Result {
         attempt(self.state.adopt(true));
+        self.runtime.clear(PLANNED);
         self.runtime.set(
             CONFIRMED,
             &self.server.postmaster().map(|postmaster| postmaster.started).unwrap_or_default(),
@@ -63,9 +65,22 @@ impl Agent<'_> {
             }
             self.cluster.retract_vote()?;
             attempt(self.cluster.forbid_promotion_by_default());
-            attempt(self.note_primary());
+            attempt(self.require_manual_commits(&past).and_then(|()| self.note_primary()));
         }
         self.cluster.report(Attribute::Score, Some(PRIMARY_SCORE));
+        Ok(())
+    }
+
+    /// No quorum covers the commits of a server that was started by hand, so its successor needs all its WAL so far.
+    fn require_manual_commits(&self, past: &Past) -> Result {
+        if self.state.has_served_by_hand()
+            && let Some(record) = past.record()
+            && let Some(found) = self.data.find()?
+        {
+            self.cluster.require_quorum()?;
+            let floor = record.floor.max(found.wal.end);
+            self.cluster.store(&Record { floor, ..record.clone() }, past)?;
+        }
         Ok(())
     }
 
@@ -90,7 +105,9 @@ impl Agent<'_> {
         let mut warnings =
             Vec::from_iter(self.state.advance(facts.flushed).err().map(|error| error.reason));
         // The agent of 0.4.0 may have promoted this server.
-        attempt(self.state.adopt(true));
+        if self.is_known_primary() {
+            attempt(self.state.adopt(true));
+        }
         let mut summary = "primary".to_owned();
         let record = self.manage_standbys(facts);
         let is_lasting = self.runtime.lasting("unrecorded", record.is_err()) >= GRACE / 2;

@@ -7,11 +7,13 @@ use super::primary::CONFIRMED;
 use super::{Agent, PENDING, archive, attempt, checks, rejoin, replica};
 use crate::error::Result;
 use crate::host::cluster::Attribute;
-use crate::host::command::while_advancing;
+use crate::host::command::{TIMED_OUT, while_advancing};
 use crate::parameters::meta;
 use crate::rules::integrity::Integrity;
 use crate::rules::record::Past;
 
+/// The primary was working when it was demoted, so even a shutdown that is cut short is no crash.
+pub(super) const PLANNED: &str = "planned";
 /// How long a shutdown waits for replicas that receive nothing.
 const STALL: Duration = Duration::from_secs(3);
 
@@ -20,10 +22,16 @@ impl Agent<'_> {
         if self.server.runs() && !self.data.is_standby() {
             let started = Instant::now();
             // Shortens the shutdown, while clients can still write.
-            attempt(self.server.sql_within(self.parameters.timeout / 6, "CHECKPOINT"));
+            match self.server.sql_within(self.parameters.timeout / 6, "CHECKPOINT") {
+                Err(error) if error.reason != TIMED_OUT => eprintln!("{error}"),
+                _ => self.runtime.set(PLANNED, "")?,
+            }
             self.shut_down(started)?;
             self.runtime.set(PENDING, "")?;
-            attempt(self.cluster.past().and_then(|past| self.vote(&past)));
+            // Otherwise it votes when it is notified of the promotion.
+            if meta("notify_promote_uname").is_empty() {
+                attempt(self.cluster.past().and_then(|past| self.vote(&past)));
+            }
         }
         self.runtime.reset_timers();
         self.cluster.retract(&[Attribute::Score, Attribute::Summary, Attribute::Outage]);
@@ -109,7 +117,8 @@ impl Agent<'_> {
             && let Some((found, Integrity::Intact)) = self.state.inspect(&past)?
             && found.wal.timeline() == record.history.timeline()
         {
-            record.close(found.wal.end, self.data.control()?.is_shut_down);
+            let is_planned = self.runtime.has(PLANNED) || self.data.control()?.is_shut_down;
+            record.close(found.wal.end, is_planned);
             self.cluster.require_quorum()?;
             self.cluster.store(&record, &past)?;
         }

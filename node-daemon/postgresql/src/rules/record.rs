@@ -125,10 +125,10 @@ impl Record {
     }
 
     /// The primary has stopped at `end`, so an election no longer needs its vote. Asynchronous commits may be lost in
-    /// a crash, but not in a clean stop.
-    pub fn close(&mut self, end: Lsn, is_clean: bool) {
+    /// a crash, but not in a planned stop.
+    pub fn close(&mut self, end: Lsn, is_planned: bool) {
         match self.quorum.standbys {
-            Standbys::Asynchronous { .. } if is_clean => self.floor = self.floor.max(end),
+            Standbys::Asynchronous { .. } if is_planned => self.floor = self.floor.max(end),
             Standbys::Asynchronous { .. } => {}
             _ => {
                 let standbys = Standbys::Named { count: 1, of: Nodes::new() };

@@ -61,6 +61,16 @@ fn rows_that_were_served_by_hand_are_kept() {
     anna.run("attrd_updater -n db-force -U true; db promote");
     until_streaming(anna, &[bert]);
     bert.until(&psql("table third"));
+
+    // A primary that still runs after such work is adopted, and is lost before its rows are replicated.
+    until_streaming(anna, &[bert, cleo]);
+    anna.run("db demote; db stop");
+    site.nodes[1..].iter().for_each(|node| node.filter("tcp sport 5432 drop"));
+    serve_by_hand(anna, "fourth");
+    anna.exits(8, "systemctl start postgresql@15-main; db monitor CRM_meta_interval=0", "");
+    anna.run("pg_ctlcluster -m immediate 15 main stop; rm /share/*@anna");
+    cleo.run("db notify CRM_meta_notify_operation=promote");
+    bert.exits(1, "db promote", "may be only on anna");
 }
 
 #[test]
@@ -128,10 +138,22 @@ fn asynchronous_commits_survive_a_stop_and_need_one_replica_after_a_crash() {
     elect(bert, anna);
     bert.run(&psql("table diverged"));
 
+    // The shutdown checkpoint outlasts the timeout.
     until_streaming(bert, &[anna]);
-    crash(bert);
+    anna.filter("tcp sport 5432 drop");
+    bert.run(&psql("create table unsent ()"));
+    let checkpointer =
+        psql("select pid from pg_stat_activity where backend_type ~ $$checkpointer$$");
+    bert.run(&format!("kill -STOP $({checkpointer}); db demote CRM_meta_timeout=20000; db stop"));
+    anna.filter("");
+    anna.exits(1, "db promote", "may be only on bert");
+    elect(anna, bert);
+    anna.run(&psql("table unsent"));
+
+    until_streaming(anna, &[bert]);
+    crash(anna);
     // The only candidate may restart, as after a failed promotion.
-    anna.run("db stop; db start; db promote");
+    bert.run("db stop; db start; db promote");
 }
 
 #[test]
