@@ -142,8 +142,7 @@ fn asynchronous_commits_survive_a_stop_and_need_one_replica_after_a_crash() {
     until_streaming(bert, &[anna]);
     anna.filter("tcp sport 5432 drop");
     bert.run(&psql("create table unsent ()"));
-    let checkpointer =
-        psql("select pid from pg_stat_activity where backend_type ~ $$checkpointer$$");
+    let checkpointer = psql("select pid from pg_stat_activity where backend_type = 'checkpointer'");
     bert.run(&format!("kill -STOP $({checkpointer}); db demote CRM_meta_timeout=20000; db stop"));
     anna.filter("");
     anna.exits(1, "db promote", "may be only on bert");
