@@ -247,7 +247,7 @@ impl Agent<'_> {
         ) = &tally.decision
         {
             return Err(failed(format!(
-                "{obstacle}; {}-force accepts the loss",
+                "{obstacle}; bring another copy online, or accept the loss with {}-force",
                 self.parameters.name
             )));
         }
