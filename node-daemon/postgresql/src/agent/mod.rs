@@ -35,7 +35,7 @@ const PENDING: &str = "pending";
 const GRACE: Duration = Duration::from_secs(10);
 /// The timer from the first notification of a promotion to the last.
 const PROMOTION: &str = "promotion";
-/// How long a replica's monitor stands back for a promotion.
+/// How long a replica skips its monitor's queries and reports after it is notified of a promotion.
 const QUICK_PROMOTION: Duration = Duration::from_secs(2);
 /// How long a start waits for a rejoin. If that ends in time, the primary admits the replica when it is notified of the
 /// start, and not at its next monitor. A longer wait could delay a failover.

@@ -178,10 +178,9 @@ impl Agent<'_> {
         {
             return Ok(false);
         }
-        let mut checkpointed = source.facts.checkpoint_timeline;
-        while checkpointed < source.wal.timeline() {
+        // Always asks again: if the primary was lost during the replay, this copy must stay intact for the election.
+        while server.primary(&source.node)?.facts.checkpoint_timeline < source.wal.timeline() {
             std::thread::sleep(SECOND / 2);
-            checkpointed = server.primary(&source.node)?.facts.checkpoint_timeline;
         }
         server.sql_within(DAY, "CHECKPOINT")?;
         server.halt()?;
