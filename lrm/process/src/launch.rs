@@ -359,6 +359,24 @@ unsafe fn default_signals() {
     }
 }
 
+/// Undoes the signal settings that this process has inherited: blocked and ignored signals, except SIGPIPE, which Rust
+/// ignores, and those in `keep`. Call it before the first thread starts.
+pub fn reset_signals(keep: &[c_int]) {
+    // SAFETY: all pointers are to local variables, and no handler is replaced.
+    unsafe {
+        for signal in (1..=LAST_SIGNAL).filter(|signal| !keep.contains(signal)) {
+            let mut now = MaybeUninit::<libc::sigaction>::zeroed().assume_init();
+            let known = libc::sigaction(signal, ptr::null(), &raw mut now) == 0;
+            if known && now.sa_sigaction == libc::SIG_IGN && signal != libc::SIGPIPE {
+                libc::signal(signal, libc::SIG_DFL);
+            }
+        }
+        let mut none = MaybeUninit::uninit();
+        libc::sigemptyset(none.as_mut_ptr());
+        libc::pthread_sigmask(libc::SIG_SETMASK, none.as_ptr(), ptr::null_mut());
+    }
+}
+
 fn errno() -> c_int {
     io::Error::last_os_error().raw_os_error().unwrap_or(libc::EINVAL)
 }

@@ -39,5 +39,7 @@ pub mod scheduling;
 pub mod secrets;
 
 pub use capture::Turn;
+#[doc(hidden)]
+pub use launch::reset_signals;
 pub use launch::{Command, Launcher, User};
 pub use process::{End, LeftBehind, Process, Stream};

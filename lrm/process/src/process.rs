@@ -17,6 +17,8 @@ use crate::exit::ExitSource;
 const PEEK: WaitIdOptions =
     WaitIdOptions::EXITED.union(WaitIdOptions::NOHANG).union(WaitIdOptions::NOWAIT);
 
+const REAPED_ELSEWHERE: &str = "the agent's exit status is lost: this program reaps children that it has not started, or ignores SIGCHLD";
+
 /// A child process that leads its own process group.
 ///
 /// It must be [reaped](Process::reap) or [killed](Process::end); otherwise it is leaked.
@@ -136,26 +138,32 @@ impl Process {
     /// Reaps the process and returns how it terminated, or `None` if it is still running. If it was reaped elsewhere,
     /// its status is lost and exit status 1 is returned.
     pub fn reap(&self, left: LeftBehind) -> Option<End> {
+        self.try_reap(left).unwrap_or(Some(End::Exited(1)))
+    }
+
+    /// Like [`reap`](Process::reap), but invents no exit status.
+    ///
+    /// # Errors
+    /// Fails if the process was reaped elsewhere.
+    pub fn try_reap(&self, left: LeftBehind) -> io::Result<Option<End>> {
         if let ExitSource::Timer(timer) = &self.exit {
             // The next event comes only after a read, which fails if the timer has not expired.
             let _ = rustix::io::read(timer, &mut [0u8; 8]);
         }
         if left == LeftBehind::Ends {
             match waitid(self.wait_id(), PEEK) {
-                Ok(None) => return None,
+                Ok(None) => return Ok(None),
                 // The process still holds the group's id, so the signal can reach nobody else.
                 Ok(Some(_)) => drop(self.signal_group(Signal::KILL)),
                 Err(_) => {}
             }
         }
-        match waitid(self.wait_id(), WaitIdOptions::EXITED | WaitIdOptions::NOHANG) {
-            Ok(None) => None,
-            Ok(Some(status)) => Some(match (status.exit_status(), status.terminating_signal()) {
-                (Some(code), _) => End::Exited(code),
-                (None, signal) => End::Signaled(signal.unwrap_or(0)),
-            }),
-            Err(_) => Some(End::Exited(1)),
-        }
+        let status = waitid(self.wait_id(), WaitIdOptions::EXITED | WaitIdOptions::NOHANG)
+            .map_err(|_| io::Error::other(REAPED_ELSEWHERE))?;
+        Ok(status.map(|status| match (status.exit_status(), status.terminating_signal()) {
+            (Some(code), _) => End::Exited(code),
+            (None, signal) => End::Signaled(signal.unwrap_or(0)),
+        }))
     }
 
     /// Kills the process and its process group, and waits for it to exit.

@@ -13,7 +13,7 @@ use super::journal::Journal;
 use crate::agent::Standard;
 use crate::executor::{RunEnd, RunId, Scope, Signal};
 use crate::invocation::CommandLine;
-use crate::outcome::{OcfExit, ProcessEnd, StartError, StartErrorKind};
+use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, StartError, StartErrorKind};
 
 /// How much of each output stream is kept, in bytes.
 const LIMIT: usize = 10 * 1024 * 1024;
@@ -201,18 +201,24 @@ impl Processes {
 
     fn reap(&mut self, key: usize) -> Option<(RunId, RunEnd)> {
         let child = &self.children[key];
-        let end = match child.process.reap(child.left)? {
+        let end = child.process.try_reap(child.left).transpose()?.map(|end| match end {
             End::Exited(code) => ProcessEnd::Exited(code),
             End::Signaled(signal) => ProcessEnd::Signaled(signal),
-        };
+        });
         let child = self.children.remove(key);
         self.by_run.remove(&child.run);
         if let Some(journal) = &mut self.journal {
             journal.clear(key);
         }
         let (stdout, stderr) = child.process.into_output(&mut self.scratch);
-        child.log.finish(&stderr, matches!(end, ProcessEnd::Exited(190 | 191)));
-        Some((child.run, RunEnd::Process { standard: child.standard, end, stdout, stderr }))
+        child.log.finish(&stderr, matches!(end, Ok(ProcessEnd::Exited(190 | 191))));
+        let end = match end {
+            Ok(end) => RunEnd::Process { standard: child.standard, end, stdout, stderr },
+            Err(error) => {
+                RunEnd::Answered(Outcome::new(OcfExit::Error, ExecStatus::Error, error.to_string()))
+            }
+        };
+        Some((child.run, end))
     }
 }
 
