@@ -21,12 +21,12 @@ pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 #[non_exhaustive]
 pub enum Kind {
     /// The primitive `subject` is tried again at `time`, and `text` lists the nodes once that has begun. Without a time,
-    /// `text` names what a retry would disturb.
+    /// `text` names what a retry would disturb. `lead` is the longest of its recent failed starts, in milliseconds.
     Retry,
     /// The fencing of `node` is tried again at `time`. Without a time, the configured limit is reached.
     FencingRetry,
     /// A stop of `subject` has failed. Only on `node`, if any, does that lead to fencing, which was last decided at `time`.
-    /// `text` lists the nodes on which the stop was part of a retry.
+    /// `text` lists the nodes on which the stop was part of a retry. It has a `lead` if that node had a stuck agent.
     FailedStop,
     /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
     /// `lead` is how far the location constraints favoured `node` at the retry. Release 0.4.0 omits it, and holds any resource, not only a primary.
@@ -35,12 +35,17 @@ pub enum Kind {
     LinkBan,
     /// The alerts were last notified at `time` that the resource `subject` is in the state `text`.
     Announced,
-    /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`.
+    /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`, and after `!`
+    /// the parts that another link carries. The longest prefix counts.
     DeadLink,
     /// The last delivery of the alert `subject` from `node` failed at `time`, for the reason `text`.
     AlertFailure,
     /// `node` has completed the test whose value of [`ALERT_TEST`] is `text`. `subject` counts the recipients.
     AlertTest,
+    /// An agent of the resource `subject` on `node` cannot be killed. `text` names its action and process.
+    StuckAgent,
+    /// `node` cannot write the CIB to its disk.
+    DiskFailure,
 }
 
 /// A child of `status`. The fields that its [`Kind`] does not mention are empty.
@@ -74,6 +79,8 @@ impl Kind {
             Kind::DeadLink => "understudy_dead_link",
             Kind::AlertFailure => "understudy_alert_failure",
             Kind::AlertTest => "understudy_alert_test",
+            Kind::StuckAgent => "understudy_stuck_agent",
+            Kind::DiskFailure => "understudy_disk_failure",
         }
     }
 
@@ -155,7 +162,11 @@ pub fn dead_links(cib: &Document, now: DateTime) -> Vec<(&str, Record)> {
             let is_used = match parameters.get("nic").filter(|name| !name.is_empty()) {
                 Some(name) => name.split(':').next() == Some(&link.subject),
                 None => {
-                    link.text.split(' ').any(|network| contains(network, address) == Some(true))
+                    let matches = link.text.split(' ').filter_map(|entry| {
+                        let length = prefix_match(entry.trim_start_matches('!'), address)?;
+                        Some((length, entry.starts_with('!')))
+                    });
+                    matches.max().is_some_and(|(_, is_elsewhere)| !is_elsewhere)
                 }
             };
             found.extend(is_used.then(|| (id, link.clone())));
@@ -164,7 +175,8 @@ pub fn dead_links(cib: &Document, now: DateTime) -> Vec<(&str, Record)> {
     found
 }
 
-fn contains(network: &str, address: &str) -> Option<bool> {
+/// The length of the network's prefix, if the address is in it.
+fn prefix_match(network: &str, address: &str) -> Option<u32> {
     let (base, length) = network.split_once('/')?;
     let common = match (base.parse().ok()?, address.parse().ok()?) {
         (IpAddr::V4(base), IpAddr::V4(address)) => {
@@ -175,5 +187,5 @@ fn contains(network: &str, address: &str) -> Option<bool> {
         }
         _ => return None,
     };
-    Some(common >= length.parse().ok()?)
+    length.parse().ok().filter(|length| common >= *length)
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ const REST: Duration = Duration::from_millis(100);
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
 const STACK: usize = 256 * 1024;
 
-/// The networks of each link, such as `192.0.2.0/24`.
+/// The networks of each link, such as `192.0.2.0/24`. Of a dead link, `!` marks the parts that a working one carries.
 type Links = BTreeMap<String, BTreeSet<String>>;
 
 /// Follows the links on a thread of its own.
@@ -41,7 +42,10 @@ impl LinkMonitor {
             let (mut events, mut when_up) = (Events::with_capacity(1), Links::new());
             while let Some(shared) = shared.upgrade() {
                 table.acknowledge().for_each(drop);
-                if let Ok(all) = addresses() {
+                if let Ok(mut all) = addresses() {
+                    let sysfs = Path::new("/sys/class/net");
+                    let cut_off = bridges_without_uplink(&all, sysfs);
+                    all.iter_mut().for_each(|entry| entry.is_up &= !cut_off.contains(&entry.link));
                     let dead = dead_links(&all, &mut when_up);
                     let mut known = shared.lock().unwrap_or_else(PoisonError::into_inner);
                     if *known != dead {
@@ -76,6 +80,45 @@ fn network(entry: &Assigned) -> Option<(IpAddr, u32)> {
     }
 }
 
+/// Whether the network `inner` is `outer`, or a part of it.
+fn contains(outer: &str, inner: &str) -> bool {
+    let parse = |text: &str| {
+        let (base, length) = text.split_once('/')?;
+        let (bits, is_v4) = match base.parse().ok()? {
+            IpAddr::V4(base) => (u128::from(base.to_bits()) << 96, true),
+            IpAddr::V6(base) => (base.to_bits(), false),
+        };
+        Some((bits, length.parse::<u32>().ok()?, is_v4))
+    };
+    parse(outer).zip(parse(inner)).is_some_and(|((base, length, is_v4), inner)| {
+        is_v4 == inner.2 && length <= inner.1.min((base ^ inner.0).leading_zeros())
+    })
+}
+
+/// The bridges whose ports to other hosts are all down. The ports of their guests keep their carrier up.
+fn bridges_without_uplink(all: &[Assigned], sysfs: &Path) -> BTreeSet<String> {
+    // A guest's tap or veth has neither a device nor a type, unlike a NIC, bond, VLAN or tunnel. In a container, the NIC
+    // is a veth with a NIC's name.
+    let is_uplink = |port: &String| {
+        let kind = std::fs::read_to_string(sysfs.join(port).join("uevent")).unwrap_or_default();
+        sysfs.join(port).join("device").exists()
+            || kind.contains("DEVTYPE=")
+            || port.starts_with("eth")
+    };
+    let is_up = |port: &String| all.iter().any(|entry| entry.link == *port && entry.is_up);
+    let is_cut_off = |bridge: &String| {
+        let ports = sysfs.join(bridge).join("brif").read_dir().into_iter().flatten().flatten();
+        let ports = ports.filter_map(|port| port.file_name().into_string().ok());
+        let uplinks = Vec::from_iter(ports.filter(is_uplink));
+        !uplinks.is_empty() && !uplinks.iter().any(is_up)
+    };
+    let used = all.iter().filter(|entry| entry.is_up && network(entry).is_some());
+    BTreeSet::from_iter(used.map(|entry| entry.link.clone()))
+        .into_iter()
+        .filter(is_cut_off)
+        .collect()
+}
+
 /// `when_up` remembers the networks that each link had when it last worked, because a network manager removes them
 /// with the carrier. A disabled link that never worked is not dead: an agent may enable it.
 fn dead_links(all: &[Assigned], when_up: &mut Links) -> Links {
@@ -88,17 +131,27 @@ fn dead_links(all: &[Assigned], when_up: &mut Links) -> Links {
     when_up.retain(|link, _| dead.contains_key(link));
     for (link, networks) in &mut dead {
         networks.extend(when_up.get(link).into_iter().flatten().cloned());
-        // If a working link has the same network, only the addresses that are on the dead one are affected.
-        let before = networks.len();
-        networks.retain(|network| working.values().all(|others| !others.contains(network)));
-        if networks.len() < before {
-            let own =
-                all.iter().filter(|entry| entry.link == *link).filter_map(|entry| entry.address);
-            networks.extend(
-                own.map(|address| {
+        // The kernel routes by the longest prefix, but an address stays on the link that has it.
+        let addresses =
+            |is_selected: &dyn Fn(&Assigned) -> bool| {
+                let selected =
+                    all.iter().filter(|entry| is_selected(entry) && network(entry).is_some());
+                Vec::from_iter(selected.filter_map(|entry| entry.address).map(|address| {
                     format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 })
-                }),
-            );
+                }))
+            };
+        let mut served = BTreeSet::new();
+        for other in working.values().flatten().chain(&addresses(&|entry| entry.is_up)) {
+            let is_in = |all: &BTreeSet<String>| all.iter().any(|outer| contains(outer, other));
+            if is_in(networks) && !is_in(&served) {
+                served.insert(other.clone());
+            }
+        }
+        if !served.is_empty() {
+            // Release 0.4.0 skips the entries with `!`.
+            let parts = served.into_iter().filter(|other| !networks.remove(other));
+            let parts = Vec::from_iter(parts.map(|other| format!("!{other}")));
+            networks.extend(parts.into_iter().chain(addresses(&|entry| entry.link == *link)));
         }
     }
     when_up.extend(working);
@@ -108,6 +161,38 @@ fn dead_links(all: &[Assigned], when_up: &mut Links) -> Links {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn entry(link: &str, address: &str, netmask: &str, is_up: bool) -> Assigned {
+        let (address, netmask) = (address.parse().ok(), netmask.parse().ok());
+        Assigned { address, netmask, link: link.to_owned(), is_up, is_enabled: true }
+    }
+
+    #[test]
+    fn a_dead_link_lacks_the_narrower_networks_of_working_links() {
+        let all = [
+            entry("eth0", "10.1.0.1", "255.255.255.0", true),
+            entry("docker0", "10.1.200.1", "255.255.0.0", false),
+        ];
+        let dead = format!("{:?}", dead_links(&all, &mut Links::new()));
+        assert_eq!(dead, r#"{"docker0": {"!10.1.0.0/24", "10.1.0.0/16", "10.1.200.1/32"}}"#);
+    }
+
+    #[test]
+    fn a_guest_does_not_keep_a_bridge_alive() {
+        let sysfs = tempfile::tempdir().unwrap();
+        for path in ["br0/brif/eno1", "br0/brif/vnet0", "eno1/device", "own/brif/vnet1"] {
+            std::fs::create_dir_all(sysfs.path().join(path)).unwrap();
+        }
+        for (has_cable, expected) in [(true, "{}"), (false, r#"{"br0"}"#)] {
+            let all = [
+                entry("br0", "192.0.2.1", "255.255.255.0", true),
+                entry("own", "198.51.100.1", "255.255.255.0", true),
+                entry("eno1", "", "", has_cable),
+                entry("vnet0", "", "", true),
+            ];
+            assert_eq!(format!("{:?}", bridges_without_uplink(&all, sysfs.path())), expected);
+        }
+    }
 
     #[test]
     fn a_dead_link_keeps_the_networks_that_no_other_link_serves() {
