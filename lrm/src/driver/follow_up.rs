@@ -7,14 +7,14 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use super::Driver;
-use super::health_check::HealthCheck;
+use super::health_check::{Health, HealthCheck, ServiceRun};
 use crate::executor::{Input, Output, RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
 /// A follow-up completes this long before its operation would time out.
 const MARGIN: Duration = Duration::from_millis(500);
 /// The daemon locks its memory, so the default stack would be wasteful.
-const STACK: usize = 512 * 1024;
+pub(super) const STACK: usize = 512 * 1024;
 
 pub(super) type FollowUps = BTreeMap<RunId, FollowUp>;
 
@@ -29,32 +29,52 @@ pub(super) struct FollowUp {
 
 /// The limits of a follow-up.
 pub(super) struct Allowance {
+    began: Instant,
     time: Duration,
     /// The part of the time to come up that earlier starts have used.
     used: Duration,
+    is_start: bool,
     wanted: Weak<()>,
 }
 
 impl Allowance {
+    pub(super) fn left(&self) -> Duration {
+        self.time.saturating_sub(self.began.elapsed())
+    }
+
     /// The outcome for a resource that runs in this role, if it is unhealthy. That is never "not running".
     pub(super) fn check(
         &self,
         check: &HealthCheck,
         role: OcfExit,
-        may_come_up: impl Fn() -> Result<(), String>,
+        service: impl Fn() -> ServiceRun,
     ) -> Option<Outcome> {
-        let go_on = || self.wanted.upgrade().map_or(Err(String::new()), |_| may_come_up());
-        let reason = check.run(self.time, self.used, go_on).err()?;
-        let exit = if role == OcfExit::Promoted { OcfExit::FailedPromoted } else { OcfExit::Error };
+        let abandoned = || ServiceRun { error: Some(String::new()), age: None };
+        let service = || self.wanted.upgrade().map_or_else(abandoned, |_| service());
+        let (exit, reason) = match (check.run(self.left(), self.used, service), role) {
+            (Health::Healthy, _) => return None,
+            // Any other result of a start is a failure. The first monitor reports the cause.
+            (Health::Degraded(_), _) if self.is_start => return None,
+            (Health::Degraded(reason), OcfExit::Promoted) => (OcfExit::DegradedPromoted, reason),
+            (Health::Degraded(reason), _) => (OcfExit::Degraded, reason),
+            (Health::Failed(reason), OcfExit::Promoted) => (OcfExit::FailedPromoted, reason),
+            (Health::Failed(reason), _) => (OcfExit::Error, reason),
+        };
         Some(Outcome::new(exit, ExecStatus::Done, reason))
     }
 }
 
 impl Driver {
+    pub(super) fn health_check(&mut self, run: RunId) -> Option<HealthCheck> {
+        let (request, _) = self.executor.request_of(run)?;
+        let history = || self.health.entry(request.resource.clone()).or_default().clone();
+        HealthCheck::after(request, history)
+    }
+
     /// Reports the end of a run, after its health check if it has one.
     pub(super) fn run_ended(&mut self, run: RunId, end: RunEnd) {
-        let check = self.executor.request_of(run).and_then(|(request, _)| {
-            let check = HealthCheck::after(request)?;
+        let check = self.health_check(run).and_then(|check| {
+            let (request, _) = self.executor.request_of(run)?;
             let outcome = match &end {
                 RunEnd::Process { standard, end, .. } => {
                     Outcome::of_process(standard, request.action.as_str(), *end, &[])
@@ -67,9 +87,9 @@ impl Driver {
                 .then_some((check, role))
         });
         match check {
-            Some((check, role)) => {
-                self.follow_up(run, end, move |allowed| allowed.check(&check, role, || Ok(())))
-            }
+            Some((check, role)) => self.follow_up(run, end, move |allowed| {
+                allowed.check(&check, role, ServiceRun::default)
+            }),
             None => self.tell_core(Input::Ended { run, end }),
         }
     }
@@ -83,11 +103,15 @@ impl Driver {
         let deadline = self.executor.request_of(run).and_then(|(_, deadline)| deadline);
         let left = deadline.unwrap_or(Duration::MAX).saturating_sub(self.began.elapsed());
         let (wanted, waker, (sender, correction)) = (Arc::new(()), self.waker.clone(), channel());
-        let resource = self.executor.request_of(run).map(|(request, _)| request.resource.as_str());
-        let used =
-            resource.and_then(|id| self.cancelled_waits.get(id)).copied().unwrap_or_default();
-        let allowance =
-            Allowance { time: left - MARGIN.min(left / 2), used, wanted: Arc::downgrade(&wanted) };
+        let request = self.executor.request_of(run).map(|(request, _)| request);
+        let used = request.and_then(|request| self.cancelled_waits.get(request.resource.as_str()));
+        let allowance = Allowance {
+            began: Instant::now(),
+            time: left - MARGIN.min(left / 2),
+            used: used.copied().unwrap_or_default(),
+            is_start: request.is_some_and(|request| request.action.is("start")),
+            wanted: Arc::downgrade(&wanted),
+        };
         let thread = std::thread::Builder::new().name("follow-up".into()).stack_size(STACK).spawn(
             move || {
                 let _ = sender.send(correct(allowance));

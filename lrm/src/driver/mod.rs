@@ -18,20 +18,20 @@ mod secrets;
 mod stat;
 mod watch;
 
-#[cfg(feature = "dbus")]
-use std::collections::BTreeMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
 use mio::{Events, Poll, Token, Waker};
 
 pub use agent_process::User;
+#[doc(hidden)]
+pub use agent_process::reset_signals;
 pub use agent_process::scheduling::{Precedence, run_as_nice, run_first};
 #[cfg(feature = "dbus")]
 #[doc(hidden)]
@@ -136,7 +136,9 @@ pub struct Driver {
     sources: Sources,
     follow_ups: follow_up::FollowUps,
     /// By resource: how long its cancelled starts have waited for its health check.
-    cancelled_waits: std::collections::BTreeMap<String, Duration>,
+    cancelled_waits: BTreeMap<String, Duration>,
+    /// A stop removes an entry. A cleanup, which unregisters the resource, must not.
+    health: BTreeMap<ResourceId, Arc<Mutex<health_check::History>>>,
     #[cfg(feature = "dbus")]
     systemd: bus::Systemd,
     #[cfg(feature = "dbus")]
@@ -175,7 +177,8 @@ impl Driver {
             processes: Processes::new(poll.registry().try_clone()?, journal)?,
             watcher: Watcher::default(),
             follow_ups: follow_up::FollowUps::new(),
-            cancelled_waits: std::collections::BTreeMap::new(),
+            cancelled_waits: BTreeMap::new(),
+            health: BTreeMap::new(),
             sources: Sources::new(poll.registry(), waker.clone(), &config)?,
             poll,
             ready: Events::with_capacity(256),
@@ -482,6 +485,7 @@ impl Driver {
             && key.action.is("stop")
         {
             self.cancelled_waits.remove(key.resource.as_str());
+            self.health.remove(&key.resource);
         }
         if let Task::Resource { key, agent, parameters } = &mut invocation.task
             && self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
@@ -570,18 +574,27 @@ impl Driver {
     fn start_unit(&mut self, invocation: &Invocation, action: &str, kind: &str, script: bool) {
         let run = invocation.run;
         self.tell_core(Input::Started { run, what: Started::Service });
-        if let Some(end) = self.systemd.begin(run, action, kind, script) {
+        let request = self.executor.request_of(run).map(|(request, _)| request);
+        let verifies = self.executor.self_healing
+            && request.is_some_and(|request| action == "start" || request.expects_running());
+        if let Some(end) = self.systemd.begin(run, action, kind, script, verifies) {
             return self.unit_ended(invocation, end);
         }
         self.units.insert(run, invocation.clone());
-        let request = self.executor.request_of(run);
         let enforcer =
-            request.and_then(|(request, _)| request.parameters.get(bus::diagnosis::UNIT_TIMEOUT));
+            request.and_then(|request| request.parameters.get(bus::diagnosis::UNIT_TIMEOUT));
         if enforcer.is_some() && action == "start" {
             self.systemd.reset_failed(kind);
         }
+        let now = self.began.elapsed();
         if enforcer == Some("systemd") {
-            self.systemd.supervise(self.began.elapsed(), run);
+            self.systemd.supervise(now, run, bus::CHECK_INTERVAL);
+        } else if request.is_some_and(|request| request.action.asks_status())
+            && !invocation.timeout.is_zero()
+            && self.config.systemd.is_of_host()
+        {
+            // This leaves time to ask without the bus.
+            self.systemd.supervise(now, run, invocation.timeout / 3);
         }
     }
 
@@ -591,6 +604,8 @@ impl Driver {
         let Task::Resource { agent, .. } = &invocation.task else { return };
         match end {
             bus::UnitEnd::Answered(outcome) => self.unit_answered(run, agent.kind(), outcome),
+            bus::UnitEnd::NoBus(outcome) => self.unit_unanswered(run, agent.kind(), outcome, false),
+            bus::UnitEnd::Silent(outcome) => self.unit_unanswered(run, agent.kind(), outcome, true),
             bus::UnitEnd::Script => {
                 let path = self.config.paths.init_script(agent.kind());
                 self.spawn(invocation, Standard::Lsb, path);

@@ -39,6 +39,7 @@ impl Executor {
                     running.fate = Fate::Cancelled;
                     return;
                 }
+                Means::Blocked => drop(self.runs.remove(&run)),
                 Means::Service => {
                     self.runs.remove(&run);
                     self.outputs.push_back(Output::Abandon(run));

@@ -75,7 +75,7 @@ impl Executor {
         if !gone && self.withhold(now, op, &ending.outcome, regular_run) {
             return self.note_monitor_change(key);
         }
-        if let Some(degraded) = self.operations[op].tolerate(&ending.outcome) {
+        if let Some(degraded) = self.tolerate(now, op, &ending.outcome) {
             ending = Ending::plain(degraded);
         }
         self.note_result(op, &ending.outcome, regular_run);
@@ -212,7 +212,7 @@ fn settle_process(
     let request = &operation.request;
     let pid = match running.means {
         Means::Process(pid) => pid,
-        Means::Service | Means::Fencer => None,
+        Means::Service | Means::Fencer | Means::Blocked => None,
     };
     if log::log_enabled!(log::Level::Debug) {
         for line in mask(&String::from_utf8_lossy(&stdout)).lines() {

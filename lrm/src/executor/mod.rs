@@ -17,6 +17,7 @@ mod monitors;
 mod output;
 mod queue;
 mod slow;
+mod stuck;
 mod task;
 pub(crate) mod threshold;
 mod timers;
@@ -157,6 +158,8 @@ enum Runner {
     Operation(usize),
     Detached(usize),
     Check,
+    /// Its operation has a result already.
+    Stuck,
 }
 
 /// The executor state machine, which queues and times resource operations without I/O; see the [module
@@ -176,6 +179,9 @@ pub struct Executor {
     timers: Timers,
     outputs: VecDeque<Output>,
     slow_runs: VecDeque<SlowRun>,
+    /// Outlasts the registration, which a cleanup removes.
+    stuck: BTreeMap<ResourceId, stuck::Stuck>,
+    pub(crate) self_healing: bool,
     /// `None` unless a driver drains it.
     monitor_changes: Option<BTreeSet<ResourceId>>,
     last_run: u64,
@@ -200,6 +206,8 @@ impl Executor {
             timers: Timers::default(),
             outputs: VecDeque::new(),
             slow_runs: VecDeque::new(),
+            stuck: BTreeMap::new(),
+            self_healing: false,
             monitor_changes: None,
             last_run: 0,
             last_call: 0,
@@ -348,19 +356,10 @@ impl Executor {
     pub fn handle(&mut self, now: Now, input: Input) {
         match input {
             Input::Started { run, what } => self.started(run, what),
-            Input::Ended { run, end } => match self.runs.remove(&run) {
-                Some(Runner::Operation(op)) => {
-                    let registration = self.operations[op].registration;
-                    let ending = self.settle(op, end);
-                    self.conclude(now, op, ending);
-                    self.examine(now, registration);
-                }
-                Some(Runner::Detached(key)) => self.detached_ended(key, end),
-                Some(Runner::Check) => self.check_ended(now, run, Some(end)),
-                None => {
-                    log::debug!("ignoring the late result of abandoned agent run {}", run.number())
-                }
-            },
+            Input::Ended { run, end } => {
+                self.release_stuck(now, run);
+                self.ended(now, run, end);
+            }
             Input::FencerLost => self.fencer_lost(now),
         }
     }
@@ -435,6 +434,7 @@ impl Executor {
             exit: OcfExit::Ok,
             health: Health::Unchecked,
             failures: 0,
+            relapses: 0,
             reported: Default::default(),
             regular_run: None,
             told: None,
@@ -445,6 +445,22 @@ impl Executor {
         Ok(())
     }
 
+    fn ended(&mut self, now: Now, run: RunId, end: RunEnd) {
+        match self.runs.remove(&run) {
+            Some(Runner::Operation(op)) => {
+                let registration = self.operations[op].registration;
+                let ending = self.settle(op, end);
+                self.conclude(now, op, ending);
+                self.examine(now, registration);
+            }
+            Some(Runner::Detached(key)) => self.detached_ended(key, end),
+            Some(Runner::Check) => self.check_ended(now, run, Some(end)),
+            Some(Runner::Stuck) | None => {
+                log::debug!("ignoring the late result of abandoned agent run {}", run.number())
+            }
+        }
+    }
+
     fn started(&mut self, run: RunId, what: Started) {
         let means = match what {
             Started::Process { pid } => Means::Process(Some(pid)),
@@ -453,7 +469,7 @@ impl Executor {
         match self.runs.get(&run).copied() {
             Some(Runner::Operation(op)) => self.operation_started(op, means),
             Some(Runner::Detached(key)) => self.detached[key].running.means = means,
-            Some(Runner::Check) | None => {}
+            Some(Runner::Check | Runner::Stuck) | None => {}
         }
     }
 }

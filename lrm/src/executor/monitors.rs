@@ -40,6 +40,12 @@ impl Request {
         self.interval.recurs() && self.action.asks_status()
     }
 
+    /// Whether "degraded" is a true answer where nothing is known: this is the monitor of a running resource.
+    #[cfg(feature = "dbus")]
+    pub(crate) fn expects_running(&self) -> bool {
+        self.is_recurring_monitor() && crate::history::expected_exit(&self.user_data) == 0
+    }
+
     /// Whether earlier monitor results may no longer describe the resource after this action.
     fn changes_state(&self) -> bool {
         let passive = ["monitor", "status", "notify", "validate-all", "meta-data"];

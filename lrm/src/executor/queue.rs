@@ -54,7 +54,7 @@ impl Executor {
             .map(|(_, op)| op)
     }
 
-    fn start(&mut self, now: Now, op: usize) {
+    pub(super) fn start(&mut self, now: Now, op: usize) {
         self.unqueue(op);
         let run = self.next_run(Runner::Operation(op));
         let operation = &mut self.operations[op];
@@ -70,13 +70,17 @@ impl Executor {
             operation.clock.last_run = now.epoch;
         }
         let fence = *registration.resource.agent.standard() == Standard::Stonith;
-        operation.phase = Phase::Running(Running {
-            run,
-            since: now.monotonic,
-            means: if fence { Means::Fencer } else { Means::Process(None) },
-            fate: Fate::Own,
-        });
+        let means = match fence {
+            true => Means::Fencer,
+            false if self.stuck.contains_key(&registration.resource.id) => Means::Blocked,
+            false => Means::Process(None),
+        };
+        operation.phase =
+            Phase::Running(Running { run, since: now.monotonic, means, fate: Fate::Own });
         self.note_start(op);
+        if means == Means::Blocked {
+            return self.arm_timeout(op);
+        }
         let immediate = if fence {
             self.start_fence(op, run).map(Output::Fence)
         } else {
@@ -120,7 +124,7 @@ impl Executor {
         let Phase::Running(running) = &operation.phase else { return };
         let timeout = operation.time_left.unwrap_or(operation.request.timeout);
         let margin = match running.means {
-            Means::Process(_) => Some(Duration::ZERO),
+            Means::Process(_) | Means::Blocked => Some(Duration::ZERO),
             Means::Service => Some(SERVICE_MARGIN),
             Means::Fencer => None,
         };
@@ -159,6 +163,11 @@ impl Executor {
                 let end = super::RunEnd::Answered(outcome);
                 self.handle(now, Input::Ended { run, end });
             }
+            Phase::Running(running) if running.means == Means::Blocked => {
+                let run = running.run;
+                let outcome = super::stuck::timeout("an earlier agent cannot be killed");
+                self.handle(now, Input::Ended { run, end: super::RunEnd::Answered(outcome) });
+            }
             Phase::Running(running) => {
                 let request = &operation.request;
                 let keep = request.parameters.get("CRM_meta_on_fail");
@@ -170,6 +179,9 @@ impl Executor {
                 let (output, next) = running.press(now.monotonic, &self.config, scope, &name);
                 self.outputs.extend(output);
                 self.timers.set(Owner::Operation(op), next);
+                if next.is_none() {
+                    self.note_stuck(now, op);
+                }
             }
         }
         self.examine(now, registration);

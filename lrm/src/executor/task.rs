@@ -28,6 +28,8 @@ pub(super) struct Registration {
     pub(super) device: DeviceMemory,
     /// During the recovery from a failed early monitor, the time at which the regular run was due.
     pub(super) retry_until: Option<Duration>,
+    /// How often its monitor has recently reached the default threshold, and the last time.
+    pub(super) relapses: (u32, Duration),
 }
 
 impl Registration {
@@ -41,6 +43,7 @@ impl Registration {
             gone: false,
             device: DeviceMemory::Unregistered,
             retry_until: None,
+            relapses: Default::default(),
         }
     }
 }
@@ -59,6 +62,8 @@ pub(super) struct Operation {
     pub(super) health: Health,
     /// The failed runs of a recurring monitor since its last success.
     pub(super) failures: u32,
+    /// The relapses of its resource at the first of those runs.
+    pub(super) relapses: u32,
     /// The reason in the last reported result, and the time of that report.
     pub(super) reported: (Option<String>, Duration),
     /// While a monitor runs early, the time at which its regular run is due.
@@ -131,6 +136,8 @@ pub(super) enum Means {
     Service,
     /// An action that the fencer carries out.
     Fencer,
+    /// None yet: it waits for an agent that cannot be killed.
+    Blocked,
 }
 
 /// What will be said of a run when it ends.

@@ -89,6 +89,10 @@ enum Phase {
     Loading,
     /// The active state is awaited.
     Reading,
+    /// The `Restart` of a running service is awaited.
+    ReadingRestart,
+    /// The `Type` of a service that is to start is awaited, and for `oneshot` its `RemainAfterExit`.
+    ReadingType,
     /// The override file is being changed.
     Overriding,
     /// A job is being queued; jobs that were removed meanwhile may be it.
@@ -98,6 +102,12 @@ enum Phase {
     /// The job is over; the active state it has led to is awaited.
     Confirming,
 }
+
+/// The properties that belong to the interface of services, not of all units.
+pub(crate) const SERVICE_PROPERTIES: [&str; 3] = ["Restart", "Type", "RemainAfterExit"];
+const RESTART: &str = SERVICE_PROPERTIES[0];
+const TYPE: &str = SERVICE_PROPERTIES[1];
+const REMAINS: &str = SERVICE_PROPERTIES[2];
 
 /// The most removed jobs that are kept while a call is under way.
 const MOST_REMOVED: usize = 256;
@@ -113,6 +123,7 @@ pub struct UnitAction {
     /// The unit's object, once it is known.
     object: String,
     phase: Phase,
+    verifies: bool,
 }
 
 impl UnitAction {
@@ -149,8 +160,15 @@ impl UnitAction {
             (Phase::Loading, unit.clone())
         };
         let (action, agent) = (action.into(), agent.into());
-        let this = Self { kind, action, agent, unit, object: String::new(), phase };
+        let this =
+            Self { kind, action, agent, unit, object: String::new(), phase, verifies: false };
         Ok((this, vec![Step::Call(Call::LoadUnit(name))]))
+    }
+
+    /// Makes a start or monitor of a service also read the settings in force that defeat monitoring.
+    #[cfg(any(feature = "dbus", test))]
+    pub(crate) fn verifying(self, verifies: bool) -> Self {
+        Self { verifies: verifies && self.unit.as_str().ends_with(".service"), ..self }
     }
 
     /// Processes systemd's reply to the last D-Bus call, and returns the next step.
@@ -171,6 +189,31 @@ impl UnitAction {
             (Phase::Loading, _) => {
                 failed(format!("No DBus object found for systemd unit {}", self.agent))
             }
+            (Phase::Reading, Reply::Text(state))
+                if self.verifies && Active::of(&state) == Active::Yes =>
+            {
+                self.phase = Phase::ReadingRestart;
+                property(self.object.clone(), RESTART)
+            }
+            (Phase::ReadingRestart, Reply::Text(restart)) if restart != "no" => {
+                let reason = format!(
+                    "{} has Restart={restart} in force, which hides its crashes; let the cluster restart it",
+                    self.unit
+                );
+                Progress::Over(Outcome::new(OcfExit::Degraded, ExecStatus::Done, reason))
+            }
+            (Phase::ReadingRestart, _) => Progress::Over(Outcome::OK),
+            (Phase::ReadingType, Reply::Text(kind)) if kind == "oneshot" => {
+                property(self.object.clone(), REMAINS)
+            }
+            (Phase::ReadingType, Reply::Text(remains)) if remains == "false" => {
+                let reason = format!(
+                    "{} has Type=oneshot without RemainAfterExit=yes, so it would never stay active",
+                    self.unit
+                );
+                Progress::Over(Outcome::new(OcfExit::NotInstalled, ExecStatus::Done, reason))
+            }
+            (Phase::ReadingType, _) => self.queue(false, Call::Start(self.unit.clone())),
             (Phase::Reading, Reply::Text(state)) => Progress::Over(state_outcome(state)),
             (Phase::Confirming, Reply::Text(state)) => Progress::Over(self.reached(state)),
             (Phase::Reading | Phase::Confirming, _) => {
@@ -202,6 +245,11 @@ impl UnitAction {
                 ExecStatus::Error,
                 format!("Failed to create systemd override file for {}", self.agent),
             ));
+        }
+        if self.verifies {
+            self.phase = Phase::ReadingType;
+            let question = Call::Property { path: self.object.clone(), name: TYPE };
+            return Progress::Steps(vec![Step::Call(Call::Reload), Step::Call(question)]);
         }
         self.queue(true, Call::Start(self.unit.clone()))
     }
@@ -348,7 +396,7 @@ pub(crate) fn not_found(agent: &str) -> Outcome {
     )
 }
 
-fn state_outcome(state: String) -> Outcome {
+pub(crate) fn state_outcome(state: String) -> Outcome {
     match Active::of(&state) {
         Active::Yes => Outcome::OK,
         Active::Changing => PENDING,
@@ -395,6 +443,26 @@ mod tests {
             assert_eq!((outcome.exit.code(), outcome.status), (exit, status), "{state}");
             assert_eq!(outcome.reason.as_deref(), (exit == 7).then_some(state));
         }
+    }
+
+    #[test]
+    fn the_settings_in_force_are_read_back() {
+        let last = |action, replies: &[&str]| {
+            let mut unit = loaded(action).0.verifying(true);
+            if action == "start" {
+                unit.override_written(Ok(()));
+            }
+            let steps = replies.iter().map(|text| unit.reply(Reply::Text((*text).into())));
+            format!("{:?}", Vec::from_iter(steps).pop().unwrap())
+        };
+        assert_eq!(
+            last("monitor", &["active", "no"]),
+            format!("{:?}", Progress::Over(Outcome::OK))
+        );
+        assert!(last("monitor", &["active", "always"]).contains("Degraded"));
+        assert!(last("start", &["oneshot", "false"]).contains("RemainAfterExit=yes"));
+        let start = format!("{:?}", call(Call::Start(UnitName::for_action("web"))));
+        assert_eq!([last("start", &["oneshot", "true"]), last("start", &["exec"])], [&*start; 2]);
     }
 
     #[test]

@@ -7,9 +7,9 @@ mod unit;
 #[cfg(feature = "dbus")]
 mod watch;
 
-#[cfg(feature = "dbus")]
-pub(crate) use action::not_found;
 pub use action::{Call, Progress, Reply, Step, UnitAction};
+#[cfg(feature = "dbus")]
+pub(crate) use action::{SERVICE_PROPERTIES, not_found, state_outcome};
 pub use unit::{
     UnitName, override_directory, override_text, override_text_for, service_of, unit_agents,
 };

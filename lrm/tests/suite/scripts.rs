@@ -55,6 +55,7 @@ impl Player {
                 let termination = Termination::Immediate;
                 self.core = Executor::new(Config { termination, ..Config::default() });
             }
+            ["config", "self-healing"] => self.core.set_self_healing(true),
             ["config", "queue", most] => {
                 let max_queue = most.parse().unwrap();
                 self.core = Executor::new(Config { max_queue, ..Config::default() });

@@ -122,6 +122,12 @@ impl Retries {
             State::Kept { obstacle, .. } => Some(Record::new(id, "", None, obstacle.as_ref()?)),
             State::Recovering | State::Recovered => None,
         });
+        let records = records.map(|mut record| {
+            let has_check = |id| view.instances(id).any(|part| part.meta("health-check").is_some());
+            let longest = || view.cluster.longest_failed_start(&record.subject);
+            record.lead = has_check(&record.subject).then(longest);
+            record
+        });
         review.record(view.cib, Kind::Retry, records.collect());
     }
 

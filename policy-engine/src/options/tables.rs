@@ -225,9 +225,9 @@ pub fn other_meta() -> Vec<Described> {
             "A port, tcp://HOST:PORT or http://HOST:PORT/PATH that must answer after the start and at each \
              recurring monitor"),
         option("health-check-startup", Kind::Timeout, "60s",
-            "How long a start waits for the health check to pass. It is added to the start's timeout"),
+            "How long a start waits for the health check to pass. It is added to the start's timeout. The default grows after failed starts"),
         option("health-check-timeout", Kind::Timeout, "5s",
-            "How long one health check may take, within the monitor's timeout"),
+            "How long one health check may take, within the monitor's timeout. If it is not set, a later answer only makes the resource degraded"),
         option("provides", Kind::Select(&["unfencing"]), "",
             "For a fence device: it must unfence a node before resources are probed or started there"),
         option("description", Kind::Text, "",
@@ -258,7 +258,7 @@ pub fn operation() -> Vec<Described> {
              otherwise block"),
         option("failure-threshold", Kind::NonNegative, "",
             "A meta attribute of a recurring monitor: how many runs in a row must fail before the cluster reacts. \
-             By default 1; with a health-check, 3 for errors and timeouts"),
+             By default 1; with a health-check, 3 for errors and timeouts, and more after a relapse"),
         option("role", Kind::Text, "",
             "The role in which a recurring monitor runs: Started, Unpromoted, Promoted or Stopped. Without it, \
              the promoted role is not monitored"),

@@ -1,7 +1,6 @@
 //! Asks systemd for the details of a unit: why it has failed, whether its processes are gone, and its timeouts.
 
 use std::collections::HashMap;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use zbus::blocking::Connection;
@@ -9,7 +8,7 @@ use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue};
 
 use super::{MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, SystemdConfig, builder};
 use crate::driver::Driver;
-use crate::driver::health_check::HealthCheck;
+use crate::driver::health_check::ServiceRun;
 use crate::executor::{RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 use crate::systemd::UnitName;
@@ -19,8 +18,8 @@ pub(in crate::driver) const UNIT_TIMEOUT: &str = "CRM_meta_unit_timeout";
 /// How long systemd may take for an answer that only explains a failure, and so delays the recovery.
 const BRIEFLY: Duration = Duration::from_secs(1);
 const AT_LENGTH: Duration = Duration::from_secs(20);
-/// The most characters that are quoted from the journal.
-const QUOTED: usize = 160;
+/// With self-healing, how long a start or stop that the cluster did not request may take.
+const CHANGE_LIMIT: Duration = Duration::from_secs(15 * 60);
 
 /// A unit's properties at one moment. All methods block.
 struct Unit {
@@ -66,16 +65,19 @@ impl Unit {
             .filter(|list| !list.is_empty())
     }
 
-    /// Why the unit does not run; `None` if it does.
+    /// The time since a timestamp on the monotonic clock.
+    fn age(&self, property: &str) -> Option<Duration> {
+        let micros = u64::try_from(self.properties.get(property)?).ok().filter(|at| *at > 0)?;
+        let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
+        Duration::try_from(now).ok()?.checked_sub(Duration::from_micros(micros))
+    }
+
+    /// Why the unit does not run; `None` if it does. The text reaches the CIB, so it quotes nothing from the log.
     fn error(&self) -> Option<String> {
         let status =
             self.properties.get("ExecMainStatus").and_then(|value| i32::try_from(value).ok());
         let cause = match (self.text("ActiveState"), self.text("Result"), status) {
             ("inactive", ..) => return Some(format!("{} is inactive", self.name)),
-            // The process had no chance to log a cause.
-            ("failed", "signal", Some(9)) => {
-                return Some(format!("{} was killed by signal 9", self.name));
-            }
             ("failed", "signal" | "core-dump", Some(signal @ 1..)) => {
                 format!("was killed by signal {signal}")
             }
@@ -83,43 +85,25 @@ impl Unit {
             ("failed", result, _) => format!("failed with result '{result}'"),
             _ => return None,
         };
-        let output = self.last_output().map(|line| format!(": \"{line}\"")).unwrap_or_default();
-        Some(format!("{} {cause}{output}", self.name))
+        Some(format!("{} {cause}", self.name))
     }
 
-    /// The last line that the unit's latest run has logged.
-    fn last_output(&self) -> Option<String> {
-        let bytes = self.list("InvocationID")?.iter().filter_map(|byte| u8::try_from(byte).ok());
-        let id = bytes.fold(0, |id, byte| id << 8 | u128::from(byte));
-        let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", "3", "journalctl", "--quiet", "--lines=1", "--output=cat"]);
-        command.arg(format!("_SYSTEMD_INVOCATION_ID={id:032x}")).stdin(Stdio::null());
-        // The journal cannot assign a line to the run if its process has exited before the line is read.
-        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
-        let started = self
-            .properties
-            .get("InactiveExitTimestamp")
-            .and_then(|micros| u64::try_from(micros).ok());
-        if let (Some(pid @ 1..), Some(micros @ 1..)) = (main, started) {
-            command.args([
-                "+".to_owned(),
-                format!("_PID={pid}"),
-                format!("--since=@{}", (micros / 1_000_000).saturating_sub(1)),
-            ]);
-        }
-        let output = command.output().ok()?.stdout;
-        let line = cib_text::secret::mask(String::from_utf8_lossy(&output).trim())
-            .replace(char::is_control, " ");
-        (!line.is_empty()).then(|| line.chars().take(QUOTED).collect())
+    /// Why the unit is degraded, if systemd has been starting or stopping it on request for less than the limit.
+    fn change(&self, limit: Duration) -> Option<String> {
+        let state = self.text("ActiveState");
+        // With another `Restart=`, this may be a crash loop.
+        (matches!(state, "activating" | "deactivating")
+            && matches!(self.text("Restart"), "no" | "")
+            && self.age("StateChangeTimestampMonotonic")? < limit)
+            .then(|| format!("{} is {state}", self.name))
     }
 
     /// systemd completes a stop even if it could not, or was not allowed to, kill the unit's processes.
     fn survivors(&self) -> zbus::Result<usize> {
-        let expects_none = matches!(self.text("KillMode"), "control-group" | "mixed")
-            || self.text("Result") == "timeout";
+        let kills_all = matches!(self.text("KillMode"), "control-group" | "mixed");
         if self.text("ActiveState") != "failed"
             || self.text("ControlGroup").is_empty()
-            || !expects_none
+            || !kills_all && self.text("Result") != "timeout"
         {
             return Ok(0);
         }
@@ -131,7 +115,11 @@ impl Unit {
             "GetUnitProcesses",
             &unit,
         )?;
-        Ok(reply.body().deserialize::<Vec<(String, u32, String)>>()?.len())
+        let processes = reply.body().deserialize::<Vec<(String, u32, String)>>()?;
+        // The other modes leave helpers running on purpose.
+        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
+        let main = main.filter(|pid| *pid > 0 && !kills_all);
+        Ok(processes.iter().filter(|(_, pid, _)| main.is_none_or(|main| main == *pid)).count())
     }
 }
 
@@ -162,7 +150,7 @@ pub fn unit_timeouts(config: &SystemdConfig, kind: &str) -> Vec<(&'static str, O
 impl Driver {
     /// Reports systemd's result for an action on a unit, once it is explained or verified.
     pub(in crate::driver) fn unit_answered(&mut self, run: RunId, kind: &str, outcome: Outcome) {
-        let end = RunEnd::Answered(outcome.clone());
+        let (end, check) = (RunEnd::Answered(outcome.clone()), self.health_check(run));
         let Some((request, _)) = self.executor.request_of(run) else {
             return self.run_ended(run, end);
         };
@@ -178,16 +166,34 @@ impl Driver {
                     read(BRIEFLY).ok().filter(|unit| unit.text("ActiveState") == "failed")?;
                 Some(Outcome { reason: unit.error(), ..outcome })
             });
-        } else if !outcome.is_ok() {
+        } else if outcome.status == ExecStatus::Pending && request.expects_running() {
+            let limit = match check {
+                _ if self.executor.self_healing => CHANGE_LIMIT,
+                Some(check) => request.timeout + check.startup,
+                None => return self.run_ended(run, end),
+            };
+            self.follow_up(run, end, move |_| {
+                let reason = read(BRIEFLY).ok()?.change(limit)?;
+                Some(Outcome::new(OcfExit::Degraded, ExecStatus::Done, reason))
+            });
+        } else if !outcome.is_ok() && outcome.exit != OcfExit::Degraded {
             self.run_ended(run, end);
         } else if request.action.is("stop") && request.parameters.get(UNIT_TIMEOUT).is_some() {
             self.follow_up(run, end, move |_| {
                 let reason = verify_stop(|| read(AT_LENGTH)?.survivors())?;
                 Some(Outcome::new(OcfExit::Error, ExecStatus::Error, reason))
             });
-        } else if let Some(check) = HealthCheck::after(request) {
-            let runs = move || read(BRIEFLY).ok().and_then(|unit| unit.error()).map_or(Ok(()), Err);
-            self.follow_up(run, end, move |allowed| allowed.check(&check, OcfExit::Ok, runs));
+        } else if let Some(check) = check {
+            let service = move || {
+                read(BRIEFLY).map_or_else(
+                    |_| ServiceRun::default(),
+                    |unit| ServiceRun {
+                        error: unit.error(),
+                        age: unit.age("ActiveEnterTimestampMonotonic"),
+                    },
+                )
+            };
+            self.follow_up(run, end, move |allowed| allowed.check(&check, OcfExit::Ok, service));
         } else {
             self.run_ended(run, end);
         }

@@ -6,6 +6,7 @@
 pub(super) mod diagnosis;
 mod watch;
 mod window;
+mod without_bus;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,8 +27,8 @@ use self::window::Window;
 use crate::executor::RunId;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, StartError};
 use crate::systemd::{
-    Call, Progress, Reply, Step, UnitAction, UnitName, WatchedUnits, override_directory,
-    override_text_for, service_of, unit_agents,
+    Call, Progress, Reply, SERVICE_PROPERTIES, Step, UnitAction, UnitName, WatchedUnits,
+    override_directory, override_text_for, service_of, unit_agents,
 };
 use crate::watch::{WatchId, Watcher};
 
@@ -37,10 +38,15 @@ const SYSTEMD: &str = "org.freedesktop.systemd1";
 const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const UNIT: &str = "org.freedesktop.systemd1.Unit";
+const SERVICE: &str = "org.freedesktop.systemd1.Service";
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 
 /// systemd counts as hung if it leaves a call unanswered from one check to the next.
-const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// Pacemaker's name for the override file, so that either stack removes the other's.
+const OVERRIDE: &str = "50-pacemaker.conf";
+/// A link to that file. systemd applies drop-ins in the order of their names, and this one follows `override.conf`.
+const LAST_OVERRIDE: &str = "~understudy.conf";
 
 /// Settings for running systemd units as resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +60,13 @@ pub struct SystemdConfig {
 impl Default for SystemdConfig {
     fn default() -> Self {
         Self { address: None, run_directory: "/run/systemd/system".into() }
+    }
+}
+
+impl SystemdConfig {
+    /// Whether `systemctl` reaches the same systemd.
+    pub(super) fn is_of_host(&self) -> bool {
+        self.address.is_none() && std::env::var_os("DBUS_SYSTEM_BUS_ADDRESS").is_none()
     }
 }
 
@@ -73,6 +86,10 @@ enum Heard {
 pub(super) enum UnitEnd {
     /// It has a result.
     Answered(Outcome),
+    /// There is no connection to the bus. This is the result unless systemd can be asked in another way.
+    NoBus(Outcome),
+    /// The same, but a call is unanswered, and may still take effect.
+    Silent(Outcome),
     /// It is no unit; run the init script.
     Script,
 }
@@ -96,9 +113,15 @@ pub(super) struct Systemd {
     watched: WatchedUnits,
     /// The calls of inspections, by serial number.
     queries: BTreeMap<u32, WatchId>,
-    /// The actions whose timeouts systemd enforces, each with the time of its next check, and the call that was
-    /// unanswered at the last one.
-    supervised: BTreeMap<RunId, (Duration, Option<u32>)>,
+    supervised: BTreeMap<RunId, Supervision>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Supervision {
+    next_check: Duration,
+    interval: Duration,
+    /// The call that was unanswered at the last check.
+    unanswered: Option<u32>,
 }
 
 impl Systemd {
@@ -114,6 +137,7 @@ impl Systemd {
         action: &str,
         agent: &str,
         may_be_script: bool,
+        verifies: bool,
     ) -> Option<UnitEnd> {
         if let Err(error) = self.connect() {
             log::error!(
@@ -123,7 +147,7 @@ impl Systemd {
         }
         match UnitAction::begin(action, agent, may_be_script) {
             Ok((unit, steps)) => {
-                self.actions.insert(run, unit);
+                self.actions.insert(run, unit.verifying(verifies));
                 self.advance(run, Progress::Steps(steps))
             }
             Err(outcome) => Some(UnitEnd::Answered(outcome)),
@@ -140,7 +164,8 @@ impl Systemd {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
-        self.supervised.values().map(|(at, _)| *at).chain(self.window.paused_until).min()
+        let checks = self.supervised.values().map(|supervision| supervision.next_check);
+        checks.chain(self.window.paused_until).min()
     }
 
     /// Clears the unit's start limit, which would refuse the cluster's retries. No reply is awaited.
@@ -154,22 +179,23 @@ impl Systemd {
         let _ = self.send(call);
     }
 
-    /// Makes an action fail if systemd hangs, since it then enforces no timeout.
-    pub(super) fn supervise(&mut self, now: Duration, run: RunId) {
+    /// Ends an action if one of its calls stays unanswered for an interval.
+    pub(super) fn supervise(&mut self, now: Duration, run: RunId, interval: Duration) {
         let unanswered = self.calls.iter().find(|(_, of)| **of == run).map(|(serial, _)| *serial);
-        self.supervised.insert(run, (now + CHECK_INTERVAL, unanswered));
+        let next_check = now + interval;
+        self.supervised.insert(run, Supervision { next_check, interval, unanswered });
     }
 
     fn end_unanswered(&mut self, now: Duration, ended: &mut Vec<(RunId, UnitEnd)>) {
-        let due = self.supervised.iter().filter(|(_, (at, _))| *at <= now);
-        for (run, call) in Vec::from_iter(due.map(|(run, (_, call))| (*run, *call))) {
-            if call.is_some_and(|serial| self.calls.contains_key(&serial)) {
+        let due = self.supervised.iter().filter(|(_, supervision)| supervision.next_check <= now);
+        for (run, supervision) in Vec::from_iter(due.map(|(run, due)| (*run, *due))) {
+            if supervision.unanswered.is_some_and(|serial| self.calls.contains_key(&serial)) {
                 self.abandon(run);
                 let outcome =
                     Outcome::new(OcfExit::Error, ExecStatus::Timeout, "systemd does not answer");
-                ended.push((run, UnitEnd::Answered(outcome)));
+                ended.push((run, UnitEnd::Silent(outcome)));
             } else {
-                self.supervise(now, run);
+                self.supervise(now, run, supervision.interval);
             }
         }
     }
@@ -218,7 +244,7 @@ impl Systemd {
                 Heard::Closed => {
                     self.end_watches(now, watcher);
                     ended.extend(self.unlink().map(|(run, mut unit)| match unit.reply(lost()) {
-                        Progress::Over(outcome) => (run, UnitEnd::Answered(outcome)),
+                        Progress::Over(outcome) => (run, UnitEnd::NoBus(outcome)),
                         Progress::NoSuchUnit => (run, UnitEnd::Script),
                         Progress::Steps(_) => (run, no_connection()),
                     }));
@@ -323,15 +349,21 @@ impl Systemd {
             .create(true)
             .truncate(true)
             .mode(0o644)
-            .open(directory.join("50-pacemaker.conf"))?;
+            .open(directory.join(OVERRIDE))?;
         let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
         let text = override_text_for(unit, service_of(&cgroups));
-        io::Write::write_all(&mut file, text.as_bytes())
+        io::Write::write_all(&mut file, text.as_bytes())?;
+        match std::os::unix::fs::symlink(OVERRIDE, directory.join(LAST_OVERRIDE)) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+            result => result,
+        }
     }
 
     fn remove_override(&self, unit: &UnitName) -> bool {
         let directory = override_directory(&self.config.run_directory, unit);
-        match fs::remove_file(directory.join("50-pacemaker.conf")) {
+        // Without its target, the link has no effect.
+        let _ = fs::remove_file(directory.join(LAST_OVERRIDE));
+        match fs::remove_file(directory.join(OVERRIDE)) {
             Ok(()) => true,
             Err(error) if error.kind() == io::ErrorKind::NotFound => false,
             Err(error) => {
@@ -406,7 +438,7 @@ fn lost() -> Reply {
 }
 
 fn no_connection() -> UnitEnd {
-    UnitEnd::Answered(Outcome::new(OcfExit::Error, ExecStatus::Error, "No DBus connection"))
+    UnitEnd::NoBus(Outcome::new(OcfExit::Error, ExecStatus::Error, "No DBus connection"))
 }
 
 fn builder(config: &SystemdConfig) -> zbus::Result<Builder<'static>> {
@@ -430,7 +462,7 @@ fn message(call: &Call) -> zbus::Result<Message> {
         Call::Property { path, name } => Message::method_call(path.as_str(), "Get")?
             .destination(SYSTEMD)?
             .interface(PROPERTIES)?
-            .build(&(UNIT, *name)),
+            .build(&(if SERVICE_PROPERTIES.contains(name) { SERVICE } else { UNIT }, *name)),
     }
 }
 
@@ -493,7 +525,8 @@ fn understand(message: &Message, systemd: &mut Option<String>) -> Option<Heard> 
             let reply = if let Ok(path) = body.deserialize::<OwnedObjectPath>() {
                 Reply::Path(path.to_string())
             } else if let Ok(value) = body.deserialize::<OwnedValue>() {
-                value.downcast_ref::<String>().map_or(Reply::Unexpected, Reply::Text)
+                let flag = |_| value.downcast_ref::<bool>().map(|flag| flag.to_string());
+                value.downcast_ref::<String>().or_else(flag).map_or(Reply::Unexpected, Reply::Text)
             } else {
                 Reply::Unexpected
             };

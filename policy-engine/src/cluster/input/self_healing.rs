@@ -9,6 +9,7 @@ use cib_model::{Element, Score};
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
 use crate::cluster::dependencies::Dependencies;
+use crate::cluster::history::matching::without_number;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
@@ -22,6 +23,7 @@ const HOLD: &str = "\"no failback\" of self-healing";
 /// The times of a health check, with their defaults in milliseconds.
 const TIMEOUT: (&str, i64) = ("health-check-timeout", 5_000);
 const STARTUP: (&str, i64) = ("health-check-startup", 60_000);
+const LONGEST_STARTUP: i64 = UNIT_LIMIT.as_millis() as i64;
 
 pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
     if !cluster.options.self_healing {
@@ -174,13 +176,32 @@ impl<'d> Cluster<'d> {
         let target = applies.then(|| resource.meta("health-check")).flatten();
         let Some(target) = target.filter(|_| resource.is_primitive()) else { return 0 };
         meta.insert("health-check".into(), target.to_owned().into());
-        let [_, startup] = [TIMEOUT, STARTUP].map(|(name, default)| {
+        let [timeout, startup] = [TIMEOUT, STARTUP].map(|(name, _)| {
             let given = resource.meta(name).and_then(|text| parse_timeout_ms(text).ok());
-            let millis = given.filter(|millis| *millis > 0).unwrap_or(default).min(i32::MAX.into());
-            meta.insert(name.into(), millis.to_string().into());
-            millis
+            given.filter(|millis| *millis > 0).map(|millis| millis.min(i32::MAX.into()))
         });
+        if timeout.is_none() {
+            meta.insert("health-check-late".into(), "degraded".into());
+        }
+        // A service may need longer than the starts that have failed were given.
+        let startup = startup.unwrap_or_else(|| {
+            let longest = self.longest_failed_start(&resource.base_id);
+            longest.saturating_mul(2).clamp(STARTUP.1, LONGEST_STARTUP)
+        });
+        meta.insert(TIMEOUT.0.into(), timeout.unwrap_or(TIMEOUT.1).to_string().into());
+        meta.insert(STARTUP.0.into(), startup.to_string().into());
         if task == "start" { startup } else { 0 }
+    }
+
+    /// In milliseconds, on any node. A retry erases the history, so its record has the earlier ones.
+    pub(crate) fn longest_failed_start(&self, primitive: &str) -> i64 {
+        let entries = self.failed_operations.iter().map(|failed| failed.element).filter(|entry| {
+            entry.attribute("operation") == Some("start")
+                && entry.parent().and_then(Element::xml_id).map(without_number) == Some(primitive)
+        });
+        let retries = Kind::Retry.read(self.document).filter(|retry| retry.subject == primitive);
+        let times = entries.filter_map(|entry| entry.attribute("exec-time")?.parse().ok());
+        times.chain(retries.filter_map(|retry| retry.lead)).max().unwrap_or(0)
     }
 
     /// A parameter with the digest of the settings that decide when a recurring monitor has failed, if it has any. The

@@ -90,10 +90,9 @@ impl Unit {
 
     /// Its files, without comments and without the drop-in that the executor adds while it runs.
     fn text(&self) -> String {
-        let drop_ins = self
-            .get("DropInPaths")
-            .split_whitespace()
-            .filter(|path| !path.ends_with("/50-pacemaker.conf"));
+        let drop_ins = self.get("DropInPaths").split_whitespace().filter(|path| {
+            !path.ends_with("/50-pacemaker.conf") && !path.ends_with("/~understudy.conf")
+        });
         let files: Vec<String> =
             [self.get("FragmentPath")].into_iter().chain(drop_ins).map(read_text).collect();
         let lines = files.iter().flat_map(|file| file.lines()).map(str::trim);
