@@ -96,13 +96,20 @@ pub(super) fn limit_fencing(
             .checked_sub(Duration::from_secs(epoch.abs_diff(record.time?)))
             .filter(|left| !left.is_zero())
     };
+    let stuck = Kind::StuckAgent.read(view.cib);
+    let stuck = Vec::from_iter(stuck.filter(|agent| view.online_node(&agent.node).is_some()));
     let known = Kind::FailedStop.read(view.cib).filter(|record| is_limited(&record.subject));
     let mut records = BTreeMap::from_iter(known.map(|record| (record.subject.clone(), record)));
     records.retain(|id, record| {
         if !failed_stops(view, id).any(|failure| failure.node == record.node) {
             record.node.clear();
         }
-        time_left(record).is_some() || failed_stops(view, id).next().is_some()
+        if time_left(record).is_none() && stuck.is_empty() {
+            record.lead = None;
+        }
+        time_left(record).is_some()
+            || record.lead.is_some()
+            || failed_stops(view, id).next().is_some()
     });
     let failed = view
         .failures
@@ -126,11 +133,22 @@ pub(super) fn limit_fencing(
                 records.values().filter(|other| time_left(other).is_some() && other.node != node);
             retried.contains(&node) || recent.any(|other| view.are_related(id, &other.subject))
         };
+        let is_stuck = |node: &str| stuck.iter().any(|agent| agent.node == node);
+        // However long storage hangs for all nodes, and whichever resources use it, one reset is enough to learn that.
+        let shares_freeze = |node: &str| {
+            let mut fenced = records.values().filter(|other| other.lead.is_some());
+            is_stuck(node)
+                && (stuck.iter().any(|agent| agent.node != node)
+                    || fenced.any(|other| other.node != node))
+        };
         let target = nodes.iter().find(|node| {
-            record.node.is_empty() && (!is_spared(node) || holds_others_up(view, id, node))
+            record.node.is_empty()
+                && !shares_freeze(node)
+                && (!is_spared(node) || holds_others_up(view, id, node))
         });
         if let Some(node) = target {
             (record.node, record.time) = ((*node).to_owned(), Some(epoch));
+            record.lead = is_stuck(node).then_some(1);
         }
         records.insert(id.to_owned(), record);
     }
