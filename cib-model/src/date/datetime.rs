@@ -18,6 +18,30 @@ pub struct DateTime {
     second: i64,
     /// Seconds east of UTC.
     offset: i32,
+    /// That of [`Zone::Varying`].
+    offsets: Option<fn(i64) -> i32>,
+}
+
+/// A time zone, in seconds east of UTC.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Zone {
+    Fixed(i32),
+    /// Gives the offset at a time in seconds since 1970.
+    Varying(fn(i64) -> i32),
+}
+
+impl Zone {
+    /// The local time at `epoch`. It remembers its zone.
+    pub fn at(self, epoch: i64) -> DateTime {
+        match self {
+            Zone::Fixed(offset) => DateTime::from_epoch(epoch, offset),
+            Zone::Varying(offsets) => {
+                DateTime { offsets: Some(offsets), ..DateTime::from_epoch(epoch, offsets(epoch)) }
+            }
+        }
+    }
 }
 
 /// A date in the ISO week calendar.
@@ -37,14 +61,14 @@ impl DateTime {
     pub fn from_epoch(epoch: i64, offset: i32) -> DateTime {
         let local = epoch.saturating_add(i64::from(offset));
         let (year, ordinal) = calendar::from_epoch_day(local.div_euclid(DAY));
-        DateTime { year, ordinal, second: local.rem_euclid(DAY), offset }
+        DateTime { year, ordinal, second: local.rem_euclid(DAY), offset, offsets: None }
     }
 
     /// From parts that are in range, the day possibly one beyond the year's end.
     pub(super) fn from_parts(year: i64, ordinal: i64, second: i64, offset: i32) -> DateTime {
         let day = calendar::epoch_day(year, ordinal) + second.div_euclid(DAY);
         let (year, ordinal) = calendar::from_epoch_day(day);
-        DateTime { year, ordinal, second: second.rem_euclid(DAY), offset }
+        DateTime { year, ordinal, second: second.rem_euclid(DAY), offset, offsets: None }
     }
 
     /// Seconds since 1970-01-01 00:00 UTC.
@@ -55,6 +79,12 @@ impl DateTime {
     /// Seconds east of UTC.
     pub fn offset(self) -> i32 {
         self.offset
+    }
+
+    /// The zone in which to move the clock from this time.
+    #[doc(hidden)]
+    pub fn zone(self) -> Zone {
+        self.offsets.map_or(Zone::Fixed(self.offset), Zone::Varying)
     }
 
     /// The same instant with a different UTC offset, in seconds.

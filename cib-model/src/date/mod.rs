@@ -19,6 +19,8 @@ mod datetime;
 mod duration;
 mod parse;
 
+#[doc(hidden)]
+pub use datetime::Zone;
 pub use datetime::{DateTime, IsoWeek};
 pub use duration::Duration;
 

@@ -65,6 +65,9 @@ pub const TIMEOUT: Duration = Duration::from_secs(30);
 /// The current local time, for evaluating date-based rules.
 #[doc(hidden)]
 pub fn now() -> cib_model::DateTime {
-    let now = jiff::Zoned::now();
-    cib_model::DateTime::from_epoch(now.timestamp().as_second(), now.offset().seconds())
+    let offset_at = |epoch| {
+        let time = jiff::Timestamp::from_second(epoch).unwrap_or_default();
+        jiff::tz::TimeZone::system().to_offset(time).seconds()
+    };
+    cib_model::date::Zone::Varying(offset_at).at(jiff::Timestamp::now().as_second())
 }

@@ -74,9 +74,6 @@ impl Proposal {
     /// The context's time, advanced by the age of the plan.
     pub fn now(&self) -> DateTime {
         let (time, instant) = self.planned_at;
-        DateTime::from_epoch(
-            time.epoch().saturating_add_unsigned(instant.elapsed().as_secs()),
-            time.offset(),
-        )
+        time.zone().at(time.epoch().saturating_add_unsigned(instant.elapsed().as_secs()))
     }
 }

@@ -130,7 +130,7 @@ impl Forecast {
         let (now, span) =
             (self.state.now, i64::from(u32::try_from(time.as_secs()).map_err(too_far)?));
         let mut times = times::changes(self.cib(), now, span).map_err(Error::Inapplicable)?;
-        times.push(DateTime::from_epoch(now.epoch() + span, now.offset()));
+        times.push(now.zone().at(now.epoch() + span));
         let trace = !self.state.options.omits_reasons;
         let mut all = self.at(times[0], trace)?;
         for time in &times[1..] {

@@ -62,7 +62,7 @@ fn select(
     }
     let (mut times, mut epoch) = (Vec::new(), now.epoch());
     while epoch <= now.epoch() + span && !rules.is_empty() {
-        let (time, mut next) = (DateTime::from_epoch(epoch, now.offset()), NextChange::default());
+        let (time, mut next) = (now.zone().at(epoch), NextChange::default());
         let results: Vec<bool> =
             rules.iter().map(|rule| rule.passes(&RuleInput::at(time), &mut next)).collect();
         if is_new(results) && epoch > now.epoch() {
@@ -71,7 +71,7 @@ fn select(
         if times.len() > MAX_TIMES {
             return too_often();
         }
-        let sample = epoch + step - (epoch + i64::from(now.offset())).rem_euclid(step);
+        let sample = epoch + step - (epoch + i64::from(time.offset())).rem_euclid(step);
         epoch = next.epoch().map_or(sample, |next| next.clamp(epoch + 1, sample));
     }
     Ok(times)

@@ -77,5 +77,5 @@ pub fn execution_text(status: i32) -> &'static str {
 
 /// A date as `Www Mmm dd hh:mm:ss yyyy`, in the time zone of `now`.
 pub fn date(epoch: i64, now: DateTime) -> String {
-    DateTime::from_epoch(epoch, now.offset()).ctime()
+    now.zone().at(epoch).ctime()
 }

@@ -66,11 +66,7 @@ impl Healing {
         occasion: Occasion<'_>,
     ) -> (bool, Option<Duration>) {
         let epoch = self.start.epoch().saturating_add_unsigned(self.elapsed.as_secs());
-        let now = Moment {
-            date: DateTime::from_epoch(epoch, self.start.offset()),
-            elapsed: self.elapsed,
-            occasion,
-        };
+        let now = Moment { date: self.start.zone().at(epoch), elapsed: self.elapsed, occasion };
         let mut review = review(working.document(), now, &mut self.memory);
         let may_help = review.steps.iter().any(|step| {
             matches!(step, Step::Report(Decision::Retry { resource, .. }) if !self.broken.contains(resource))

@@ -70,7 +70,7 @@ impl Request {
         }
         let actual = self.now.unwrap_or_else(|| DateTime::from_epoch(0, 0));
         match execution_date(document) {
-            Some(epoch) => DateTime::from_epoch(epoch, actual.offset()),
+            Some(epoch) => actual.zone().at(epoch),
             None => actual,
         }
     }

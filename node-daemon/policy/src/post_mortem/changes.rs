@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_model::Score;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Difference, DifferenceKind};
 use cib_model::model::CibVersion;
-use cib_model::{DateTime, Score};
 use cluster_incident::event::{self, agent_text};
 use cluster_incident::secrets::{MASK, mask_value};
 use policy_engine::report::monitor::{Failure, failed_resource};
@@ -106,7 +106,7 @@ fn failures(old: Option<&State>, new: &State) -> Vec<Item> {
         let reason = failure.exit_reason.as_deref().and_then(|it| agent_text(&redact(it)));
         text.extend(reason.map(|reason| format!(": {reason}")));
         let time = failure.last_rc_change.and_then(|it| u32::try_from(it).ok());
-        let time = time.map(|it| DateTime::from_epoch(it.into(), new.now.offset()));
+        let time = time.map(|it| new.now.zone().at(it.into()));
         text.extend(time.map(|time| format!(", at {time}")));
         Item::new("failure", text).of(resource).on(node)
     }))
