@@ -70,6 +70,11 @@ impl AttributeManager {
             Task::Query => self.query(token, &message.update),
             Task::Refresh => {
                 self.accept(token);
+                // Each node must know what the CIB has, because any may have to restore it after a partition.
+                if self.unpublished(&message).next().is_some() {
+                    let parts = message.parts.clone();
+                    self.broadcast(Message { parts, ..Message::new(Task::Refresh) });
+                }
                 if message.parts.is_empty() {
                     self.write_all(true);
                 }
@@ -135,7 +140,10 @@ impl AttributeManager {
             (None, None) => Err("no attribute name or regular expression given".to_owned()),
             (None, Some(pattern)) => {
                 let expression = Regex::new(pattern).map_err(|error| error.to_string())?;
-                let names = self.attributes.keys().filter(|name| expression.is_match(name));
+                // A test of the alerts needs a right, which is checked by this name.
+                let names = self.attributes.keys().filter(|name| {
+                    expression.is_match(name) && *name != crate::self_healing::ALERT_TEST
+                });
                 Ok(names
                     .map(|name| Update { name: Some(name.clone()), regex: None, ..update.clone() })
                     .collect())

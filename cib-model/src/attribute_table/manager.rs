@@ -401,7 +401,11 @@ impl AttributeManager {
                 }
                 return;
             }
-            Task::Query | Task::Refresh => {
+            // The timers go on, because the sender may have written older values.
+            Task::Refresh => {
+                return self.unpublished(&message).for_each(|value| value.is_published = true);
+            }
+            Task::Query => {
                 log::warn!("ignoring attribute request from peer {from}: only clients may send it");
                 return;
             }
@@ -558,6 +562,16 @@ impl AttributeManager {
             attribute.deadline = Some(deadline);
             self.timers.insert((deadline, name.to_owned()));
         }
+    }
+
+    /// The first values of dampened attributes that a refresh writes.
+    pub(super) fn unpublished(&mut self, refresh: &Message) -> impl Iterator<Item = &mut Value> {
+        let selected = self.attributes.iter_mut().filter(|(name, attribute)| {
+            let is_named = refresh.parts.iter().any(|part| part.name.as_ref() == Some(name));
+            (is_named || refresh.parts.is_empty()) && attribute.is_being_dampened()
+        });
+        let values = selected.flat_map(|(_, attribute)| attribute.values.values_mut());
+        values.filter(|value| !value.is_published && value.current.is_some())
     }
 
     /// Stops the timer, and counts the current values as published.
