@@ -9,10 +9,12 @@
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
 mod account;
+mod degraded;
 mod pending;
 pub mod wait;
 
 pub use account::{Account, Unannounced};
+pub use degraded::{DEGRADED, degraded, failing_new_checks};
 pub use pending::{Pending, in_flight, scheduled, summary};
 pub use policy_engine::healing::{Failure, FailureAttribute, failure_attributes, failures};
 

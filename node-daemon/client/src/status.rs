@@ -326,7 +326,14 @@ impl View {
         View {
             nodes: typed.nodes().iter().map(|node| Node::of(node, &report)).collect(),
             resources: resources.collect(),
-            failures: report.details.failures.iter().map(Failure::of).collect(),
+            failures: report
+                .details
+                .failures
+                .iter()
+                // `crm_mon` lists degraded results among the failures.
+                .filter(|result| !cluster_census::DEGRADED.contains(&result.exit_code))
+                .map(Failure::of)
+                .collect(),
             typed,
             lineage,
         }

@@ -128,6 +128,7 @@ impl Plan {
         applied.retried = self.retried(&current);
         applied.required.resources.retain(|resource| !applied.retried.contains(&resource.resource));
         applied.account.announce(planned);
+        applied.before = Some(current.clone());
         record(&mut applied.account, &current, self.proposal.now())?;
         let unsteady = [&self.current, &current]
             .map(|cib| policy_engine::healing::retried(cib, self.proposal.now()));

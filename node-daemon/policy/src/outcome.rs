@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
-use cluster_census::{Account, Pending, Unannounced, census, summary};
+use cluster_census::{Account, Pending, Unannounced, census, failing_new_checks, summary};
 use policy_engine::forecast::pending_dampening;
 use policy_engine::status::Status;
 
@@ -36,6 +36,8 @@ pub struct Applied {
     /// The primitives whose retries are not waited for.
     pub(crate) retried: BTreeSet<String>,
     pub(crate) account: Account,
+    /// The CIB that was changed.
+    pub(crate) before: Option<Document>,
 }
 
 /// An [`Outcome`], with the facts that a summary must not leave out.
@@ -71,8 +73,8 @@ pub(crate) fn record(
 pub enum Outcome {
     /// The change was kept, and all resources that were predicted to run are running.
     Running,
-    /// The change was kept, but the resources named in the text are not running as predicted, a node was fenced
-    /// during one of its operations, or Pacemaker has unplanned actions left.
+    /// The change was kept, but the resources named in the text are not running as predicted or do not pass a new
+    /// health check, a node was fenced during one of its operations, or Pacemaker has unplanned actions left.
     Degraded(String),
     /// The DC has reverted the trial change; the text gives the reason, and says whether the resources that ran before
     /// run again.
@@ -95,6 +97,7 @@ impl Applied {
             cleared: Failures::new(),
             retried: BTreeSet::new(),
             account: Account::default(),
+            before: None,
         }
     }
 
@@ -150,7 +153,10 @@ impl Applied {
         {
             outcome = Outcome::Degraded(format!("not as planned: {events}"));
         }
-        outcome = match (outcome, uncleared) {
+        let checks =
+            self.before.iter().flat_map(|before| failing_new_checks(before, &cib, self.now()));
+        let problems = Vec::from_iter(checks.chain(uncleared));
+        outcome = match (outcome, (!problems.is_empty()).then(|| problems.join("; "))) {
             (Outcome::Running, Some(failure)) => Outcome::Degraded(failure),
             (Outcome::Degraded(cause), Some(failure)) => {
                 Outcome::Degraded(format!("{cause}; {failure}"))

@@ -40,7 +40,10 @@ pub fn assess(facts: &Facts) -> Assessment {
     let cluster = facts.cib.known().map(|cib| {
         let (mut status, typed) = monitor_with_status(cib, facts.now);
         // `crm_mon` lists degraded results among the failures.
-        status.details.failures.retain(|result| !resources::DEGRADED.contains(&result.exit_code));
+        status
+            .details
+            .failures
+            .retain(|result| !cluster_census::DEGRADED.contains(&result.exit_code));
         let options = Settings::at(cib, facts.now).options();
         Cluster { facts, cib, status, typed, options, stage: Stage::read(cib) }
     });

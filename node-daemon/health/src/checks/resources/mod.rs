@@ -21,7 +21,6 @@ pub(super) use self::history::last_failure;
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
 pub(super) use self::placement::placement;
 use self::state::{Shortfall, is_up, shortfall, wanted};
-pub(super) use self::weakness::DEGRADED;
 use super::{Cluster, counted, listed, settings};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, Finding};

@@ -11,25 +11,8 @@ use crate::Severity::Warning;
 use crate::checks::Cluster;
 use crate::{Code, Finding};
 
-/// `OCF_DEGRADED` and `OCF_DEGRADED_PROMOTED`.
-pub(in crate::checks) const DEGRADED: [i32; 2] = [190, 191];
-
 pub(super) fn degraded(cluster: &Cluster<'_>) -> Vec<Finding> {
-    let number =
-        |entry: Element<'_>, name| entry.attribute(name).and_then(|text| text.parse::<i32>().ok());
-    let histories = cluster.cib.elements().filter(|element| element.name() == "lrm_resource");
-    let findings = histories.filter_map(|history| {
-        let entry = history.children().find(|entry| {
-            // Only the recurring monitors of the current run are up to date, or else the last probe.
-            let replaces = |other: Element<'_>| {
-                number(other, "call-id") > number(*entry, "call-id")
-                    && [*entry, other].map(|op| number(op, "interval")).contains(&Some(0))
-            };
-            number(*entry, "rc-code").is_some_and(|code| DEGRADED.contains(&code))
-                && !history.children().any(replaces)
-        })?;
-        let (id, node) =
-            (history.xml_id()?, history.ancestors().find_map(|state| state.attribute("uname"))?);
+    let findings = cluster_census::degraded(cluster.cib).filter_map(|(id, node, entry)| {
         cluster
             .typed
             .resource(id)?
