@@ -7,6 +7,7 @@
 
 #![doc(hidden)]
 #![deny(unsafe_code)]
+#![expect(clippy::disallowed_methods, reason = "commands and calls are processes of their own")]
 
 // Daily work.
 pub mod agent;
@@ -25,6 +26,7 @@ pub mod keygen;
 pub mod ring;
 pub mod setup;
 pub mod token;
+pub mod unit_log;
 pub mod watchdog;
 
 // Upgrades and migration.

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::println;
+use cib_model::settings::Settings;
 use clap::Args;
 use cluster_client::control::{Control, Error, Failure};
+use cluster_incident::event::Event;
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
@@ -47,7 +49,11 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             println!("{}", serde_json::to_string_pretty(&report)?);
         } else {
             // Clients choose their own names.
-            lines(&report)
+            let log = |incident: &Incident| match arguments.report {
+                None => unit_log(&arguments.state, incident).unwrap_or_default(),
+                Some(_) => Vec::new(),
+            };
+            lines(&report, log)
                 .iter()
                 .for_each(|line| println!("{}", line.replace(char::is_control, "?")));
         }
@@ -94,9 +100,33 @@ fn read_node(directory: &Path) -> Option<Record> {
     Record::from_stored(&streams)
 }
 
-fn lines(report: &Report) -> Vec<String> {
+/// The log of the unit that failed last in an incident, if any did.
+fn unit_log(state: &Path, incident: &Incident) -> Option<Vec<String>> {
+    let (step, operation) = incident.timeline.iter().rev().find_map(|step| match &step.event {
+        Event::Operation(operation) if operation.failure.is_some() => Some((step, operation)),
+        _ => None,
+    })?;
+    let status = cluster_client::Cluster::local().status().ok()?;
+    let agent = Settings::unconditional(status.cib()).agent(&operation.resource)?;
+    let (node, kind) = (&operation.node, (agent.class == "systemd").then_some(agent.agent)?);
+    let log =
+        cluster_operations::unit_log::read(state, node, kind, incident.began_ms + step.offset_ms);
+    Some(match log {
+        Ok(log) => {
+            let title = format!("Log of {kind} on {node}, up to its last failure:");
+            [title].into_iter().chain(log.iter().map(|line| format!("  {line}"))).collect()
+        }
+        Err(error) => vec![format!("Log of {kind}: {error}; run `journalctl -u {kind}` on {node}")],
+    })
+}
+
+fn lines(report: &Report, log: impl Fn(&Incident) -> Vec<String>) -> Vec<String> {
     let subject = if report.subject.is_empty() { "the cluster" } else { &report.subject };
-    let mut lines: Vec<String> = report.incidents.iter().flat_map(incident_lines).collect();
+    let mut lines: Vec<String> = report
+        .incidents
+        .iter()
+        .flat_map(|incident| incident_lines(incident, log(incident)))
+        .collect();
     if !report.is_known {
         lines.push(format!("No record mentions a node or resource named {subject}."));
     } else if report.incidents.is_empty() {
@@ -121,7 +151,7 @@ fn lines(report: &Report) -> Vec<String> {
     lines
 }
 
-fn incident_lines(incident: &Incident) -> Vec<String> {
+fn incident_lines(incident: &Incident, log: Vec<String>) -> Vec<String> {
     let began = jiff::Timestamp::from_millisecond(incident.began_ms).unwrap_or_default();
     let began = began.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
     let mut lines = vec![format!("Incident at {began}"), format!("Cause: {}", incident.summary)];
@@ -134,6 +164,7 @@ fn incident_lines(incident: &Incident) -> Vec<String> {
     for step in incident.folded_timeline() {
         lines.push(format!("  {:+9.3} s  {}", step.offset_ms as f64 / 1000.0, step.text));
     }
+    lines.extend(log);
     lines.push(String::new());
     lines
 }

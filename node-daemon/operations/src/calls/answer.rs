@@ -39,6 +39,7 @@ fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::cibsecret::Store>(),
         entry::<crate::self_healing::Supported>(),
         entry::<crate::watchdog::inspect::Inspect>(),
+        entry::<crate::unit_log::Read>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))
