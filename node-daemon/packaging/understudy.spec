@@ -17,7 +17,7 @@ License: MIT OR Apache-2.0
 Group: System Environment/Daemons
 Packager: The Understudy developers
 AutoReqProv: no
-Requires: libc.so.6(GLIBC_%{glibc})(64bit), libgcc_s.so.1()(64bit), resource-agents
+Requires: libc.so.6(GLIBC_%{glibc})(64bit), libgcc_s.so.1()(64bit), dbus, resource-agents
 Requires(pre): /usr/bin/getent, /usr/sbin/groupadd, /usr/sbin/useradd
 Recommends: (fence-agents-all or fence-agents), logrotate, openssl, iputils
 Suggests: understudy-compat, curl, libgnutls.so.30()(64bit)

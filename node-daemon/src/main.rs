@@ -16,6 +16,7 @@ use cluster_tools::{check, claims, install, keygen, moving, page, ring, rollback
 use cluster_tools::{completion, init, join, token};
 use cluster_tools::{drill, manual, status, why};
 use node_daemon::{demo, remote, supervisor};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
 #[cfg(test)]
 mod reference;
@@ -154,6 +155,8 @@ fn with_nested_command(mut error: clap::Error, args: &[OsString]) -> clap::Error
 }
 
 fn main() -> ExitCode {
+    // `nohup` and a shell's background jobs ignore these on purpose. A daemon installs handlers of its own.
+    lrm::driver::reset_signals(&[SIGHUP, SIGINT, SIGQUIT]);
     let args: Vec<OsString> = std::env::args_os().collect();
     let name = args.first().map(Path::new).and_then(Path::file_name).and_then(|n| n.to_str());
     // Processes of a node have the names of classic daemons, some of which are tools, too.

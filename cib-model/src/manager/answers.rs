@@ -128,7 +128,7 @@ impl<H: Host> Manager<H> {
     /// Answers those whose changes are durable, or will not be soon: the cluster has them in memory, and the disk
     /// may get them later.
     pub(super) fn answer_held(&mut self, now: Now) {
-        let (kept, health) = (self.kept, self.health);
+        let (kept, health, mut is_news) = (self.kept, self.health, false);
         while let Some(held) = self.held.front() {
             let (is_kept, number) = (held.saves <= kept, held.number);
             if !is_kept && health != Health::Failing && now.elapsed < held.until {
@@ -140,12 +140,12 @@ impl<H: Host> Manager<H> {
                 self.open.push((number, updates));
                 continue;
             }
-            self.disk_doubted |= !is_kept;
+            is_news |= !is_kept;
             let result = if is_kept { Ok(None) } else { Err(CibError::Unusable) };
             self.conclude(number, result);
         }
         let doubted = health != Health::Well;
-        if std::mem::replace(&mut self.disk_doubted, doubted) != doubted {
+        if std::mem::replace(&mut self.disk_doubted, doubted) != doubted || is_news {
             self.emit(Output::DiskDoubted(doubted));
         }
     }

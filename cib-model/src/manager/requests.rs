@@ -74,6 +74,15 @@ impl<H: Host> Manager<H> {
         }
     }
 
+    /// The account whose groups decide about a request of this user; `None` if no ACL for a group is in force.
+    #[doc(hidden)]
+    pub fn account_for_acls(&self, now: Now, user: &str) -> Option<String> {
+        let acls = self.document.root().child("configuration")?.child("acls")?;
+        acls.child("acl_group")?;
+        crate::acl::is_enabled(&self.document, crate::DateTime::from_epoch(now.epoch(), 0))
+            .then(|| crate::acl::effective_user(&self.document, user.to_owned()))
+    }
+
     pub(super) fn origin(&self, now: Now, client: String, user: Option<String>) -> UpdateOrigin {
         let groups = user.as_deref().map(|user| self.host.groups_of(user)).unwrap_or_default();
         let (node, node_name) = (self.settings.node, self.settings.name.clone());

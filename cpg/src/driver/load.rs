@@ -97,7 +97,9 @@ pub fn read_replacement(path: &Path, content: &[u8]) -> Result<ConfigurationMap,
     Ok(map)
 }
 
-pub(super) fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
+/// As [`read_configuration`], but without `uidgid.d`, and without looking up users and groups.
+#[doc(hidden)]
+pub fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
     let content =
         files::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;
     let map = ConfigurationMap::parse(&path.display().to_string(), &content);

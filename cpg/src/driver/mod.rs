@@ -47,6 +47,8 @@ mod watch;
 
 pub use key_file::{KeyFileError, read_key_file};
 #[doc(hidden)]
+#[doc(hidden)]
+pub use load::parse_file;
 pub use load::read_replacement;
 pub use load::{
     LoadError, SystemNames, load_configuration, local_host, read_configuration, read_key,

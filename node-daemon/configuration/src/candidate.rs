@@ -80,6 +80,17 @@ impl Loaded {
         Loaded::reusing(node, None, None)
     }
 
+    /// Like [`Loaded::read`], but leaves out a certificate that is in an NSS database.
+    ///
+    /// # Errors
+    /// When no node could start with them.
+    #[doc(hidden)]
+    pub fn read_without_conversion(node: NodeSettings) -> Result<Loaded, SettingsError> {
+        let slow = node.votes()?.1.filter(Credentials::need_conversion);
+        let device = slow.map(|settings| Device { settings, credentials: None });
+        Loaded::reusing(node, device.as_ref(), None)
+    }
+
     fn reusing(
         node: NodeSettings,
         old: Option<&Device>,
@@ -169,6 +180,7 @@ impl Loaded {
     }
 
     /// A warning if this configuration names another quorum device server than `old`, and it is unreachable.
+    #[expect(clippy::disallowed_methods, reason = "a reload calls it on a thread")]
     pub fn probe_new_server(&self, old: &Loaded) -> Option<String> {
         let server = |loaded: &Loaded| {
             let settings = &loaded.device.as_ref()?.settings;
@@ -207,6 +219,12 @@ impl Loaded {
 }
 
 impl Device {
+    /// Whether its certificate has yet to be converted.
+    #[doc(hidden)]
+    pub fn lacks_key(&self) -> bool {
+        self.credentials.is_none() && self.settings.tls != TlsMode::Off
+    }
+
     fn read(
         node: &NodeSettings,
         settings: NetSettings,
@@ -228,6 +246,10 @@ impl Device {
 
 impl NodeSettings {
     /// The quorum device's certificate and key; `None` with `tls: off`.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "for an NSS database, only commands and the threads of a reload call it"
+    )]
     pub fn credentials(&self, device: &NetSettings) -> Result<Option<Credentials>, SettingsError> {
         let place = self.map.file().to_owned();
         Credentials::of(device)

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 
 use cluster_ipc::Place;
 use cluster_ipc::server::CLUSTER_USER;
-use nix::unistd::User;
 
 use crate::settings::default_state;
 
@@ -122,8 +121,8 @@ fn make(directory: &Path) -> io::Result<()> {
 
 /// Gives a directory to the cluster's user, if the machine knows it: the classic stack runs as that one.
 fn give(directory: &Path, give: impl Fn(Option<u32>, Option<u32>) -> io::Result<()>) {
-    let Ok(Some(user)) = User::from_name(CLUSTER_USER) else { return };
-    if let Err(error) = give(Some(user.uid.as_raw()), Some(user.gid.as_raw())) {
+    let Some((user, group)) = cluster_ipc::accounts::cluster_user() else { return };
+    if let Err(error) = give(Some(user), Some(group)) {
         log::warn!(
             "failed to change the owner of {} to {CLUSTER_USER}: {error}",
             directory.display()

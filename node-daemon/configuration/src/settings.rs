@@ -158,6 +158,34 @@ impl Names for ForwardNames {
     }
 }
 
+/// The result of [`NodeSettings::resolved_names`]. Only a name that a reload has added is looked up.
+struct ResolvedNames<'t>(&'t str);
+
+impl Names for ResolvedNames<'_> {
+    fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
+        let mut known = self.0.split(' ').filter_map(|pair| pair.split_once('='));
+        let address = known.find(|(known, _)| *known == name).and_then(|(_, ip)| ip.parse().ok());
+        address.or_else(|| SystemNames.resolve(name, version))
+    }
+
+    fn reverse(&self, _: IpAddr) -> Option<String> {
+        None
+    }
+}
+
+/// Like [`parse`], but without `uidgid`, whose users and groups would be looked up.
+fn parse_alone(path: &Path) -> Result<ConfigurationMap, SettingsError> {
+    cpg::driver::parse_file(path).map_err(settings_error)
+}
+
+fn settings_error(error: LoadError) -> SettingsError {
+    match error {
+        LoadError::Read { path, source } => SettingsError::Read { path, source },
+        LoadError::Configuration(error) => error.into(),
+        other => other.into(),
+    }
+}
+
 /// The name of this machine.
 pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
@@ -169,11 +197,7 @@ pub fn host_name() -> String {
 /// When it cannot be read, or is malformed.
 #[doc(hidden)]
 pub fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
-    read_configuration(path).map_err(|error| match error {
-        LoadError::Read { path, source } => SettingsError::Read { path, source },
-        LoadError::Configuration(error) => error.into(),
-        other => other.into(),
-    })
+    read_configuration(path).map_err(settings_error)
 }
 
 /// Checks the keys and makes of them what ring and links need. This node is found in the node list by the name that it
@@ -182,9 +206,17 @@ pub(crate) fn resolve(
     map: &ConfigurationMap,
     name: Option<&str>,
 ) -> Result<ClusterConfiguration, SettingsError> {
+    resolve_with(map, name, &ForwardNames)
+}
+
+fn resolve_with(
+    map: &ConfigurationMap,
+    name: Option<&str>,
+    names: &dyn Names,
+) -> Result<ClusterConfiguration, SettingsError> {
     let named = |name: &str| LocalHost { name: name.to_owned(), addresses: Vec::new() };
     let host = name.map_or_else(local_host, named);
-    let mut cluster = ClusterConfiguration::resolve(map, &host, &ForwardNames)?;
+    let mut cluster = ClusterConfiguration::resolve(map, &host, names)?;
     cluster.warnings.extend(known_keys::warnings(map));
     if map.text("quorum.provider").is_none() {
         let warning = "quorum.provider is missing: votequorum is used anyway";
@@ -214,12 +246,41 @@ impl NodeSettings {
     /// # Errors
     /// When it cannot be read or used.
     pub fn read(places: &Places) -> Result<NodeSettings, SettingsError> {
+        NodeSettings::read_with(places, parse, &ForwardNames)
+    }
+
+    /// Reads `corosync.conf` without a lookup of users, or of the names in `known`. The result is not for messaging.
+    ///
+    /// # Errors
+    /// When it cannot be read or used.
+    #[doc(hidden)]
+    pub fn read_resolved(places: &Places, known: &str) -> Result<NodeSettings, SettingsError> {
+        NodeSettings::read_with(places, parse_alone, &ResolvedNames(known))
+    }
+
+    /// The host names in the node list, as in `anna=192.0.2.1 bert=192.0.2.2`.
+    #[doc(hidden)]
+    pub fn resolved_names(&self) -> String {
+        let pairs = self.cluster.nodes.iter().flat_map(|node| {
+            node.written.iter().filter_map(|(link, written)| {
+                let name = WrittenAddress::parse(written).name()?;
+                Some(format!("{name}={}", node.addresses.get(link)?))
+            })
+        });
+        Vec::from_iter(pairs).join(" ")
+    }
+
+    fn read_with(
+        places: &Places,
+        parse: fn(&Path) -> Result<ConfigurationMap, SettingsError>,
+        names: &dyn Names,
+    ) -> Result<NodeSettings, SettingsError> {
         let given = &places.config;
         let is_file = given.metadata().is_ok_and(|found| !found.is_dir())
             || given.extension().is_some_and(|kind| kind == "conf");
         let path = if is_file { given.clone() } else { given.join("corosync.conf") };
         let map = parse(&path)?;
-        let cluster = resolve(&map, places.name.as_deref())?;
+        let cluster = resolve_with(&map, places.name.as_deref(), names)?;
         let local = cluster.local_node();
         Ok(NodeSettings {
             id: local.id.into(),
@@ -315,7 +376,7 @@ impl NodeSettings {
     /// # Errors
     /// When the file cannot be read or the section is wrong.
     pub fn logging_now(&self) -> Result<Logging, SettingsError> {
-        Ok(Logging::read(&parse(&self.path)?).map_err(ConfigurationError::from)?)
+        Ok(Logging::read(&parse_alone(&self.path)?).map_err(ConfigurationError::from)?)
     }
 
     /// The settings of the quorum service, and of the quorum device if one is configured.

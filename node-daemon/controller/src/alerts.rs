@@ -88,15 +88,32 @@ pub fn summary(cx: &mut Context, task: &str, resource: &str, node: &str, text: S
     send_to(cx, |alert| alert.has_summaries(self_healing), SERVICE, &variables);
 }
 
+/// Each alert gets the test as the most harmless kind of event that it has asked for.
 pub fn test(cx: &mut Context) {
+    const NAME: &str = cib_model::self_healing::ALERT_TEST;
     let text = format!("This is a test of the cluster's alerts, sent from {}", cx.name);
-    let variables = [
-        ("task", "test".to_owned()),
-        ("rsc", String::new()),
-        ("node", cx.name.clone()),
-        ("desc", text),
-    ];
-    send_to(cx, |_| true, SERVICE, &variables);
+    for alert in &cx.options.alerts {
+        let mut kinds = [Kind::Node, Kind::Resource, Kind::Attribute, Kind::Fencing].into_iter();
+        let kind = kinds.find(|kind| alert.gets(*kind) && !alert.has_summaries(cx.self_healing));
+        let details: &[(&str, &str)] = match kind {
+            None => &[("rsc", "")],
+            Some(Kind::Node) => &[],
+            Some(Kind::Resource) => &[
+                ("rsc", NAME),
+                ("interval", "0"),
+                ("target_rc", "0"),
+                ("status", "0"),
+                ("rc", "0"),
+            ],
+            Some(Kind::Attribute) => &[("attribute_name", NAME), ("attribute_value", &text)],
+            Some(Kind::Fencing) => &[("rc", "0")],
+        };
+        let common = [("task", "test"), ("node", &*cx.name), ("desc", &*text)];
+        let variables =
+            common.iter().chain(details).map(|(name, value)| (*name, value.to_string()));
+        let run = request(cx, kind.map_or(SERVICE, Kind::name), alert, &Vec::from_iter(variables));
+        cx.out.here(Room::Executor, run);
+    }
 }
 
 fn request(
@@ -113,7 +130,7 @@ fn request(
         ("timestamp_epoch", cx.now.epoch().to_string()),
         ("timestamp_usec", format!("{:06}", cx.now.wall.subsec_micros())),
     ];
-    let time = timestamp(&alert.timestamp_format, cx.now.wall, cx.utc_offset);
+    let time = timestamp(&alert.timestamp_format, cx.now.wall, cx.date().offset());
     let time = time.map(|text| ("timestamp", text));
     let all = fixed.iter().chain(&time).chain(variables);
     environment.extend(all.map(|(name, value)| (format!("CRM_alert_{name}"), value.clone())));
@@ -209,7 +226,7 @@ pub fn resource(cx: &mut Context, place: &ExecutorPlace, end: &OperationEnd, exp
         end.exit != expected && !(probe && matches!(end.exit, 0 | 8)),
     );
     let is_selected = |alert: &Alert| {
-        alert.gets(Kind::Resource) && !(is_repeat && alert.has_summaries(self_healing))
+        alert.gets(Kind::Resource) && !(is_repeat && alert.folds_repeats(self_healing))
     };
     send_to(cx, is_selected, Kind::Resource.name(), &variables);
 }

@@ -1,4 +1,5 @@
-//! The records that a node keeps about itself in the CIB: its dead links, and the results of its alerts.
+//! The records that a node keeps about itself in the CIB: its dead links, stuck agents and failing disk, and the results
+//! of its alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,8 @@ use crate::context::Context;
 use crate::options::alerts::Alert;
 use crate::status::{delete_all, modify_status};
 
-const KINDS: [Kind; 3] = [Kind::DeadLink, Kind::AlertFailure, Kind::AlertTest];
+const KINDS: [Kind; 5] =
+    [Kind::DeadLink, Kind::StuckAgent, Kind::DiskFailure, Kind::AlertFailure, Kind::AlertTest];
 
 /// An alert's id, and one of its recipients.
 type Receiver = (String, String);
@@ -19,12 +21,14 @@ type Receiver = (String, String);
 #[derive(Default)]
 pub(crate) struct Reports {
     dead_links: BTreeMap<String, String>,
+    stuck_agents: BTreeMap<String, String>,
+    is_disk_failing: bool,
     /// The receivers whose last delivery has failed, with the time of the first such failure and its reason.
     failures: BTreeMap<Receiver, (i64, String)>,
     /// The id of the latest test, and the receivers whose results are missing.
     test: Option<(String, BTreeSet<Receiver>)>,
-    /// Whether the configuration has alerts or addresses, so that the CIB may have records from before a restart.
-    may_have_records: bool,
+    /// `None` until the records from before a restart are removed. Then, whether any has been written since.
+    has_written: Option<bool>,
 }
 
 fn receiver(alert: &Alert) -> Receiver {
@@ -32,14 +36,7 @@ fn receiver(alert: &Alert) -> Receiver {
 }
 
 /// Forgets the failures of the `former` alerts that were changed or removed.
-pub fn configured(cx: &mut Context, configuration: &cib_model::Document, former: &[Alert]) {
-    cx.reports.may_have_records |= configuration.elements().any(|element| {
-        element.name() == "alert"
-            || element
-                .attribute("type")
-                .and_then(cib_model::self_healing::address_parameter)
-                .is_some()
-    });
+pub fn configured(cx: &mut Context, former: &[Alert]) {
     let changed = former.iter().filter(|alert| !cx.options.alerts.contains(alert));
     if changed.filter_map(|alert| cx.reports.failures.remove(&receiver(alert))).count() > 0 {
         write(cx);
@@ -48,13 +45,23 @@ pub fn configured(cx: &mut Context, configuration: &cib_model::Document, former:
 
 /// A join may have replaced the CIB.
 pub fn joined(cx: &mut Context) {
-    if cx.reports.may_have_records {
+    if cx.reports.has_written != Some(false) {
         write(cx);
     }
 }
 
 pub fn links_changed(cx: &mut Context, dead: BTreeMap<String, String>) {
     cx.reports.dead_links = dead;
+    write(cx);
+}
+
+pub fn agents_changed(cx: &mut Context, stuck: BTreeMap<String, String>) {
+    cx.reports.stuck_agents = stuck;
+    write(cx);
+}
+
+pub fn disk_changed(cx: &mut Context, is_failing: bool) {
+    cx.reports.is_disk_failing = is_failing;
     write(cx);
 }
 
@@ -86,8 +93,11 @@ pub fn delivered(cx: &mut Context, Delivery { alert, variables, error, .. }: Del
 }
 
 fn write(cx: &mut Context) {
-    cx.reports.may_have_records = true;
-    let (Reports { dead_links, failures, test, .. }, node) = (&cx.reports, &cx.name);
+    let (Reports { dead_links, stuck_agents, failures, test, .. }, node) = (&cx.reports, &cx.name);
+    let agents = stuck_agents
+        .iter()
+        .map(|(resource, agent)| (Kind::StuckAgent, Record::new(resource, node, None, agent)));
+    let disk = (Kind::DiskFailure, Record::new("", node, None, ""));
     let links = dead_links
         .iter()
         .map(|(link, networks)| (Kind::DeadLink, Record::new(link, node, None, networks)));
@@ -101,9 +111,12 @@ fn write(cx: &mut Context) {
     let removals =
         KINDS.map(|kind| delete_all(format!("/cib/status/{}[@node='{node}']", kind.tag())));
     let additions = links
+        .chain(agents)
+        .chain(cx.reports.is_disk_failing.then_some(disk))
         .chain(failures)
         .chain(tests)
         .map(|(kind, record)| modify_status(kind.element(&record)));
-    let updates = removals.into_iter().chain(additions).collect();
+    let updates = Vec::from_iter(removals.into_iter().chain(additions));
+    *cx.reports.has_written.get_or_insert_default() |= updates.len() > KINDS.len();
     cx.cib(CibOperation::Transaction(updates), None);
 }

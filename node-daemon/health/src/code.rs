@@ -45,7 +45,8 @@ codes! {
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
     ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence AddressLinkDown
-    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing AgentOutage AgentWaiting
+    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing AgentOutage AgentWaiting AgentStuck
+    DiskFailing
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
-use nix::unistd::{Uid, User};
+use nix::unistd::Uid;
 use rustix::net::sockopt;
 use thiserror::Error;
 
@@ -273,5 +273,5 @@ fn is_trusted(uid: u32) -> bool {
     let uid = Uid::from_raw(uid);
     uid.is_root()
         || uid == Uid::effective()
-        || User::from_name("hacluster").ok().flatten().is_some_and(|user| user.uid == uid)
+        || crate::accounts::cluster_user().is_some_and(|(own, _)| own == uid.as_raw())
 }

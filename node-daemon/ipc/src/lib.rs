@@ -24,7 +24,7 @@
 //! # Ok::<(), ClientError>(())
 //! ```
 
-#![deny(unsafe_code)] // except in `memory`
+#![deny(unsafe_code)] // except in `memory`, and for `SO_PEERGROUPS`
 
 // The layout of the handshake and of the rings is that of 64-bit systems.
 #[cfg(not(target_pointer_width = "64"))]
@@ -48,6 +48,9 @@ mod memory;
 pub mod ring;
 
 pub mod server;
+
+#[doc(hidden)]
+pub mod accounts;
 
 pub mod client;
 

@@ -9,6 +9,7 @@
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
+#![expect(clippy::disallowed_methods, reason = "only commands run this code")]
 
 mod token;
 pub use token::{Token, TokenError};

@@ -99,14 +99,19 @@ impl Messaging {
             if let Some(old) = old {
                 self.vote(now, old.withdrawal());
             }
-            let ring = self.votes.ring().map(|ring| (ring, self.votes.members().to_vec()));
-            let states = self.votes.nodes().iter().map(|(id, node)| (id, node.state)).collect();
-            let verdict = (self.votes.is_quorate(), states);
-            self.device = new.map(|device| Device::new(device).in_ring(ring, verdict));
-            self.serve_device(now);
+            self.start_device(now, new);
         } else {
             self.vote(now, reload);
         }
         self.tell_all();
+    }
+
+    /// Starts a quorum device in the current ring. There must be none.
+    pub(crate) fn start_device(&mut self, now: Now, new: Option<Box<dyn QuorumDevice + Send>>) {
+        let ring = self.votes.ring().map(|ring| (ring, self.votes.members().to_vec()));
+        let states = self.votes.nodes().iter().map(|(id, node)| (id, node.state)).collect();
+        let verdict = (self.votes.is_quorate(), states);
+        self.device = new.map(|device| Device::new(device).in_ring(ring, verdict));
+        self.serve_device(now);
     }
 }

@@ -5,6 +5,7 @@
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
+#![expect(clippy::disallowed_methods, reason = "an agent is a process of its own")]
 
 mod agent;
 mod error;

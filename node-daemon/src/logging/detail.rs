@@ -25,6 +25,10 @@ pub(super) fn daemon(subsystem: &str) -> Option<&'static str> {
 pub(super) fn open(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.append(true).mode(0o660).custom_flags(O_NOFOLLOW | O_NONBLOCK);
+    // With `create_new`, it would wait while the file system is frozen.
+    if let Ok(file) = options.open(path) {
+        return Ok(file);
+    }
     let file = match options.clone().create_new(true).open(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return options.open(path),
         created => created?,

@@ -47,7 +47,10 @@ impl Sink {
         match to {
             Destination::Stderr => Ok(Sink::new(Target::Stderr)),
             Destination::File(path) => {
-                match OpenOptions::new().create(true).append(true).mode(0o640).open(path) {
+                // With `create`, it would wait while the file system is frozen.
+                let open =
+                    |create| OpenOptions::new().create(create).append(true).mode(0o640).open(path);
+                match open(false).or_else(|_| open(true)) {
                     Ok(file) => Ok(Sink::file(file)),
                     // A node works without its log.
                     Err(error) if is_of_the_disk(&error) => {

@@ -40,6 +40,7 @@ pub(super) struct Family {
     is_classic: bool,
     program: PathBuf,
     state: PathBuf,
+    runtime: PathBuf,
     line: Vec<std::ffi::OsString>,
     /// Variables for the processes, in addition to those of this one.
     variables: Vec<(String, String)>,
@@ -57,6 +58,7 @@ impl Family {
     /// When the path of the executable cannot be determined.
     pub fn new(
         state: &Path,
+        runtime: PathBuf,
         line: Vec<std::ffi::OsString>,
         is_classic: bool,
         news: Sender<News>,
@@ -68,12 +70,23 @@ impl Family {
             // does not understand the others and is not in memory.
             program: OWN_PROGRAM.into(),
             state: state.to_owned(),
+            runtime,
             line,
             variables: Vec::new(),
             pids: BTreeMap::new(),
             shares_messaging: false,
             news,
         })
+    }
+
+    /// The directory with the markers and status files. Up to release 0.4.0, only the state directory had them.
+    fn markers(&self) -> &Path {
+        if self.runs_another_version() { &self.state } else { &self.runtime }
+    }
+
+    /// The file that exists while a subsystem is connected.
+    pub fn marker(&self, room: Room) -> PathBuf {
+        socket::marker(self.markers(), room)
     }
 
     /// Adds a variable to the environment of the subsystems, and so of their agents.
@@ -86,7 +99,7 @@ impl Family {
     /// # Errors
     /// When the process cannot be spawned.
     pub fn start(&mut self, room: Room) -> io::Result<()> {
-        clear_status(&self.state, room);
+        let _ = fs::remove_file(status_file(self.markers(), room));
         let classic = classic_name(room).filter(|_| self.is_classic);
         let child = Command::new(&self.program)
             .arg0(classic.map_or_else(|| self.path.clone(), |name| self.path.with_file_name(name)))
@@ -140,8 +153,8 @@ impl Family {
             return Ok(false);
         };
         self.shares_messaging = instance::messaging(&self.state)? == Some(messaging);
-        self.adopt(Room::Messaging, messaging, watched)?;
         self.keep_to_program_of(messaging);
+        self.adopt(Room::Messaging, messaging, watched)?;
         Ok(true)
     }
 
@@ -187,7 +200,7 @@ impl Family {
             "supervisor: {room} (process {pid}) is already running; supervising it without a restart"
         );
         self.pids.insert(room, pid);
-        let state = self.state.clone();
+        let state = self.markers().to_owned();
         self.watch(room, move || {
             watched.wait();
             let status = fs::read_to_string(status_file(&state, room)).unwrap_or_default();
@@ -306,15 +319,13 @@ fn status_file(state: &Path, room: Room) -> PathBuf {
     state.join("rooms").join(format!("{}.status", room.name()))
 }
 
-/// Forgets the exit status of an earlier process.
-pub(super) fn clear_status(state: &Path, room: Room) {
-    let _ = fs::remove_file(status_file(state, room));
-}
-
-/// A subsystem's process is about to end with this status.
-pub(super) fn write_status(state: &Path, room: Room, status: u8) {
-    if let Err(error) = fs::write(status_file(state, room), status.to_string()) {
-        log::warn!("{room}: failed to write the exit status file: {error}");
+/// Records the exit status of a subsystem's process. Only the supervisor of another version needs it on the disk, so it
+/// is written there only if the process that started this one is gone.
+pub(super) fn write_status(state: &Path, runtime: &Path, is_orphan: bool, room: Room, status: u8) {
+    for directory in [runtime].into_iter().chain(is_orphan.then_some(state)) {
+        if let Err(error) = fs::write(status_file(directory, room), status.to_string()) {
+            log::warn!("{room}: failed to write the exit status file: {error}");
+        }
     }
 }
 

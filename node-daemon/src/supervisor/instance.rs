@@ -124,7 +124,8 @@ pub(super) fn messaging(state: &Path) -> io::Result<Option<Pid>> {
 }
 
 fn holder(state: &Path, name: &str) -> io::Result<Option<Pid>> {
-    let held = !try_lock(&open(state, name)?, FlockOperation::NonBlockingLockShared)?;
+    let lock = File::open(state.join(name)).or_else(|_| open(state, name))?;
+    let held = !try_lock(&lock, FlockOperation::NonBlockingLockShared)?;
     let text = std::fs::read_to_string(state.join(name))?;
     Ok(text.parse().ok().and_then(Pid::from_raw).filter(|_| held))
 }
@@ -147,7 +148,8 @@ impl Presence {
     /// # Errors
     /// When the lock file cannot be opened or locked.
     pub fn take(state: &Path) -> io::Result<Presence> {
-        let lock = open(state, SUBSYSTEMS)?;
+        // Opening it for reading does not wait for a frozen file system.
+        let lock = File::open(state.join(SUBSYSTEMS)).or_else(|_| open(state, SUBSYSTEMS))?;
         flock(&lock, FlockOperation::LockShared)?;
         Ok(Presence { _lock: lock })
     }

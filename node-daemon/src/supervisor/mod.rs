@@ -6,6 +6,7 @@ mod family;
 mod instance;
 mod processes;
 mod pulse;
+mod restarts;
 mod ring_alone;
 mod sbd;
 mod threads;
@@ -22,6 +23,7 @@ use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
+use cluster_ipc::Place;
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
 use cluster_operations::check::{self, Environment};
 use cluster_subsystems::fencer::BootMark;
@@ -51,6 +53,9 @@ pub const FATAL: u8 = 100;
 pub const PANIC: u8 = 101;
 /// Exit status when messaging is lost.
 pub const DISCONNECTED: u8 = 102;
+
+/// The variable that passes [`NodeSettings::resolved_names`] to the subsystems, so that their restart needs no DNS.
+const ADDRESSES: &str = "UNDERSTUDY_RESOLVED_NAMES";
 
 /// What happens to a supervisor.
 enum News {
@@ -141,10 +146,11 @@ fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
     logging::start(places.given_for_log(), places.name.as_deref().unwrap_or("understudy"), room)
 }
 
-/// The configuration, with the log following it.
-fn read_settings(places: &Places) -> Result<NodeSettings, String> {
-    let node =
-        NodeSettings::read_when_ready(places).map_err(|error| check::with_next_step(&error))?;
+/// The configuration, with the log following it. `addresses` are those that the supervisor has resolved.
+fn read_settings(places: &Places, addresses: Option<&str>) -> Result<NodeSettings, String> {
+    let quick = addresses.and_then(|known| NodeSettings::read_resolved(places, known).ok());
+    let node = quick.map_or_else(|| NodeSettings::read_when_ready(places), Ok);
+    let node = node.map_err(|error| check::with_next_step(&error))?;
     logging::add_detail(&node);
     logging::configure(&node.cluster().logging)
         .map_err(|error| format!("parse error in config: {error}"))?;
@@ -154,7 +160,7 @@ fn read_settings(places: &Places) -> Result<NodeSettings, String> {
 fn run_logged(command: &RunCommand) -> ExitCode {
     let arguments = &command.arguments;
     let places = &arguments.places.places();
-    let node = match read_settings(places) {
+    let node = match read_settings(places, None) {
         Ok(node) => node,
         Err(error) => {
             log::error!("{error}");
@@ -273,12 +279,14 @@ fn take_name() {
 }
 
 fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Places) -> ExitCode {
-    let ended = read_settings(places).map_err(io::Error::other).and_then(|node| {
-        if let Some(sbd) = node.watchdog.as_ref().and_then(|_| Sbd::in_use(&node.ipc)) {
-            ResetTimer::of(&node).enforce(&node, &sbd)?;
-        }
-        processes::run_one(room, &node, arguments.supervisor)
-    });
+    let addresses = std::env::var(ADDRESSES).ok().filter(|_| room != Room::Messaging);
+    let ended =
+        read_settings(places, addresses.as_deref()).map_err(io::Error::other).and_then(|node| {
+            if let Some(sbd) = node.watchdog.as_ref().and_then(|_| Sbd::in_use(&node.ipc)) {
+                ResetTimer::of(&node).enforce(&node, &sbd)?;
+            }
+            processes::run_one(room, &node, arguments.supervisor)
+        });
     let status = match ended {
         Ok(ending) => status(ending),
         Err(error) => {
@@ -286,6 +294,9 @@ fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Pla
             1
         }
     };
-    family::write_status(&places.state, room, status);
+    let place = places.ipc_directory.clone().map_or(Place::Namespace, Place::Directory);
+    let runtime = cluster_configuration::directories::runtime(&places.state, &place);
+    let is_orphan = arguments.supervisor != Some(std::os::unix::process::parent_id());
+    family::write_status(&places.state, &runtime, is_orphan, room, status);
     ExitCode::from(status)
 }

@@ -17,6 +17,7 @@ use rustix::process::{Signal, kill_process};
 
 use super::family::Family;
 use super::instance::{self, Instance, Presence};
+use super::restarts::{MAX_RESTARTS, Restarts};
 use super::threads::start_ring;
 use super::watchdog::{self, Guard};
 use super::{
@@ -31,8 +32,6 @@ use crate::wiring::{
     Clock, Mail, Mailboxes, NodeSettings, attribute_snapshot, definitions, precedence, rooms,
 };
 
-/// How often a subsystem is started again before the node gives up.
-const MAX_RESTARTS: u32 = 100;
 /// How long a subsystem may take to begin.
 const BEGIN: Duration = Duration::from_secs(10);
 
@@ -129,7 +128,9 @@ pub(super) fn run(
     let line = places.command_line();
     // Several nodes on one machine are no classic cluster: its daemons may start beside them.
     let is_classic = node.ipc == Place::Namespace;
-    let mut family = Family::new(&node.state, line, is_classic, sender.clone())?;
+    let runtime = cluster_configuration::directories::runtime(&node.state, &node.ipc);
+    let mut family = Family::new(&node.state, runtime, line, is_classic, sender.clone())?;
+    family.export(super::ADDRESSES, &node.resolved_names());
     sbd.into_iter().flat_map(Sbd::variables).for_each(|(name, value)| family.export(name, value));
     let (instance, running) = Instance::claim(&node.state)?;
     let taken_over = running && family.take_over()?;
@@ -171,7 +172,7 @@ fn start(
     if !taken_over {
         family.start(Room::Controller)?;
         // The watchdog is armed, so news must stay queued for `watch`.
-        wait_for(&socket::marker(&node.state, Room::Controller), || false)?;
+        wait_for(&family.marker(Room::Controller), || false)?;
     }
     pulse::watch(node, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
@@ -197,7 +198,7 @@ fn start_servers(
     for wave in WAVES {
         wave.iter().try_for_each(|room| family.start(*room))?;
         for room in wave {
-            begun(news, &socket::marker(&node.state, *room), Path::exists)?;
+            begun(news, &family.marker(*room), Path::exists)?;
         }
     }
     Ok(())
@@ -249,7 +250,7 @@ fn watch(
     guard: Guard,
 ) -> io::Result<u8> {
     let mut stopping = false;
-    let mut restarts: BTreeMap<Room, u32> = BTreeMap::new();
+    let (began, mut restarts) = (Instant::now(), BTreeMap::<Room, Restarts>::new());
     let mut deferred = VecDeque::new();
     loop {
         let Some(news) = deferred.pop_front().or_else(|| receiver.recv().ok()) else {
@@ -304,19 +305,18 @@ fn watch(
             }
             News::Ended(room, _) => {
                 family.forget(room);
-                let restarts = restarts.entry(room).or_default();
-                *restarts += 1;
-                if *restarts > MAX_RESTARTS {
+                let Some(pause) = restarts.entry(room).or_default().add(began.elapsed()) else {
                     log::error!(
-                        "supervisor: {room} has failed more than {MAX_RESTARTS} times; stopping cluster services on this node"
+                        "supervisor: {room} has failed more than {MAX_RESTARTS} times in an hour; stopping cluster services on this node"
                     );
                     return Ok(1);
-                }
+                };
                 for dependant in dependants(room, family) {
                     family.signal(*dependant, Signal::KILL);
                 }
                 log::warn!("supervisor: restarting {room}");
-                let there = socket::marker(&node.state, room);
+                thread::sleep(pause);
+                let there = family.marker(room);
                 let _ = std::fs::remove_file(&there);
                 family.start(room)?;
                 // A subsystem also exits when it loses messaging, and that exit may be noticed first.

@@ -32,11 +32,11 @@ pub(super) fn run(node: &NodeSettings, wait_for_node: bool) -> io::Result<u8> {
         outlast(other);
     }
     instance.wait_for_subsystems(&node.state)?;
-    family::clear_status(&node.state, Room::Messaging);
     let is_diskless = || Sbd::in_use(&node.ipc).is_some_and(|sbd| sbd.disks().is_empty());
     let was_diskless = is_diskless();
     let code = serve(node)?;
-    family::write_status(&node.state, Room::Messaging, code);
+    let runtime = cluster_configuration::directories::runtime(&node.state, &node.ipc);
+    family::write_status(&node.state, &runtime, true, Room::Messaging, code);
     // systemd stops sbd together with this unit, and sbd then disarms the watchdog on which the other nodes rely.
     if code == 0 && (was_diskless || is_diskless()) && boot_mark(node).is_set() {
         log::error!("messaging: stopped without a clean shutdown of the resources; self-fencing");

@@ -8,8 +8,9 @@ use cluster_configuration::sbd::{Sbd, StartSync};
 use cluster_configuration::understood::Understood;
 use cluster_configuration::{directories, settings};
 use cluster_controller::Controller;
+use cluster_input::time::LOCAL;
 use cluster_ipc::Place;
-use cluster_ipc::server::{CLUSTER_USER, groups_of};
+use cluster_ipc::accounts::cluster_user;
 use cluster_mailbox::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
 use cluster_operations::{check, drill};
 use cluster_subsystems::attributes::Attributes;
@@ -104,12 +105,12 @@ pub fn run(
             let manager = CibManager::new(me, name, Box::new(store), schema);
             let manager = manager.with_newest_schema(clients.schema);
             let check = WatchdogCheck { node: name.to_owned(), own: watchdog_time(node) };
-            inside.run(me, clock, outbox, manager.with_groups(groups_of).with_watchdog(check))
+            inside.run(me, clock, outbox, manager.with_system_groups().with_watchdog(check))
         }
         Room::Attributes => inside.run(me, clock, outbox, attribute_snapshot::manager(node)),
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
-            let scheduler = Scheduler::new(utc_offset()).keeping(Box::new(inputs));
+            let scheduler = Scheduler::new(0).with_zone(LOCAL).keeping(Box::new(inputs));
             inside.run(me, clock, outbox, scheduler.warning_of(check::unsupported))
         }
         Room::Controller => {
@@ -123,7 +124,7 @@ pub fn run(
             let controller = controller.with_action_limit(limit.unwrap_or(0));
             let controller = controller.with_meter(Box::new(load_average));
             let controller = controller.with_clients_of(&Understood::here().feature_set);
-            inside.run(me, clock, outbox, controller.with_utc_offset(utc_offset()))
+            inside.run(me, clock, outbox, controller.with_zone(LOCAL))
         }
         Room::Executor => {
             let scratch = scratch(node)?;
@@ -168,7 +169,7 @@ pub fn run(
             let processes = processes.with_environment(environment);
             let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
             let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
-            let fencer = fencer.with_watchdog(watchdog_time(node)).with_utc_offset(utc_offset());
+            let fencer = fencer.with_watchdog(watchdog_time(node)).with_zone(LOCAL);
             let fencer = fencer.with_supervisor(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
             );
@@ -201,8 +202,7 @@ fn watchdog_time(node: &NodeSettings) -> Option<std::time::Duration> {
 
 /// Whom alert agents run as: the cluster's user, if the machine knows it.
 pub(crate) fn alert_user() -> Option<lrm::driver::User> {
-    let user = nix::unistd::User::from_name(CLUSTER_USER).ok().flatten()?;
-    Some(lrm::driver::User { uid: user.uid.as_raw(), gid: user.gid.as_raw() })
+    cluster_user().map(|(uid, gid)| lrm::driver::User { uid, gid })
 }
 
 /// Where agents note what runs. It must be gone when the machine was without power; nodes that share a
@@ -243,8 +243,4 @@ fn variable(name: &str) -> Option<String> {
 fn load_average() -> f64 {
     // The system counts in parts of 65536.
     rustix::system::sysinfo().loads[0] as f64 / 65536.0
-}
-
-fn utc_offset() -> i32 {
-    jiff::Zoned::now().offset().seconds()
 }

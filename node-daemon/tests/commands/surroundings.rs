@@ -1,4 +1,5 @@
 //! What agents of a real node find around them.
+#![expect(clippy::disallowed_methods, reason = "a test is no event loop")]
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

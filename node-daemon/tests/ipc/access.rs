@@ -1,5 +1,6 @@
 //! Who may do what: members of the cluster's group as ACLs allow, others nothing. It needs root, to be
 //! other users.
+#![expect(clippy::disallowed_methods, reason = "a test is no event loop")]
 
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;

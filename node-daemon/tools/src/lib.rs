@@ -16,6 +16,7 @@
 //! ```
 
 #![deny(unsafe_code)]
+#![expect(clippy::disallowed_methods, reason = "commands are processes of their own")]
 
 mod access_view;
 #[doc(hidden)]

@@ -52,6 +52,10 @@ use std::path::Path;
 /// # Errors
 /// When the directory cannot be created.
 pub fn make_private(path: &Path) -> io::Result<()> {
+    // Even for an existing directory, `mkdir` waits while its file system is frozen.
+    if path.is_dir() {
+        return Ok(());
+    }
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o750).create(path);
     made.map_err(|error| {
         let text = format!("failed to create directory {}: {error}", path.display());

@@ -21,7 +21,6 @@ use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_s
 
 use crate::incoming::Incoming;
 use crate::mailbox::{Mailbox, Mailboxes};
-use crate::make_private;
 use crate::markers::Markers;
 use crate::outgoing::Outgoing;
 
@@ -82,7 +81,7 @@ pub struct SubsystemSocket {
     /// Those from which there may be more to read.
     ready: BTreeSet<Token>,
     news: VecDeque<News>,
-    markers: Markers,
+    markers: Vec<Markers>,
 }
 
 impl SubsystemSocket {
@@ -97,16 +96,11 @@ impl SubsystemSocket {
         door: Token,
     ) -> io::Result<SubsystemSocket> {
         let path = socket(state);
-        make_private(&state.join("rooms"))?;
-        for room in Room::ALL {
-            let _ = std::fs::remove_file(marker(state, room));
-        }
+        let markers = vec![Markers::start(state)?];
         match std::fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let markers = Markers::start()?;
-        markers.mark(marker(state, Room::Messaging), Some(std::process::id()));
         let listener = UnixListener::bind(&path)?;
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600))?;
         listener.set_nonblocking(true)?;
@@ -124,6 +118,17 @@ impl SubsystemSocket {
             news: VecDeque::new(),
             markers,
         })
+    }
+
+    /// Also writes the markers below a directory in memory. Older supervisors read those in the state directory.
+    ///
+    /// # Errors
+    /// When the directory cannot be created.
+    pub fn marking_in(mut self, runtime: &Path) -> io::Result<SubsystemSocket> {
+        if runtime != self.state {
+            self.markers.push(Markers::start(runtime)?);
+        }
+        Ok(self)
     }
 
     /// Reads a bounded amount of input and forwards local envelopes. `ready` lists the ready poll tokens.
@@ -201,7 +206,7 @@ impl SubsystemSocket {
                 let process = pidfd_open(pid, PidfdFlags::empty()).ok();
                 caller.known = Some(Known { room, outgoing, pid, process });
                 let number = u32::try_from(pid.as_raw_nonzero().get()).ok();
-                self.markers.mark(marker(&self.state, room), number);
+                self.markers.iter().for_each(|markers| markers.mark(room, number));
                 self.news.push_back(News::Came(room));
                 continue;
             };
@@ -254,7 +259,7 @@ impl SubsystemSocket {
         if let Some(Known { room, outgoing, .. }) = caller.known {
             outgoing.close();
             mailboxes.leave(room);
-            self.markers.mark(marker(&self.state, room), None);
+            self.markers.iter().for_each(|markers| markers.mark(room, None));
             self.news.push_back(News::Gone(room));
         }
     }

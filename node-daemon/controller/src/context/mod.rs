@@ -10,6 +10,7 @@ mod tenures;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cib_model::date::Zone;
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
     Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs, Room,
@@ -54,7 +55,7 @@ pub(crate) struct Context {
     /// The cluster name, from the messaging layer.
     pub cluster_name: Option<String>,
     /// The local time zone's offset, in seconds east of UTC.
-    pub utc_offset: i32,
+    pub zone: Zone,
     pub options: Options,
     pub membership: Option<Membership>,
     /// When this controller first had quorum.
@@ -96,6 +97,10 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    pub fn date(&self) -> cib_model::DateTime {
+        self.zone.at(self.now.epoch())
+    }
+
     pub fn new(me: NodeId, name: &str, seed: u64) -> Context {
         let mut random = fastrand::Rng::with_seed(seed);
         let hex = |digits: usize, random: &mut fastrand::Rng| -> String {
@@ -116,7 +121,7 @@ impl Context {
             feature_set: FEATURE_SET.to_owned(),
             understood: FEATURE_SET.to_owned(),
             cluster_name: None,
-            utc_offset: 0,
+            zone: Zone::Fixed(0),
             options: Options::default(),
             membership: None,
             first_quorum: None,

@@ -1,6 +1,6 @@
 //! Dispatches the controller's incoming messages to their handlers.
 
-use cib_model::{DateTime, Document};
+use cib_model::Document;
 use cluster_mailbox::internal::{Message, ToController};
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
@@ -111,6 +111,10 @@ impl Controller {
                 }
             }
             ToController::DeadLinks(links) => reports::links_changed(&mut self.cx, links),
+            ToController::StuckAgents(agents) => reports::agents_changed(&mut self.cx, agents),
+            ToController::DiskFailing(is_failing) => {
+                reports::disk_changed(&mut self.cx, is_failing)
+            }
             ToController::Alerted(delivery) => reports::delivered(&mut self.cx, delivery),
             ToController::TestAlerts(id) => reports::test_alerts(&mut self.cx, id),
             ToController::DcTerminates => crate::recorder::dc_terminates(&mut self.cx, from.node),
@@ -286,11 +290,17 @@ impl Controller {
     }
 
     fn configure(&mut self, configuration: &Document) {
-        let date = DateTime::from_epoch(self.cx.now.epoch(), self.cx.utc_offset);
+        let date = self.cx.date();
         let former = std::mem::replace(&mut self.cx.options, Options::read(configuration, date));
-        reports::configured(&mut self.cx, configuration, &former.alerts);
+        reports::configured(&mut self.cx, &former.alerts);
         let values = cib_model::settings::Settings::at(configuration, date).options();
-        self.cx.self_healing = values.is_true(cib_model::self_healing::OPTION);
+        let is_on = values.is_true(cib_model::self_healing::OPTION);
+        // The executor may have the value of an earlier controller.
+        if std::mem::replace(&mut self.cx.self_healing, is_on) != is_on
+            || matches!(self.role, Role::Starting(_))
+        {
+            self.cx.out.send(cluster_mailbox::internal::ToExecutor::SelfHealing(is_on));
+        }
         let limit = values.configured("fencing-max-attempts");
         self.cx.fencing_limit = limit.map_or(u32::MAX, |_| self.cx.options.fencing_max_attempts);
         self.cx.arms_watchdogs = cib_model::configuration::watchdog::is_on(configuration);

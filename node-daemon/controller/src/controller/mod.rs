@@ -132,7 +132,15 @@ impl Controller {
     /// Sets the UTC offset for alert timestamps and date-based rules, in seconds east of UTC.
     #[must_use]
     pub fn with_utc_offset(mut self, seconds: i32) -> Controller {
-        self.cx.utc_offset = seconds;
+        self.cx.zone = cib_model::date::Zone::Fixed(seconds);
+        self
+    }
+
+    /// Sets a time zone whose offset may change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
+        self.cx.zone = zone;
         self
     }
 

@@ -94,7 +94,7 @@ impl<'c> View<'c> {
 impl Announcements {
     /// Returns the time until the next review, if one is needed.
     pub fn review(&mut self, cx: &mut Context, cib: &Document) -> Option<Duration> {
-        let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
+        let date = cx.date();
         let view = View {
             cib,
             date,
@@ -192,7 +192,18 @@ impl Watched {
             // A planned move may take long.
             let is_planned =
                 is_busy && self.failures == 0 && nodes(last).all(|node| view.is_online(node));
-            if last == DOWN || is_planned || !is_looping && !view.is_past(self.since + DOWN_AFTER) {
+            // It has never run, and other work may come before its first start.
+            let is_new = last.is_empty()
+                && self.failures == 0
+                && view.status.instances().any(|part| part.pending.is_some());
+            if is_new {
+                view.review_in(SOON);
+            }
+            if last == DOWN
+                || is_planned
+                || is_new
+                || !is_looping && !view.is_past(self.since + DOWN_AFTER)
+            {
                 return false;
             }
             let old = view

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cib_model::Document;
 use cib_model::self_healing::{Kind, Record};
-use cib_model::{DateTime, Document};
 use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{ActionRequest, AgentName, CibOperation, Scope};
 use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Moment, Occasion, Step};
@@ -107,7 +107,7 @@ impl Leader {
     }
 
     fn heal(&mut self, cx: &mut Context, cib: &Document, occasion: Occasion<'_>) -> Vec<Step> {
-        let (date, elapsed) = (DateTime::from_epoch(cx.now.epoch(), cx.utc_offset), cx.now.elapsed);
+        let (date, elapsed) = (cx.date(), cx.now.elapsed);
         let review =
             healing::review(cib, Moment { date, elapsed, occasion }, &mut self.healing.memory);
         if let Some(deadline) = review.deadline {

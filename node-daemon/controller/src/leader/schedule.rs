@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::model::CibVersion;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
-use cib_model::{DateTime, Document, Version};
+use cib_model::{Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
     AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, Room, ScheduleAnswer,
@@ -184,7 +184,7 @@ impl Leader {
         self.failover.repeated_starts.request(cx, &mut cib);
         let cib = SharedDocument::new(cib);
         let in_flight = (!actions.is_empty()).then(|| {
-            let sets = related_resources(&cib, DateTime::from_epoch(cx.now.epoch(), cx.utc_offset));
+            let sets = related_resources(&cib, cx.date());
             InFlight {
                 actions,
                 cib: cib.clone(),
@@ -204,7 +204,7 @@ impl Leader {
         let (_, rules) = self.rules.get_or_insert_with(|| {
             crate::recorder::configured(cx, cib);
             cx.handover.configured(cib);
-            let date = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
+            let date = cx.date();
             ([admin_epoch, epoch], Arc::new(start_rules(cib, date)))
         });
         rules.clone()

@@ -81,7 +81,7 @@ impl Leader {
         let may_decide = self.stage.is_joined() && cx.is_ring_settled() && cx.is_quorate();
         let deadline = cib.root().child("configuration").and_then(trial::deadline);
         let Some(deadline) = deadline.filter(|_| may_decide) else { return false };
-        let now = DateTime::from_epoch(cx.now.epoch(), cx.utc_offset);
+        let now = cx.date();
         let step = Step { cib, deadline, baseline: Baseline::read(cib), activity, now };
         step.take(cx).unwrap_or_else(|cause| {
             log::error!("controller: failed to revert the change from `apply --try`: {cause}; the change stays");
@@ -142,7 +142,10 @@ impl Step<'_> {
                 touched.contains(&it.resource) || !is_disturbed && !exempt.contains(&it.resource)
             });
         }
-        let causes = trial.required.shortfall(&actual);
+        let mut causes = trial.required.shortfall(&actual);
+        if let Ok(before) = trial.revert(self.cib) {
+            causes.extend(cluster_census::failing_new_checks(&before, self.cib, self.now));
+        }
         // Nor does a resource count against the change while an administrator's command restarts or moves it.
         let is_commanded = matches!(
             self.cib.root().attribute("update-client"),

@@ -100,7 +100,15 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
 }
 
 impl Alert {
+    /// Other agents do not know that kind, so they get it only on request.
     pub(crate) fn has_summaries(&self, self_healing: bool) -> bool {
+        let directory = std::path::Path::new(&self.path).parent();
+        let is_ours = directory.is_some_and(|directory| directory.ends_with("understudy/alerts"));
+        self.summary.unwrap_or(self_healing && is_ours)
+    }
+
+    /// Whether it gets each result of a failing resource only once. Retries would flood it.
+    pub(crate) fn folds_repeats(&self, self_healing: bool) -> bool {
         self.summary.unwrap_or(self_healing)
     }
 

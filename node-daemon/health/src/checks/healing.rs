@@ -1,12 +1,12 @@
-//! The records of self-healing: the next attempts, dead links and failed alerts.
+//! The records of self-healing: the next attempts, and what each node reports about its links, agents, disk and alerts.
 
 use std::collections::BTreeMap;
 
-use cib_model::self_healing::{Kind, OPTION, dead_links};
+use cib_model::self_healing::{Kind, OPTION, Record, dead_links};
 use policy_engine::status::{NodeState, Resource, without_number};
 
 use super::resources::last_failure;
-use super::{Cluster, listed};
+use super::{Cluster, JOURNAL, listed};
 use crate::Severity::{Critical, Note, Warning};
 use crate::{Code, Finding, STANDALONE};
 
@@ -25,6 +25,8 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     }
     out.extend(holds(cluster));
     out.extend(links(cluster));
+    out.extend(stuck_agents(cluster));
+    out.extend(disks(cluster));
     out.extend(alerts(cluster));
     out.extend(offer(cluster));
 }
@@ -126,6 +128,30 @@ fn links(cluster: &Cluster<'_>) -> Vec<Finding> {
         Some(finding.fix(format!("On {node}, show the link"), &["ip", "link", "show", "dev", name]))
     });
     findings.collect()
+}
+
+fn stuck_agents(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
+    let stuck = Kind::StuckAgent.read(cluster.cib).filter(|agent| is_online(cluster, &agent.node));
+    stuck.map(|Record { subject, node, text, .. }| {
+        let title = format!("An agent of {subject} on {node} cannot be killed");
+        let reason = format!(
+            "Its {text} has timed out, and waits in the kernel, usually for storage. No other operation of \
+             {subject} runs there until it exits."
+        );
+        let fence = [cluster.facts.program, "node", "fence", &node];
+        Finding::new(Critical, Code::AgentStuck, &subject, title, reason)
+            .fix("If only that node has lost its storage", &fence)
+    })
+}
+
+fn disks(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
+    let failing = Kind::DiskFailure.read(cluster.cib).filter(|disk| is_online(cluster, &disk.node));
+    failing.map(|Record { node, .. }| {
+        let title = format!("Node {node} cannot save the configuration");
+        let reason = "Its state disk is full, read-only or does not respond. Changes that are requested there fail.";
+        Finding::new(Warning, Code::DiskFailing, &node, title, reason)
+            .fix(format!("On {node}, read the log"), &JOURNAL)
+    })
 }
 
 fn alerts(cluster: &Cluster<'_>) -> Vec<Finding> {

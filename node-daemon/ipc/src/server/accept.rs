@@ -4,8 +4,10 @@ use std::io;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::Duration;
 
+use nix::unistd::Gid;
+
 use super::admission::Class;
-use super::connection::{Connection, credentials};
+use super::connection::{Connection, credentials, has_group};
 use super::{ConnectionId, MAX_CONNECTIONS, Transport};
 use crate::Credentials;
 use crate::endpoint::Place;
@@ -62,7 +64,11 @@ impl Transport {
         let client = credentials(&stream)?;
         let id = ConnectionId(self.next);
         self.next += 1;
-        let class = self.admission.enter(id, client, is_allowed(client));
+        let is_candidate = |group: Gid| {
+            has_group(&stream, group.as_raw()) || self.admission.may_await_lookup(client.uid)
+        };
+        let is_allowed = is_allowed(client) || self.candidates.is_some_and(is_candidate);
+        let class = self.admission.enter(id, client, is_allowed);
         let deadline = self.now + HANDSHAKE_TIMEOUT;
         self.connections.insert(id, Connection::new(index, stream, (client, class), deadline));
         self.ready.insert(id);

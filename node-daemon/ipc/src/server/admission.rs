@@ -15,6 +15,8 @@ const MAX_PER_USER: usize = 256;
 const MAX_UNPRIVILEGED: usize = 512;
 /// Most refused connections that wait for their handshake; beyond, the oldest is closed.
 const MAX_REFUSED: usize = 64;
+/// A user who is not known to be allowed gets a connection only below these counts: its own, and of all unprivileged users.
+const MAX_UNKNOWN: (usize, usize) = (16, 128);
 
 /// How a connection is counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +56,11 @@ impl Admission {
             Class::Refused { .. } => drop(self.refused.insert(id)),
         }
         class
+    }
+
+    pub fn may_await_lookup(&self, uid: u32) -> bool {
+        self.by_user.get(&uid).is_none_or(|count| *count < MAX_UNKNOWN.0)
+            && self.by_user.values().sum::<usize>() < MAX_UNKNOWN.1.min(self.capacity / 8)
     }
 
     fn classify(&self, uid: u32, is_allowed: bool) -> Class {

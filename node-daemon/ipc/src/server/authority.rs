@@ -1,7 +1,8 @@
 //! Access control: which users may connect, and with which rights.
 
-use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
+use nix::unistd::{Gid, Uid};
 
+use crate::accounts::{self, Account, Key};
 use crate::{Access, Credentials};
 
 /// The cluster user, which is privileged like root.
@@ -15,6 +16,7 @@ const NAMELESS: &str = "#unprivileged";
 #[derive(Debug, Clone)]
 pub struct Authority {
     own: Uid,
+    own_name: Option<String>,
     cluster_user: Option<Uid>,
     cluster_group: Option<Gid>,
 }
@@ -22,9 +24,13 @@ pub struct Authority {
 impl Authority {
     /// Looks up the cluster user and group on this host.
     pub fn of_system() -> Authority {
-        let cluster_user = User::from_name(CLUSTER_USER).ok().flatten().map(|user| user.uid);
-        let cluster_group = Group::from_name(GROUP).ok().flatten().map(|group| group.gid);
-        Authority { own: Uid::effective(), cluster_user, cluster_group }
+        let own = Uid::effective();
+        Authority {
+            own,
+            own_name: accounts::system_name(own),
+            cluster_user: accounts::cluster_user().map(|(uid, _)| Uid::from_raw(uid)),
+            cluster_group: accounts::system_group(GROUP),
+        }
     }
 
     /// The group whose members may connect, if it exists on this host.
@@ -32,23 +38,50 @@ impl Authority {
         self.cluster_group
     }
 
-    /// The access rights of a client; `None` if it may not connect.
+    /// The access rights of a client; `None` if it may not connect. It may wait for a directory server.
     pub fn access(&self, client: Credentials) -> Option<Access> {
-        let privileged = self.is_privileged(client.uid);
-        let known = User::from_uid(Uid::from_raw(client.uid)).ok().flatten();
-        let allowed = privileged || self.is_member(client, known.as_ref());
-        let user = known.map_or_else(|| NAMELESS.to_owned(), |user| user.name);
-        allowed.then_some(Access { pid: client.pid, user, privileged })
+        self.privileged_access(client)
+            .or_else(|| self.access_with(client, &accounts::wait_for(&Key::Id(client.uid)), false))
     }
 
     /// The access rights of a client of which only the user id is known; `None` if it may not connect.
+    #[expect(clippy::disallowed_methods, reason = "commands call it")]
     pub fn access_of_user(&self, uid: u32) -> Option<Access> {
-        let gid = User::from_uid(Uid::from_raw(uid)).ok()??.gid.as_raw();
-        self.access(Credentials { pid: 0, uid, gid })
+        self.access(Credentials { pid: 0, uid, gid: u32::MAX })
+    }
+
+    /// The access rights of a privileged client, which need no lookup.
+    #[doc(hidden)]
+    pub fn privileged_access(&self, client: Credentials) -> Option<Access> {
+        let user = match Uid::from_raw(client.uid) {
+            uid if uid.is_root() => "root",
+            uid if Some(uid) == self.cluster_user => CLUSTER_USER,
+            uid if uid == self.own => self.own_name.as_deref().unwrap_or(NAMELESS),
+            _ => return None,
+        };
+        Some(Access { pid: client.pid, user: user.to_owned(), privileged: true })
+    }
+
+    /// The access rights of an unprivileged client. `has_group` is whether its process has [`Authority::group`].
+    #[doc(hidden)]
+    pub fn access_with(
+        &self,
+        client: Credentials,
+        account: &Account,
+        has_group: bool,
+    ) -> Option<Access> {
+        let group = self.cluster_group?.as_raw();
+        let user = account.name.as_deref().unwrap_or(NAMELESS).to_owned();
+        (has_group || client.gid == group || account.group_ids.contains(&group)).then_some(Access {
+            pid: client.pid,
+            user,
+            privileged: false,
+        })
     }
 
     /// Whether [`Authority::access`] would let this client connect. It avoids name lookups where it can.
     #[doc(hidden)]
+    #[expect(clippy::disallowed_methods, reason = "it is banned itself")]
     pub fn allows(&self, client: Credentials) -> bool {
         self.is_privileged(client.uid) || self.access(client).is_some()
     }
@@ -57,26 +90,11 @@ impl Authority {
         let uid = Uid::from_raw(uid);
         uid.is_root() || uid == self.own || Some(uid) == self.cluster_user
     }
-
-    fn is_member(&self, client: Credentials, user: Option<&User>) -> bool {
-        let Some(group) = self.cluster_group else { return false };
-        if client.gid == group.as_raw() {
-            return true;
-        }
-        user.is_some_and(|user| group_ids(user).contains(&group))
-    }
 }
 
-fn group_ids(user: &User) -> Vec<Gid> {
-    let Ok(name) = std::ffi::CString::new(user.name.as_str()) else { return Vec::new() };
-    getgrouplist(&name, user.gid).unwrap_or_default()
-}
-
-/// The names of a user's groups on this host; empty for an unknown user.
+/// The names of a user's groups on this host; empty for an unknown user. It may wait for a directory server.
 pub fn groups_of(user: &str) -> Vec<String> {
-    let Ok(Some(user)) = User::from_name(user) else { return Vec::new() };
-    let groups = group_ids(&user).into_iter().filter_map(|id| Group::from_gid(id).ok().flatten());
-    groups.map(|group| group.name).collect()
+    accounts::wait_for(&Key::Name(user.to_owned())).groups.unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -88,9 +106,11 @@ mod tests {
     }
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "it tests that call")]
     fn root_the_daemons_and_the_clusters_user_are_privileged() {
         let authority = Authority {
             own: Uid::from_raw(4_000_000_001),
+            own_name: None,
             cluster_user: Some(Uid::from_raw(4_000_000_002)),
             cluster_group: Some(Gid::from_raw(4_000_000_003)),
         };

@@ -60,7 +60,7 @@ pub(super) struct Connection {
     pub endpoint: usize,
     pub class: Class,
     client: Credentials,
-    setup: UnixStream,
+    pub setup: UnixStream,
     registered: bool,
     state: State,
 }
@@ -254,6 +254,19 @@ pub(super) fn credentials(stream: &UnixStream) -> io::Result<Credentials> {
     let peer = sockopt::socket_peercred(stream)?;
     let (uid, gid) = (peer.uid.as_raw(), peer.gid.as_raw());
     Ok(Credentials { pid: peer.pid.as_raw_nonzero().get(), uid, gid })
+}
+
+/// Whether the peer had this supplementary group when it connected. False if it had more than 1,024.
+#[allow(unsafe_code)]
+pub(super) fn has_group(stream: &UnixStream, group: u32) -> bool {
+    let mut groups = [0; 1024];
+    let mut length = size_of_val(&groups) as libc::socklen_t;
+    // SAFETY: the kernel writes at most `length` bytes to the array. No safe crate wraps this option.
+    let result = unsafe {
+        let (socket, list) = (std::os::fd::AsRawFd::as_raw_fd(stream), groups.as_mut_ptr().cast());
+        libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_PEERGROUPS, list, &raw mut length)
+    };
+    result == 0 && groups.iter().take(length as usize / size_of::<u32>()).any(|own| *own == group)
 }
 
 /// The tokens after that of the setup socket are those of the channels.

@@ -82,6 +82,8 @@ pub struct Transport {
     listeners: Vec<(&'static str, UnixListener)>,
     connections: BTreeMap<ConnectionId, Connection>,
     admission: Admission,
+    /// See [`Transport::with_candidates`].
+    candidates: Option<Gid>,
     /// No refusal is logged before this time.
     log_again: Duration,
     next: usize,
@@ -125,6 +127,7 @@ impl Transport {
             listeners: endpoints.into_iter().map(listen).collect::<io::Result<_>>()?,
             connections: BTreeMap::new(),
             admission: Admission::new(Authority::of_system(), capacity),
+            candidates: None,
             log_again: Duration::ZERO,
             next: 0,
             ready: BTreeSet::new(),
@@ -147,6 +150,21 @@ impl Transport {
         self.admission.limit(MAX_SHARING);
         directory::clear();
         Transport { road: Road::Memory { most: MAX_WAITING }, ..self }
+    }
+
+    /// For a caller that has to look users up: [`Transport::turn_for`] also lets through the processes that have this
+    /// group, and a few connections of any other user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_candidates(self, group: Option<Gid>) -> Transport {
+        Transport { candidates: group, ..self }
+    }
+
+    /// Whether a client's process has the group of [`Transport::with_candidates`].
+    #[doc(hidden)]
+    pub fn has_group(&self, id: ConnectionId) -> bool {
+        let found = self.connections.get(&id).zip(self.candidates);
+        found.is_some_and(|(client, group)| connection::has_group(&client.setup, group.as_raw()))
     }
 
     /// Registers the listeners with `mio`. No client is accepted before this call.

@@ -117,6 +117,11 @@ pub enum ToController {
     DcTerminates,
     /// From the DC: pass on [`ToExecutor::CancelWait`].
     CancelWait(String),
+    /// From the executor: the resources with an agent that cannot be killed, each with its description. Sent on each
+    /// change.
+    StuckAgents(BTreeMap<String, String>),
+    /// From the CIB manager: whether it refuses changes because of its disk.
+    DiskFailing(bool),
 }
 
 /// The result of an alert agent.
@@ -152,6 +157,8 @@ pub enum ToExecutor {
     RemoteWatchdogs(BTreeMap<String, String>),
     /// Cancel the start of this resource, if it only waits for a health check or a unit.
     CancelWait(String),
+    /// The value of the option. Sent when the controller starts, and on each change.
+    SelfHealing(bool),
 }
 
 #[derive(Debug, Clone)]
@@ -279,10 +286,12 @@ impl ToController {
             | Self::ClaimsRevoked(_)
             | Self::Tolerance(_)
             | Self::SchedulerStarted => sender == Room::Messaging,
+            Self::DiskFailing(_) => sender == Room::Cib,
             Self::FencerReady => sender == Room::Fencer,
-            Self::OperationRefused { .. } | Self::DeadLinks(_) | Self::Alerted(_) => {
-                sender == Room::Executor
-            }
+            Self::OperationRefused { .. }
+            | Self::DeadLinks(_)
+            | Self::StuckAgents(_)
+            | Self::Alerted(_) => sender == Room::Executor,
             Self::Invoke { terms, .. } => terms.is_none() || sender == Room::Controller,
             Self::ActionRefused { .. }
             | Self::Reprobe { .. }
@@ -300,9 +309,10 @@ impl ToController {
 impl ToExecutor {
     pub(super) fn may_come_from(&self, sender: Room) -> bool {
         match self {
-            Self::Execute { .. } | Self::RemoteWatchdogs(_) | Self::CancelWait(_) => {
-                sender == Room::Controller
-            }
+            Self::Execute { .. }
+            | Self::RemoteWatchdogs(_)
+            | Self::CancelWait(_)
+            | Self::SelfHealing(_) => sender == Room::Controller,
             Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
         }
     }

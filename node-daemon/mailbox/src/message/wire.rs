@@ -65,6 +65,9 @@ enum Wire {
     LastKnown(BTreeMap<NodeId, WatchdogReport>),
     ForgotWatchdogs,
     QuorumNeedsHalf(bool),
+    StuckAgents(BTreeMap<String, String>),
+    DiskFailing(bool),
+    SelfHealing(bool),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -133,6 +136,11 @@ impl Message {
             Message::Controller(ToController::DcTerminates) => Wire::DcTerminates,
             Message::Controller(ToController::CancelWait(resource)) => Wire::CancelWait(resource),
             Message::Executor(ToExecutor::CancelWait(resource)) => Wire::CancelLocalWait(resource),
+            Message::Controller(ToController::StuckAgents(agents)) => Wire::StuckAgents(agents),
+            Message::Controller(ToController::DiskFailing(is_failing)) => {
+                Wire::DiskFailing(is_failing)
+            }
+            Message::Executor(ToExecutor::SelfHealing(is_on)) => Wire::SelfHealing(is_on),
             Message::Fencer(ToFencer::Lease(state)) => Wire::Lease(state),
             Message::Fencer(ToFencer::FeederStarted) => Wire::FeederStarted,
             Message::Fencer(ToFencer::Feeding(timeout)) => Wire::Feeding(timeout),
@@ -241,6 +249,9 @@ impl Wire {
             Wire::DcTerminates => ToController::DcTerminates.into(),
             Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
             Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
+            Wire::StuckAgents(agents) => ToController::StuckAgents(agents).into(),
+            Wire::DiskFailing(is_failing) => ToController::DiskFailing(is_failing).into(),
+            Wire::SelfHealing(is_on) => ToExecutor::SelfHealing(is_on).into(),
             Wire::Lease(state) => ToFencer::Lease(state).into(),
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),

@@ -26,6 +26,7 @@ struct Lookup {
 #[derive(Default)]
 pub(super) struct Resolver(BTreeMap<String, Lookup>);
 
+#[expect(clippy::disallowed_methods, reason = "it runs on a thread")]
 fn resolve(name: &str) -> Result<Vec<SocketAddr>, String> {
     Ok(select(name.to_socket_addrs().map_err(|error| error.to_string())?.collect()))
 }

@@ -6,7 +6,9 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use cluster_configuration::candidate::Device;
 use cluster_control::server::{Framing, Server};
@@ -14,7 +16,7 @@ use cluster_ipc::Place;
 use mio::{Registry, Token, Waker};
 use quorum::Votes;
 use quorum::device::net::{
-    NetAlgorithm, NetDevice, NetDeviceError, NetNotice, NetSettings, TlsMode,
+    Credentials, NetAlgorithm, NetDevice, NetDeviceError, NetNotice, NetSettings, TlsMode,
 };
 use quorum::options::TieBreaker;
 use quorum::votes::NodeState;
@@ -85,6 +87,8 @@ pub(super) struct DeviceHost {
     /// Of the client in use.
     session: Option<Arc<Mutex<Session>>>,
     socket: Option<Server>,
+    /// The key that is being converted, by its path. The thread gives up when this is dropped.
+    conversion: Option<(PathBuf, Receiver<Credentials>, Arc<()>)>,
 }
 
 impl DeviceHost {
@@ -98,11 +102,54 @@ impl DeviceHost {
             _ => PathBuf::from(DIRECTORY).join(SOCKET),
         });
         let (registry, woken) = (registry.try_clone()?, Arc::default());
-        Ok(DeviceHost { registry, waker, woken, path, session: None, socket: None })
+        Ok(DeviceHost {
+            registry,
+            waker,
+            woken,
+            path,
+            session: None,
+            socket: None,
+            conversion: None,
+        })
+    }
+
+    /// Converts the device's key on a thread, if it lacks one. Returns true when it has just got it.
+    pub(super) fn convert(&mut self, device: Option<&mut Device>) -> io::Result<bool> {
+        let Some(device) = device.filter(|device| device.lacks_key()) else {
+            self.conversion = None;
+            return Ok(false);
+        };
+        let path = &device.settings.tls_file;
+        if let Some((_, result, _)) = self.conversion.as_ref().filter(|(known, ..)| known == path) {
+            device.credentials = result.try_recv().ok();
+            return Ok(device.credentials.is_some());
+        }
+        let (sender, result) = channel();
+        let (settings, waker) = (device.settings.clone(), self.waker.clone());
+        let wanted = Arc::new(());
+        let is_wanted = Arc::downgrade(&wanted);
+        #[expect(clippy::disallowed_methods, reason = "it runs on a thread")]
+        std::thread::Builder::new().name("device-key".to_owned()).spawn(move || {
+            while is_wanted.strong_count() > 0 {
+                match Credentials::of(&settings) {
+                    Ok(key) => return drop(key.map(|key| (sender.send(key), waker.wake()))),
+                    Err(error) => log::error!(
+                        "quorum device: {error}; its vote is missing, retrying in a minute"
+                    ),
+                }
+                std::thread::sleep(Duration::from_secs(60));
+            }
+        })?;
+        self.conversion = Some((path.clone(), result, wanted));
+        Ok(false)
     }
 
     pub(super) fn client(&self, device: Option<&Device>) -> Result<Option<Client>, NetDeviceError> {
-        let Some(Device { settings, credentials }) = device.cloned() else { return Ok(None) };
+        let Some(Device { settings, credentials }) =
+            device.filter(|device| !device.lacks_key()).cloned()
+        else {
+            return Ok(None);
+        };
         let (waker, woken) = (self.waker.clone(), self.woken.clone());
         let wake = Arc::new(move || {
             woken.store(true, Ordering::Release);

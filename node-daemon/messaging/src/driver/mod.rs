@@ -133,12 +133,13 @@ impl RingLoop {
         let (ring_time, store_ring_time) = ring_time::open(&directory, wall);
         let (store, remembered) =
             VotesFile::open(&directory).map_err(|error| RingError::Votes(error.to_string()))?;
-        let running = Loaded::read(node.clone())?;
+        let running = Loaded::read_without_conversion(node.clone())?;
         let votes = Votes::new(node.votes()?.0, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
         let messaging = messaging.with_reloads();
         let messaging = events::open(messaging, node)?;
-        let claims = ClaimsFile::in_directory(&directories::runtime(&node.state, &node.ipc));
+        let runtime = directories::runtime(&node.state, &node.ipc);
+        let claims = ClaimsFile::in_directory(&runtime);
         let stored = claims.read()?;
         if let Err(error) = claims.write(&stored) {
             log::warn!(
@@ -157,7 +158,8 @@ impl RingLoop {
         let control = ControlSocket::open(&node.state, driver.registry(), CONTROL)?;
         let calls = CallRunner::new(waker.clone());
         let subsystem_socket =
-            SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?;
+            SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?
+                .marking_in(&runtime)?;
         let clients =
             CorosyncClients::open(node.id.into(), &node.ipc, driver.registry(), COROSYNC_SOCKETS);
         let clients = clients.inspect_err(|error| {
@@ -190,7 +192,18 @@ impl RingLoop {
             notify_supervisor: Box::new(|_| {}),
         };
         ring.resume_changes()?;
+        ring.convert_device_key()?;
         Ok(ring)
+    }
+
+    /// Starts the quorum device once its key has been converted. The node runs without its vote meanwhile.
+    fn convert_device_key(&mut self) -> Result<(), RingError> {
+        if self.device.convert(self.running.device.as_mut())? {
+            let client = self.device.client(self.running.device.as_ref())?;
+            let device = self.device.activate(client).map(|device| device as _);
+            self.messaging.start_device(self.now(), device);
+        }
+        Ok(())
     }
 
     /// Sets the callback for requests to the supervisor.
@@ -233,6 +246,7 @@ impl RingLoop {
             // Before any mail is passed on: the ring for which it was written may be over.
             self.messaging.look(self.driver.endpoint().node(), self.driver.now());
             self.deliver_locally(mailboxes);
+            self.convert_device_key()?;
             if self.device.is_ready(&ready) {
                 self.messaging.device_ready(self.now());
             }

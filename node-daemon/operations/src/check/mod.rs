@@ -29,9 +29,10 @@ use cluster_configuration::findings::ReloadChecks;
 
 pub const RELOAD: ReloadChecks = ReloadChecks { new_warnings, quorum_warnings };
 
-/// Runs every check: those of [`check_start`], and the one that the fencer makes once it has the CIB.
+/// Runs every check: those of [`check_start`], that of a key in an NSS database, and the one that the fencer makes once it has the CIB.
 pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     let mut findings = check_start(node, environment);
+    quorum::check_nss_key(node, &mut findings);
     if let Some(cib) = stored_cib(node) {
         watchdog::check_cib(node, environment, &cib, &mut findings);
     }

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use cluster_configuration::{NodeSettings, SettingsError};
+use quorum::device::net::Credentials;
 use quorum::device::net::{NetAlgorithm, NetSettings, TlsMode};
 use quorum::notice::Notice;
 use quorum::options::{NodeVotes, Section, Settings, TieBreaker};
@@ -15,13 +16,24 @@ use super::{Environment, Findings};
 const DAEMON_OPTIONS: [&str; 2] =
     ["/etc/sysconfig/corosync-qdevice", "/etc/default/corosync-qdevice"];
 
+/// This is slow, so a node that starts leaves it to messaging.
+pub(super) fn check_nss_key(node: &NodeSettings, findings: &mut Findings) {
+    let device = node.votes().ok().and_then(|(_, device)| device);
+    let key = device.filter(Credentials::need_conversion).map(|device| node.credentials(&device));
+    if let Some(Err(error)) = key {
+        findings.unusable(&error);
+    }
+}
+
 pub(super) fn check(node: &NodeSettings, findings: &mut Findings) {
     let device = match check_settings(node, findings) {
         Ok(Some(device)) => device,
         Ok(None) => return,
         Err(error) => return findings.unusable(&error),
     };
-    if let Err(error) = node.credentials(&device) {
+    if !Credentials::need_conversion(&device)
+        && let Err(error) = node.credentials(&device)
+    {
         findings.unusable(&error);
     }
     let options = Environment::of_files(&DAEMON_OPTIONS);

@@ -50,7 +50,9 @@ pub struct SystemDirectory(pub(super) PathBuf);
 
 impl SystemDirectory {
     pub(super) fn create(path: &Path) -> io::Result<SystemDirectory> {
-        DirBuilder::new().recursive(true).mode(0o750).create(path)?;
+        if !path.is_dir() {
+            DirBuilder::new().recursive(true).mode(0o750).create(path)?;
+        }
         Ok(SystemDirectory(path.to_owned()))
     }
 }

@@ -18,6 +18,8 @@ pub fn concerns_one_node(update: &CibUpdate) -> bool {
 
 pub(super) struct Node {
     pub groups_of: GroupsOf,
+    /// Those of the user of the next request, if they were looked up beforehand.
+    pub groups: Option<Vec<String>>,
     pub watchdog: Option<WatchdogCheck>,
     pub newest_schema: Schema,
 }
@@ -30,7 +32,7 @@ impl Host for Node {
     }
 
     fn groups_of(&self, user: &str) -> Vec<String> {
-        (self.groups_of)(user)
+        self.groups.clone().unwrap_or_else(|| (self.groups_of)(user))
     }
 
     fn newest_schema(&self) -> Schema {

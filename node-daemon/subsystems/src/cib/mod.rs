@@ -8,6 +8,7 @@ mod backlog;
 mod directory;
 mod host;
 mod journal;
+mod lookups;
 mod store;
 mod writer;
 
@@ -23,10 +24,11 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::manager::{Input, Manager, Output, Ring, Settings};
 use cib_model::schema::Schema;
+use cluster_mailbox::internal::ToController;
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
-    Address, Body, CibAnswer, CibError, CibOutdated, Ending, Envelope, GroupView, Membership,
-    NodeId, Now, Outputs, Room, Stable, Subsystem,
+    Address, Body, CibAnswer, CibError, CibOperation, CibOutdated, Ending, Envelope, GroupView,
+    Membership, NodeId, Now, Outputs, Room, Stable, Subsystem,
 };
 
 use self::backlog::Backlog;
@@ -38,6 +40,9 @@ pub struct CibManager {
     manager: Manager<host::Node>,
     store: Box<dyn Store>,
     backlog: Backlog,
+    /// `None` unless it uses the groups of this host.
+    lookups: Option<lookups::Lookups>,
+    is_disk_failing: bool,
 }
 
 impl CibManager {
@@ -58,11 +63,22 @@ impl CibManager {
         };
         let mut settings = Settings::new(me, name);
         settings.disk_timeout = writer::PATIENCE;
-        let host =
-            host::Node { groups_of: |_| Vec::new(), watchdog: None, newest_schema: Schema::NEWEST };
+        let host = host::Node {
+            groups_of: |_| Vec::new(),
+            groups: None,
+            watchdog: None,
+            newest_schema: Schema::NEWEST,
+        };
         let mut manager = Manager::new(settings, host, document, certificate);
         manager.protect_local_changes(store.load_local_changes().as_ref());
-        CibManager { me, manager, store, backlog: Backlog::default() }
+        CibManager {
+            me,
+            manager,
+            store,
+            backlog: Backlog::default(),
+            lookups: None,
+            is_disk_failing: false,
+        }
     }
 
     /// This node's replica of the CIB. In a large cluster, the first call after a change decompresses all history.
@@ -74,6 +90,12 @@ impl CibManager {
     pub fn with_groups(mut self, groups_of: GroupsOf) -> CibManager {
         self.manager.host_mut().groups_of = groups_of;
         self
+    }
+
+    /// Uses the groups of this host, without blocking.
+    #[doc(hidden)]
+    pub fn with_system_groups(self) -> CibManager {
+        CibManager { lookups: Some(lookups::Lookups::default()), ..self }
     }
 
     /// Rejects changes that set a watchdog fencing timeout that is incompatible with this node's watchdog.
@@ -155,6 +177,8 @@ impl CibManager {
             Output::DiskDoubted(doubted) => {
                 let result = if doubted { Err(CibError::Unusable) } else { Ok(None) };
                 out.here(Room::Clients, CibAnswer { token: 0, result });
+                self.is_disk_failing = doubted;
+                out.send(ToController::DiskFailing(doubted));
             }
         }
     }
@@ -170,7 +194,17 @@ impl Subsystem for CibManager {
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let from = envelope.from;
         let input = match envelope.body {
-            Body::CibRequest(request) => Input::Request(from, request),
+            Body::CibRequest(request) => {
+                // A controller subscribes when it starts.
+                if self.is_disk_failing && matches!(request.operation, CibOperation::Subscribe(_)) {
+                    out.send(ToController::DiskFailing(true));
+                }
+                if let Some(lookups) = self.lookups.as_mut().filter(|_| request.user.is_some()) {
+                    lookups.waiting.push((now.elapsed, from, request));
+                    return self.resume_requests(now, out);
+                }
+                Input::Request(from, request)
+            }
             Body::CibPeer(message) if from.node == self.me && from.room != Room::Cib => {
                 Input::DeliveredFromClient(from, message)
             }
@@ -198,10 +232,12 @@ impl Subsystem for CibManager {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
+        self.resume_requests(now, out);
         self.step(now, Input::Timeout, out);
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.manager.poll_timeout().into_iter().chain(self.backlog.until()).min()
+        let lookups = self.lookups.as_ref().and_then(lookups::Lookups::poll_timeout);
+        [self.manager.poll_timeout(), self.backlog.until(), lookups].into_iter().flatten().min()
     }
 }

@@ -1,6 +1,8 @@
 //! The IPC endpoint for clients of the attribute manager. Their messages are forwarded unchanged.
 
 use cib_model::Document;
+use cib_model::manager::{CibAnswer, CibOperation, CibRequest, CibUpdate, Scope};
+use cib_model::self_healing::{ALERT_TEST, Kind as RecordKind, Record};
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
@@ -44,6 +46,19 @@ impl Clients {
             );
             return self.acknowledge(id, &message, 4);
         }
+        let is_alert_test = task != "query"
+            && document.elements().any(|part| part.attribute("attr_name") == Some(ALERT_TEST));
+        if is_alert_test && !session.has(Right::TestAlerts) {
+            let record = Record::new(&session.uuid, "", None, "");
+            let (client, user) = (session.name(), session.user(None));
+            let mut status = Document::new("status");
+            status.copy_subtree(status.root_id(), RecordKind::AlertTest.element(&record).root());
+            let (scope, content) = (Scope::Section("status".to_owned()), status.into());
+            let update = CibUpdate::Modify { scope, content, create: false, scores: false };
+            let operation = CibOperation::Update { update, dry_run: true };
+            let token = self.ask(id, message, Kind::AlertTest(SharedDocument::new(document)));
+            return out.here(Room::Cib, CibRequest { token, operation, client, user });
+        }
         // An update is acknowledged even when the client did not ask for it.
         let wanted = message.flags & flag::RESPONSE_WANTED != 0
             || task.starts_with("update")
@@ -53,6 +68,21 @@ impl Clients {
             Room::Attributes,
             AttributesRequest { token, message: SharedDocument::new(document) },
         );
+    }
+
+    /// Takes the CIB manager's decision whether a user may test the alerts. False if the answer is to something else.
+    pub(super) fn alert_permission(&mut self, answer: &CibAnswer, out: &mut Outputs) -> bool {
+        let token = answer.token;
+        let Some(pending) = self.pending.get_mut(&token) else { return false };
+        let Kind::AlertTest(message) = &pending.kind else { return false };
+        let message = message.clone();
+        pending.kind = Kind::Attributes;
+        if answer.result.is_ok() {
+            out.here(Room::Attributes, AttributesRequest { token, message });
+        } else if let Some(pending) = self.answered(token) {
+            self.acknowledge_always(pending.session, &pending.question, 4);
+        }
+        true
     }
 
     pub(super) fn attributes_answer(&mut self, answer: AttributesAnswer) {

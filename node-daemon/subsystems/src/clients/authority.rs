@@ -11,6 +11,7 @@ pub(super) enum Right {
     /// To fence a node, confirm that it is down, or erase the fencing history.
     Fence,
     CleanUp,
+    TestAlerts,
     /// To add or remove fence devices and levels outside the CIB.
     ConfigureFencing,
     /// To fail a resource, reprobe all resources, or pause the scheduler.
@@ -32,7 +33,7 @@ impl Session {
     pub fn permit(&self, right: Right) -> Permit {
         match right {
             _ if self.access.privileged => Permit::Granted,
-            Right::Fence | Right::CleanUp => Permit::ByAcls,
+            Right::Fence | Right::CleanUp | Right::TestAlerts => Permit::ByAcls,
             Right::ConfigureFencing
             | Right::DirectController
             | Right::RemoveNode

@@ -160,6 +160,16 @@ impl Clients {
         };
         let (user, client) = (session.cib_user(named_user(root)), session.name());
         let is_agent = session.is_agent && client != "apply";
+        let groups = match (&user, self.groups_of) {
+            (Some(user), Some(groups_of)) => Some(groups_of(user)),
+            // Only a change that bypasses the manager can be marked as an agent's. Other sessions may be old.
+            (Some(_), None) => session.groups.clone().filter(|_| is_agent),
+            (None, _) => Some(Vec::new()),
+        };
+        // The user of a remote node has no groups here.
+        let groups = groups.or(session.remote.as_ref().map(|_| Vec::new()));
+        let is_direct = groups.is_some() && !self.disk_doubted;
+        let mut groups = groups.or_else(|| session.groups.clone()).unwrap_or_default();
         match asked {
             Ok(Asked::Nothing) => self.finish(id, &message, &call, 0, None),
             Ok(Asked::Operation(operation)) => {
@@ -172,13 +182,12 @@ impl Clients {
                 let number = self.ask(id, message, Kind::Cib(call));
                 let (updates, dry_run) = match operation {
                     CibOperation::Update { update, dry_run }
-                        if !self.disk_doubted && !concerns_one_node(&update) =>
+                        if is_direct && !concerns_one_node(&update) =>
                     {
                         (vec![update], dry_run)
                     }
                     CibOperation::Transaction(updates)
-                        if only_tried
-                            || !self.disk_doubted && !updates.iter().any(concerns_one_node) =>
+                        if only_tried || is_direct && !updates.iter().any(concerns_one_node) =>
                     {
                         (updates, only_tried)
                     }
@@ -190,7 +199,6 @@ impl Clients {
                     }
                 };
                 // Straight into the order of changes; this node's manager answers when it comes out of it.
-                let mut groups = user.as_deref().map(self.groups_of).unwrap_or_default();
                 groups.extend(is_agent.then(|| crate::cib::agents::GROUP.to_owned()));
                 let (node, node_name) = (self.me, self.node.clone());
                 let origin = UpdateOrigin { node, node_name, client, user, groups, wall: now.wall };
@@ -256,6 +264,7 @@ impl Clients {
                 self.finish(session, question, &call, code, output);
             }
             Kind::Attributes
+            | Kind::AlertTest(_)
             | Kind::Fencer(_)
             | Kind::FencePermission(..)
             | Kind::Controller(_)

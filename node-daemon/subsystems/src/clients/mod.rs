@@ -73,6 +73,8 @@ struct Pending {
 enum Kind {
     Cib(cib::Call),
     Attributes,
+    /// A request for a test of the alerts, while the CIB manager checks the ACLs.
+    AlertTest(cluster_mailbox::SharedDocument),
     Controller(controller::Call),
     /// Whether the controller may be asked.
     Permission(controller::Call),
@@ -87,7 +89,8 @@ enum Kind {
 pub struct Clients {
     me: NodeId,
     node: String,
-    groups_of: GroupsOf,
+    /// `None` if it would block. The CIB manager then looks the groups up.
+    groups_of: Option<GroupsOf>,
     sessions: BTreeMap<SessionId, Session>,
     pending: BTreeMap<u64, Pending>,
     /// Subsystems that messaging has reported as not running.
@@ -117,7 +120,7 @@ impl Clients {
     pub fn new(me: NodeId, node: &str, groups_of: GroupsOf) -> Clients {
         Clients {
             me,
-            groups_of,
+            groups_of: Some(groups_of),
             node: node.to_owned(),
             sessions: BTreeMap::new(),
             pending: BTreeMap::new(),

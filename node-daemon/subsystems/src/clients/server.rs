@@ -12,6 +12,7 @@ use mio::Registry;
 use mio::event::Event;
 
 use super::{Action, Clients, SessionId};
+use cluster_ipc::accounts::{self, Account, Accounts, Key};
 use cluster_ipc::endpoint::{Endpoint, Place};
 use cluster_ipc::frame::{DISCONNECT, Frame};
 use cluster_ipc::parts::Assembly;
@@ -34,10 +35,21 @@ struct Guest {
     held: usize,
 }
 
+/// A client that waits for the lookup of its user.
+struct Applicant {
+    endpoint: &'static str,
+    client: super::Credentials,
+    asked: Duration,
+}
+
 /// The subsystem that serves local clients over IPC. See the [module](self).
 pub struct Server {
     clients: Clients,
     authority: Authority,
+    accounts: Accounts,
+    applicants: BTreeMap<ConnectionId, Applicant>,
+    /// When they were last examined.
+    examined_at: Duration,
     transport: Transport,
     guests: BTreeMap<ConnectionId, Guest>,
     sessions: BTreeMap<SessionId, ConnectionId>,
@@ -53,10 +65,15 @@ impl Server {
     /// When an address is in use, for example by another daemon, or listening fails.
     pub fn new(me: NodeId, node: &str, place: &Place, first_token: usize) -> io::Result<Server> {
         let names = Endpoint::ALL.into_iter().map(Endpoint::name);
+        let authority = Authority::of_system();
         Ok(Server {
-            clients: Clients::new(me, node, groups_of),
-            authority: Authority::of_system(),
-            transport: Transport::open(place, names, first_token)?,
+            clients: Clients { groups_of: None, ..Clients::new(me, node, |_| Vec::new()) },
+            transport: Transport::open(place, names, first_token)?
+                .with_candidates(authority.group()),
+            authority,
+            accounts: Accounts::default(),
+            applicants: BTreeMap::new(),
+            examined_at: Duration::ZERO,
             guests: BTreeMap::new(),
             sessions: BTreeMap::new(),
             total: 0,
@@ -116,9 +133,33 @@ impl Server {
         }
     }
 
-    /// Lets a client in, if it may be here.
-    fn receive_client(&mut self, id: ConnectionId, endpoint: &str, client: super::Credentials) {
-        let Some(access) = self.authority.access(client) else {
+    /// Admits or refuses the clients whose users are known by now.
+    fn examine_applicants(&mut self, now: Duration) {
+        self.examined_at = now;
+        for (id, applicant) in std::mem::take(&mut self.applicants) {
+            let Applicant { endpoint, client, asked } = applicant;
+            let has_group = self.transport.has_group(id);
+            let access = |account: &Account| self.authority.access_with(client, account, has_group);
+            let suffices = |account: &Account| account.name.is_some() && access(account).is_some();
+            match self.accounts.get(now, asked, &Key::Id(client.uid), suffices) {
+                Some(account) => {
+                    self.receive_client(id, endpoint, client, access(&account), account.groups);
+                }
+                None => drop(self.applicants.insert(id, applicant)),
+            }
+        }
+    }
+
+    /// Admits a client, unless it has no access.
+    fn receive_client(
+        &mut self,
+        id: ConnectionId,
+        endpoint: &str,
+        client: super::Credentials,
+        access: Option<cluster_ipc::Access>,
+        groups: Option<Vec<String>>,
+    ) {
+        let Some(access) = access else {
             let (pid, uid) = (client.pid, client.uid);
             log::warn!(
                 "ipc: {endpoint}: permission denied: process {pid} of user {uid} may not connect"
@@ -132,6 +173,7 @@ impl Server {
         let privileged = access.privileged;
         let session = self.clients.connected(endpoint, access, size);
         if let Some(session) = self.clients.sessions.get_mut(&session) {
+            session.groups = groups;
             session.is_agent = matches!(endpoint, Endpoint::CibWrite | Endpoint::CibShared)
                 && is_run_by_agent(session.access.pid);
         }
@@ -194,6 +236,7 @@ impl Server {
 
     fn close(&mut self, id: ConnectionId) {
         self.transport.close(id);
+        self.applicants.remove(&id);
         if let Some(guest) = self.guests.remove(&id) {
             self.total -= guest.held;
             self.sessions.remove(&guest.session);
@@ -218,14 +261,28 @@ impl Subsystem for Server {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
-        self.transport.turn_for(now.elapsed, &|client| self.authority.allows(client));
+        let unknown = Account::default();
+        self.transport.turn_for(now.elapsed, &|client| {
+            let is_member = |known| self.authority.access_with(client, known, false).is_some();
+            self.authority.privileged_access(client).is_some()
+                || is_member(self.accounts.last_known(&Key::Id(client.uid)).unwrap_or(&unknown))
+        });
         while let Some(news) = self.transport.poll() {
             match news {
-                News::Asks { id, endpoint, client } => self.receive_client(id, endpoint, client),
+                News::Asks { id, endpoint, client } => {
+                    match self.authority.privileged_access(client) {
+                        None => {
+                            let applicant = Applicant { endpoint, client, asked: now.elapsed };
+                            self.applicants.entry(id).or_insert(applicant);
+                        }
+                        access => self.receive_client(id, endpoint, client, access, None),
+                    }
+                }
                 News::Speaks(id) => self.take(now, id, out),
                 News::Gone(id) => self.close(id),
             }
         }
+        self.examine_applicants(now.elapsed);
         self.clients.handle_timeout(now);
         self.clients.exit_if_due(now, out);
         self.carry_out();
@@ -233,7 +290,11 @@ impl Subsystem for Server {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.transport.poll_timeout().into_iter().chain(self.clients.poll_timeout()).min()
+        let lookups = (!self.applicants.is_empty()).then(|| self.examined_at + accounts::POLL);
+        [self.transport.poll_timeout(), self.clients.poll_timeout(), lookups]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }
 

@@ -42,6 +42,8 @@ pub(super) struct Session {
     pub is_cleaning_up: bool,
     /// Whether the client is a resource or alert agent, or was started by one.
     pub is_agent: bool,
+    /// The groups of its user when it connected, if they are known.
+    pub groups: Option<Vec<String>>,
 }
 
 impl Session {
@@ -62,6 +64,7 @@ impl Session {
             fencing: BTreeSet::new(),
             is_cleaning_up: false,
             is_agent: false,
+            groups: None,
         }
     }
 

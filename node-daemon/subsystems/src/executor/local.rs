@@ -110,6 +110,12 @@ pub trait LocalExecutor {
         BTreeMap::new()
     }
 
+    /// The resources with an agent that cannot be killed, each with its action and process.
+    #[doc(hidden)]
+    fn stuck_agents(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
     /// When to call [`LocalExecutor::turn`] at the latest.
     fn poll_timeout(&self) -> Option<Duration>;
 
@@ -292,6 +298,11 @@ impl LocalExecutor for RealExecutor {
         all.filter(|(link, networks)| !networks.is_empty() || self.named_links.contains(link))
             .map(|(link, networks)| (link, Vec::from_iter(networks).join(" ")))
             .collect()
+    }
+
+    fn stuck_agents(&self) -> BTreeMap<String, String> {
+        let all = self.driver.executor().stuck_agents();
+        all.map(|(id, action, pid)| (id.to_string(), format!("{action} (process {pid})"))).collect()
     }
 
     fn poll_fence(&mut self) -> Option<FenceRequest> {

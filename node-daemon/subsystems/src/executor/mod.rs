@@ -71,6 +71,7 @@ pub struct ExecutorRoom<E> {
     visitors: Visitors,
     /// As last reported to the controller.
     dead_links: BTreeMap<String, String>,
+    stuck_agents: BTreeMap<String, String>,
     stopping: bool,
 }
 
@@ -91,6 +92,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             checks: Checks::default(),
             visitors: Visitors::default(),
             dead_links: BTreeMap::new(),
+            stuck_agents: BTreeMap::new(),
             stopping: false,
         }
     }
@@ -167,6 +169,9 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             }
             ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
             ToExecutor::CancelWait(resource) => self.local.cancel_wait(now, &resource),
+            ToExecutor::SelfHealing(is_on) => {
+                self.local.speak(now, &mut |core, _| core.set_self_healing(is_on));
+            }
             ToExecutor::Progress(stamp) => {
                 self.gate.progress(stamp);
             }
@@ -268,6 +273,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 // Whoever begins anew knows of no connection, and has them made again.
                 self.connections.forget_all(now);
                 self.dead_links.clear();
+                self.stuck_agents.clear();
                 out.here(Room::Controller, ExecutorEvent::Recalled { ended, under_way });
             }
             (_, ExecutorRequest::Echo(round)) => {
@@ -491,6 +497,12 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     /// Takes what the local executor has to tell.
     fn drain(&mut self, now: Now, out: &mut Outputs) {
         self.checks.answer(now, &mut self.local, out);
+        // Before the results, so that the DC knows the cause of a failed stop.
+        let stuck_agents = self.local.stuck_agents();
+        if self.stuck_agents != stuck_agents {
+            self.stuck_agents.clone_from(&stuck_agents);
+            out.send(ToController::StuckAgents(stuck_agents));
+        }
         loop {
             if let Some(event) = self.local.poll_event() {
                 if self.programs.tell(&event) {

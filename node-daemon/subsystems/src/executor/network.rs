@@ -73,6 +73,7 @@ impl NetworkLinks {
             addresses.push_back(SocketAddr::new(address, port));
         } else {
             // A resolver may take its time; nobody here has any.
+            #[expect(clippy::disallowed_methods, reason = "it runs on a thread")]
             let seek = move || {
                 let found = (server.as_str(), port).to_socket_addrs().map(Iterator::collect);
                 // Without a listener the attempt is over.

@@ -24,8 +24,8 @@ pub use reports::ReportStore;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cib_model::Document;
 use cib_model::configuration::watchdog::Setting;
-use cib_model::{DateTime, Document};
 use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::executor::CallId;
@@ -84,7 +84,7 @@ pub struct FencerRoom<A> {
     /// When rules may give another answer to what was read.
     rules_change: Option<Duration>,
     /// The machine's time zone, in seconds east of UTC, for rules.
-    utc_offset: i32,
+    zone: cib_model::date::Zone,
     watchdog: OwnWatchdog,
     peers: PeerWatchdogs,
     lock_manager: LockManager,
@@ -143,7 +143,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             reading: Reading::Current,
             paced: Duration::ZERO,
             rules_change: None,
-            utc_offset: 0,
+            zone: cib_model::date::Zone::Fixed(0),
             watchdog: OwnWatchdog::default(),
             peers: PeerWatchdogs::default(),
             lock_manager: LockManager::default(),
@@ -185,7 +185,15 @@ impl<A: FenceAgents> FencerRoom<A> {
     /// Sets the UTC offset for date-based rules, in seconds east of UTC.
     #[must_use]
     pub fn with_utc_offset(mut self, seconds: i32) -> Self {
-        self.utc_offset = seconds;
+        self.zone = cib_model::date::Zone::Fixed(seconds);
+        self
+    }
+
+    /// Sets a time zone whose offset may change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
+        self.zone = zone;
         self
     }
 
@@ -193,7 +201,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.tickets.read_nodes(document, out);
         let wanted = Setting::read(document);
         let own = self.watchdog.fixed.or(wanted.as_ref().map(|setting| setting.timeout));
-        let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
+        let date = self.zone.at(now.epoch());
         let read = configuration::read(document, &self.name, own, date);
         self.race_delay = RaceDelay::read(document, date);
         let wait = read.recheck_by.and_then(|epoch| {

@@ -179,7 +179,7 @@ fn a_node_that_runs_services_without_ever_having_had_quorum_is_not_fed() {
 #[test]
 fn the_configuration_is_read_again_when_rules_change() {
     let mut fencer = room(None);
-    let until = DateTime::from_epoch(1060, 0);
+    let until = cib_model::DateTime::from_epoch(1060, 0);
     let text = format!(
         "<configuration><nodes><node id='1' uname='n1'/></nodes><resources>\
          <primitive id='d' class='stonith' type='fence_x'/></resources><constraints>\

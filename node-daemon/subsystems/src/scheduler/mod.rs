@@ -26,7 +26,7 @@ use self::inputs::{Input, Inputs, Series};
 /// The scheduler subsystem of one node. See the [module](self).
 pub struct Scheduler {
     transitions: u32,
-    utc_offset: i32,
+    zone: cib_model::date::Zone,
     inputs: Option<Box<dyn Inputs>>,
     unsupported: fn(&cib_model::Document) -> Vec<String>,
     decisions: Decisions,
@@ -37,11 +37,19 @@ impl Scheduler {
     pub fn new(utc_offset: i32) -> Scheduler {
         Scheduler {
             transitions: 0,
-            utc_offset,
+            zone: cib_model::date::Zone::Fixed(utc_offset),
             inputs: None,
             unsupported: |_| Vec::new(),
             decisions: Decisions::default(),
         }
+    }
+
+    /// Sets a time zone whose offset may change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
+        self.zone = zone;
+        self
     }
 
     /// Saves the scheduler's inputs to `inputs`.
@@ -62,7 +70,7 @@ impl Scheduler {
 
     fn plan(&mut self, now: Now, request: ScheduleRequest) -> ScheduleAnswer {
         self.transitions = self.transitions.wrapping_add(1);
-        let date = DateTime::from_epoch(now.epoch(), self.utc_offset);
+        let date = self.zone.at(now.epoch());
         let warnings = (self.unsupported)(&request.cib);
         let kept = self.inputs.is_some().then(|| request.cib.clone());
         let cib = request.cib.into_document();

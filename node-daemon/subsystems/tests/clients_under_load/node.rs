@@ -10,7 +10,6 @@ use std::time::{Duration, Instant, SystemTime};
 
 use cib_model::Document;
 use cluster_ipc::Place;
-use cluster_ipc::server::groups_of;
 use cluster_mailbox::{
     Address, Body, ControllerAnswer, ControllerRequest, Envelope, FenceAnswer, GroupView, NodeId,
     Now, Outputs, PeerListing, Room, SharedPatch, Stable, Subsystem, Target,
@@ -104,7 +103,7 @@ fn run(mut server: Server, stop: &AtomicBool, controller: &Controller) {
         cpu: Duration::ZERO,
     };
     let mut cib =
-        CibManager::new(me, "node1", Box::new(Memory), "pacemaker-3.9").with_groups(groups_of);
+        CibManager::new(me, "node1", Box::new(Memory), "pacemaker-3.9").with_system_groups();
     let mut poll = Poll::new().unwrap();
     server.register(poll.registry()).unwrap();
     let (mut from_server, mut from_cib) = (Outputs::default(), Outputs::default());

@@ -351,6 +351,12 @@ codes! {
     /// An instance has started, but its agent reports that it is not ready.
     AgentWaiting = "agent-waiting", Note, Note,
         "Wait, or remove the cause that the finding names.";
+    /// An agent has outlived SIGKILL, so it waits in the kernel, usually for storage.
+    AgentStuck = "agent-stuck", Error, Critical,
+        "Repair the storage that the agent uses, or fence its node.";
+    /// A node cannot write the configuration to its disk, so it refuses changes.
+    DiskFailing = "disk-failing", Warning, Warning,
+        "Repair or free the file system of `/var/lib/pacemaker` on that node.";
 }
 
 impl Code {

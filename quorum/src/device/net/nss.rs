@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 const NICKNAME: &str = "Cluster Cert";
 /// PKCS #12 needs a password. It is no secret: the data only passes through a pipe.
 const PASSWORD: &str = "pipe";
-/// The export takes about a second of processor time.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// The export takes up to 5 s of processor time, which a busy host may be slow to give.
+const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(20);
 /// Most bytes that are read from a program.
 const MAX_OUTPUT: u64 = 1 << 20;
 
 /// The database in this directory as NSS's tools name it, if there is one.
-fn database(directory: &Path) -> Option<String> {
+pub(super) fn database(directory: &Path) -> Option<String> {
     let mut formats = [("cert9.db", "sql"), ("cert8.db", "dbm")].into_iter();
     let (_, format) = formats.find(|(file, _)| directory.join(file).exists())?;
     Some(format!("{format}:{}", directory.display()))

@@ -122,6 +122,14 @@ impl Credentials {
         (settings.tls != TlsMode::Off).then(read).transpose()
     }
 
+    /// Whether [`Credentials::of`] would read an NSS database, which can take a minute on a busy host.
+    #[doc(hidden)]
+    pub fn need_conversion(settings: &NetSettings) -> bool {
+        let path = &*settings.tls_file;
+        let directory = if path == Path::new(TLS_FILE) { Path::new(NSS_DIRECTORY) } else { path };
+        settings.tls != TlsMode::Off && nss::database(directory).is_some()
+    }
+
     /// The database wins, because `pcs` renews only that. Release 0.1.0 needed the file and no tools.
     fn read_either(database: &Path, file: &Path, cluster: &str) -> Result<Credentials, TlsError> {
         match Credentials::read_one(database, cluster) {
