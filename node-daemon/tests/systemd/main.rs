@@ -16,4 +16,5 @@ mod remedies;
 mod ring;
 mod roll;
 mod service;
+mod sick_hosts;
 mod tutorial;

@@ -71,8 +71,9 @@ fn an_outage_of_its_database_passes_and_is_reported() {
     anna.until("(understudy status --json || true) | grep 'The next attempt is in'");
     anna.run("rm /share/away");
     measure(&site, "after the database was away for 45 s", None);
-    let error = r#"nginx.service exited with status 3: "cannot reach the database""#;
-    anna.exits(0, "understudy why shop", error);
+    let error = "nginx.service exited with status 3";
+    anna.exits(0, "understudy why shop", &format!("(?s){error}.*Log of nginx.*cannot reach the"));
+    anna.exits(1, "cibadmin -Q | grep 'cannot reach'", "");
     anna.until("grep 'is back' /share/alerts");
     anna.exits(
         0,
@@ -172,5 +173,34 @@ fn cancelled_waits_for_health_share_one_startup_time() {
         holder.name()
     ));
     holder.run("journalctl -u understudy | grep 'no longer waiting for shop-web'");
+    assert_eq!(site.lab.fence_device().targets(), [""; 0]);
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn the_unit_is_stopped_only_where_that_can_help() {
+    let site = site();
+    let holder = site.address_holder();
+    let stops = "journalctl -u understudy | grep -c 'shop-web stop' || true";
+    let degraded = |text: &str| {
+        holder.until(&format!("(understudy status --json || true) | grep 'degraded.*{text}'"));
+    };
+    let edit = "[Service]\nRestart=always\nExecStartPre=/bin/sleep 25\n";
+    holder.write("/etc/systemd/system/nginx.service.d/zz-edited.conf", edit);
+    holder.exits(0, "systemctl daemon-reload; systemctl show nginx -p Restart", "Restart=no");
+    holder.run("systemctl restart --no-block nginx");
+    degraded("nginx.service is activating");
+    holder.until("understudy status");
+
+    holder.run("systemctl mask --now dbus.socket dbus.service");
+    degraded("does not answer over D-Bus");
+    let wrong = "cd /root; sed -i 's|127.0.0.1/|127.0.0.1:81/|' service.toml; understudy apply service.toml --yes";
+    site.nodes[0].exits(1, wrong, "degraded with its new health check");
+    sleep(Duration::from_secs(25));
+    assert_eq!(holder.run(stops).trim(), "0");
+    apply(&site, "sed -i 's|:81/|/|' service.toml");
+
+    holder.run("understudy resource move shop");
+    assert!(!holder.sh("systemctl is-active nginx").succeeded());
     assert_eq!(site.lab.fence_device().targets(), [""; 0]);
 }

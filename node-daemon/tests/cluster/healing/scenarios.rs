@@ -681,3 +681,21 @@ fn a_lasting_failure_grows_nothing() {
 fn a_day_of_failure_grows_nothing() {
     fail_for(24 * 60);
 }
+
+#[test]
+fn a_start_gets_twice_the_time_of_one_that_was_too_slow_unless_the_user_has_set_it() {
+    each_seed(|seed| {
+        for (startup, comes_up) in [("#default", true), ("60s", false)] {
+            let bed = bed(&["app"]).meta("health-check", "8080");
+            let mut scene = bed.meta("health-check-startup", startup).settled(seed);
+            // Longer than the first attempt on each of the three nodes.
+            scene.reality().warm_up.insert("d".into(), Duration::from_secs(300));
+            let node = scene.place("d");
+            scene.reality().dies(node, "d");
+            scene.run(60.0 + 120.0 + 240.0 + 340.0);
+            scene.mark();
+            scene.run(200.0);
+            assert_eq!(scene.did("d", "start").is_empty(), comes_up, "{:?}", scene.changes());
+        }
+    });
+}

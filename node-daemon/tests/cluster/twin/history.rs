@@ -24,11 +24,16 @@ pub fn primitive(id: &str, agent: &str) -> String {
     let check = format!(
         "<meta_attributes id='{id}-meta'><nvpair id='{id}-check' name='health-check' value='8080'/></meta_attributes>"
     );
+    let address = "<instance_attributes id='ip-p'><nvpair id='ip-ip' name='ip' value='192.0.2.10'/></instance_attributes>";
     format!(
         "<primitive id='{id}' class='ocf' provider='virtual' type='{agent}'>{}<operations>\
          <op id='{id}-m' name='monitor' interval='5s' timeout='20s'/>\
          <op id='{id}-s' name='start' interval='0' timeout='40s'/></operations></primitive>",
-        if matches!(id, "report" | "api") { &check } else { "" }
+        match id {
+            "report" | "api" => &check,
+            "ip" => address,
+            _ => "",
+        }
     )
 }
 
@@ -97,6 +102,10 @@ pub enum Event {
     Prefer(u32),
     /// A move of the primary has left its constraint behind, whose lifetime has ended.
     ExpiredMove,
+    /// The link of `app`'s address is down on these nodes, for so many seconds.
+    Unplug(&'static [u32], u64),
+    /// The service fails two health checks, and recovers by itself.
+    Stumble(&'static str),
 }
 
 /// Events, each with the seconds until the next.
@@ -149,5 +158,10 @@ pub fn draw(seed: u64) -> History {
         };
         history.push((event, random.u64(10..60)));
     }
+    let last = match random.bool() {
+        true => Event::Unplug(pick(random, &[NODES, &[1], &[2], &[1, 2]]), random.u64(20..60)),
+        false => Event::Stumble("api"),
+    };
+    history.push((last, 30));
     history
 }

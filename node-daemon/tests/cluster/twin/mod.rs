@@ -17,7 +17,7 @@ use crate::{chronicle, variable};
 use history::Defect::{CrashLoop, FailedStart, SlowFailedStart, Unhealthy};
 use history::Event::{
     self, AddResource, Break, Crash, ExpiredMove, Hang, Prefer, Repair, Restart, Shutdown,
-    StartByHand,
+    StartByHand, Stumble, Unplug,
 };
 use history::{History, NODES};
 use judge::Verdict;
@@ -37,6 +37,14 @@ impl Feature {
             defaults.remove(pair.unwrap().id());
         }
         Feature { on, off: defaults.to_xml() }
+    }
+
+    /// Both twins have self-healing.
+    fn health_checks() -> Feature {
+        let on = Feature::self_healing().on;
+        let unset = "<resources><primitive id='api'><meta_attributes id='api-meta'>\
+            <nvpair id='api-check' name='health-check' value='#default'/></meta_attributes></primitive></resources>";
+        Feature { off: on.replace("</configuration>", &format!("{unset}</configuration>")), on }
     }
 
     fn compare(&self, history: &History, seed: u64) -> Verdict {
@@ -167,4 +175,18 @@ fn slow_retries_do_not_starve_a_shutdown() {
 #[test]
 fn a_retry_does_not_go_on_to_the_next_node_during_a_related_recovery() {
     assert_harmless(&[(Break("report", SlowFailedStart(15), NODES), 97), (Hang("worker"), 40)]);
+}
+
+#[test]
+fn a_health_check_interrupts_no_service_that_recovers_by_itself() {
+    let feature = Feature::health_checks();
+    assert_ne!(feature.on, feature.off);
+    let history =
+        vec![(Stumble("api"), 10), (Crash("api"), 10), (Stumble("api"), 10), (Crash("db"), 30)];
+    crate::scene::each_seed(|seed| assert_eq!(feature.compare(&history, seed).harms, [""; 0]));
+}
+
+#[test]
+fn a_dead_link_moves_an_address_only_where_that_helps() {
+    assert_harmless(&[(Unplug(&[2], 30), 20), (Unplug(NODES, 30), 30)]);
 }

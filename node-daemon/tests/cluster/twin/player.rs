@@ -114,6 +114,7 @@ impl Player {
         let serves = |node: &NodeId| {
             reality.runs(*node, service, role)
                 && !reality.unhealthy.contains(&(*node, service.to_owned()))
+                && !(service == "app" && reality.unplugged.contains(node))
         };
         reality.holders(service, role).into_iter().filter(serves).collect()
     }
@@ -270,6 +271,18 @@ impl Player {
             }
             Event::Repair(service, nodes) => {
                 nodes.iter().for_each(|node| self.repair(service, *node))
+            }
+            Event::Unplug(nodes, seconds) => {
+                self.scene.reality().unplugged.extend(nodes.iter().copied().map(id));
+                self.wait(Duration::from_secs(seconds), |_| false);
+                self.scene.reality().unplugged.clear();
+            }
+            Event::Stumble(service) => {
+                let places = self.servers(service).into_iter().map(|node| (node, service.to_owned()));
+                let places = Vec::from_iter(places);
+                self.scene.reality().unhealthy.extend(places.clone());
+                self.wait(Duration::from_secs(9), |_| false);
+                self.scene.reality().unhealthy.retain(|place| !places.contains(place));
             }
             Event::StartByHand(resource, node) => self.start_by_hand(resource, id(node)),
             Event::Crash(service) | Event::Hang(service) => {
