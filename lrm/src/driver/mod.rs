@@ -16,6 +16,7 @@ mod journal;
 mod process;
 mod secrets;
 mod stat;
+mod survivors;
 mod watch;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -49,7 +50,7 @@ use self::watch::Sources;
 use crate::agent::{AgentSpec, Standard};
 use crate::executor::{
     Alert, CancelError, Config, Event, ExecuteError, Executor, FenceRequest, Input, Invocation,
-    Now, Output, RunEnd, RunId, Started, Task, Unregistered,
+    Now, Output, RunEnd, RunId, Scope, Started, Task, Unregistered,
 };
 use crate::invocation::CommandLine;
 use crate::metadata;
@@ -132,6 +133,7 @@ pub struct Driver {
     ready: Events,
     executor: Executor,
     processes: Processes,
+    survivors: survivors::Survivors,
     watcher: Watcher,
     sources: Sources,
     follow_ups: follow_up::FollowUps,
@@ -175,6 +177,7 @@ impl Driver {
         executor.track_monitors();
         Ok(Self {
             processes: Processes::new(poll.registry().try_clone()?, journal)?,
+            survivors: survivors::Survivors::default(),
             watcher: Watcher::default(),
             follow_ups: follow_up::FollowUps::new(),
             cancelled_waits: BTreeMap::new(),
@@ -225,6 +228,12 @@ impl Driver {
     #[must_use]
     pub fn orphans(&self) -> &[Orphan] {
         &self.orphans
+    }
+
+    /// The resource, action and process id of each agent, or child of one, that cannot be killed.
+    #[doc(hidden)]
+    pub fn stuck_agents(&self) -> impl Iterator<Item = (&ResourceId, &Action, u32)> {
+        self.survivors.all().chain(self.executor.stuck_agents())
     }
 
     /// Wakes [`turn`](Self::turn) from another thread.
@@ -355,6 +364,7 @@ impl Driver {
         let wakes = [
             self.executor.poll_timeout(),
             self.processes.poll_timeout(),
+            self.survivors.poll_timeout(),
             self.watcher.poll_timeout(),
             self.sources.poll_timeout(),
             #[cfg(feature = "dbus")]
@@ -396,6 +406,7 @@ impl Driver {
             }
         }
         self.processes.watch_output(self.began.elapsed());
+        self.survivors.check(self.began.elapsed());
         self.collect_follow_ups();
         self.turn_systemd();
         self.watch(|driver, now| {
@@ -450,6 +461,12 @@ impl Driver {
             Output::Start(invocation) => self.start(invocation),
             Output::Signal { run, signal, scope } => {
                 self.processes.signal(run, signal, scope);
+                if let Some((request, pid)) = self.executor.process_of(run)
+                    && scope == Scope::Group
+                {
+                    let now = self.began.elapsed();
+                    self.survivors.signalled(now, pid, &request.resource, &request.action);
+                }
                 self.interrupt_follow_up(run);
             }
             Output::Abandon(run) => {
@@ -587,14 +604,13 @@ impl Driver {
             self.systemd.reset_failed(kind);
         }
         let now = self.began.elapsed();
-        if enforcer == Some("systemd") {
-            self.systemd.supervise(now, run, bus::CHECK_INTERVAL);
-        } else if request.is_some_and(|request| request.action.asks_status())
+        let has_fallback = matches!(action, "monitor" | "status" | "stop")
             && !invocation.timeout.is_zero()
-            && self.config.systemd.is_of_host()
-        {
-            // This leaves time to ask without the bus.
-            self.systemd.supervise(now, run, invocation.timeout / 3);
+            && self.config.systemd.is_of_host();
+        if has_fallback {
+            self.systemd.supervise(now, run, bus::BUS_TIMEOUT.min(invocation.timeout / 3));
+        } else if enforcer == Some("systemd") {
+            self.systemd.supervise(now, run, bus::CHECK_INTERVAL);
         }
     }
 

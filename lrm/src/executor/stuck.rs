@@ -1,12 +1,13 @@
 //! Agents that outlive SIGKILL, as they do on storage that hangs.
 //!
 //! Such an agent may still complete a system call, so no other operation of its resource runs until it has exited.
+#![cfg_attr(not(feature = "driver"), allow(dead_code))]
 
 use super::conclude::Ending;
 use super::output::{Now, RunId};
 use super::task::{Fate, Means, Phase};
 use super::{Executor, Runner};
-use crate::operation::{Action, ResourceId};
+use crate::operation::{Action, Request, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
 #[derive(Debug)]
@@ -25,9 +26,17 @@ impl Executor {
     }
 
     /// The resource, action and process id of each agent that cannot be killed.
-    #[doc(hidden)]
-    pub fn stuck_agents(&self) -> impl Iterator<Item = (&ResourceId, &Action, u32)> {
+    pub(crate) fn stuck_agents(&self) -> impl Iterator<Item = (&ResourceId, &Action, u32)> {
         self.stuck.iter().map(|(resource, stuck)| (resource, &stuck.action, stuck.pid))
+    }
+
+    /// The request behind a run that has a process, and the id of that.
+    pub(crate) fn process_of(&self, run: RunId) -> Option<(&Request, u32)> {
+        let Runner::Operation(op) = *self.runs.get(&run)? else { return None };
+        let operation = &self.operations[op];
+        let Phase::Running(running) = &operation.phase else { return None };
+        let Means::Process(Some(pid)) = running.means else { return None };
+        Some((&operation.request, pid))
     }
 
     pub(super) fn note_stuck(&mut self, now: Now, op: usize) {

@@ -192,15 +192,22 @@ fn the_unit_is_stopped_only_where_that_can_help() {
     degraded("nginx.service is activating");
     holder.until("understudy status");
 
-    holder.run("systemctl mask --now dbus.socket dbus.service");
-    degraded("does not answer over D-Bus");
     let wrong = "cd /root; sed -i 's|127.0.0.1/|127.0.0.1:81/|' service.toml; understudy apply service.toml --yes";
     site.nodes[0].exits(1, wrong, "degraded with its new health check");
     sleep(Duration::from_secs(25));
     assert_eq!(holder.run(stops).trim(), "0");
     apply(&site, "sed -i 's|:81/|/|' service.toml");
 
-    holder.run("understudy resource move shop");
-    assert!(!holder.sh("systemctl is-active nginx").succeeded());
+    // The unit is stopped beside a frozen bus, and is not started on a node without one.
+    holder.run("systemctl kill -s STOP dbus");
+    degraded("does not answer over D-Bus");
+    let other = site.nodes.iter().find(|node| node.name() != holder.name()).unwrap();
+    other.run("systemctl mask --now dbus.socket dbus.service");
+    other.exits(1, &format!("understudy resource move shop {}", other.name()), "cannot run units");
+    wait_until("the third node runs the unit", || {
+        let running =
+            site.nodes.iter().filter(|node| node.sh("systemctl is-active nginx").succeeded());
+        matches!(Vec::from_iter(running)[..], [node] if ![holder.name(), other.name()].contains(&node.name()))
+    });
     assert_eq!(site.lab.fence_device().targets(), [""; 0]);
 }

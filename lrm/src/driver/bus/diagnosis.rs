@@ -1,6 +1,9 @@
 //! Asks systemd for the details of a unit: why it has failed, whether its processes are gone, and its timeouts.
 
 use std::collections::HashMap;
+use std::sync::mpsc::channel;
+use std::sync::{Mutex, PoisonError};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use zbus::blocking::Connection;
@@ -8,6 +11,7 @@ use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue};
 
 use super::{MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, SystemdConfig, builder};
 use crate::driver::Driver;
+use crate::driver::follow_up::STACK;
 use crate::driver::health_check::ServiceRun;
 use crate::executor::{RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
@@ -21,6 +25,28 @@ const AT_LENGTH: Duration = Duration::from_secs(20);
 /// With self-healing, how long a start or stop that the cluster did not request may take.
 const CHANGE_LIMIT: Duration = Duration::from_secs(15 * 60);
 
+/// zbus has no timeout for connecting, and a frozen bus accepts a connection but never answers. So a thread waits for it.
+fn connect(config: &SystemdConfig, timeout: Duration) -> zbus::Result<Connection> {
+    /// The threads that have outlasted their timeout.
+    static OVERDUE: Mutex<Vec<JoinHandle<()>>> = Mutex::new(Vec::new());
+    const MAX_OVERDUE: usize = 8;
+    let overdue = || OVERDUE.lock().unwrap_or_else(PoisonError::into_inner);
+    let silence = || zbus::Error::Failure("D-Bus does not answer".to_owned());
+    overdue().retain(|thread| !thread.is_finished());
+    if overdue().len() >= MAX_OVERDUE {
+        return Err(silence());
+    }
+    let (config, (sender, result)) = (config.clone(), channel());
+    let thread = std::thread::Builder::new().name("systemd-connect".into()).stack_size(STACK);
+    let thread = thread.spawn(move || {
+        let _ = sender.send(builder(&config).and_then(|bus| bus.method_timeout(timeout).build()));
+    })?;
+    result.recv_timeout(timeout).map_err(|_| {
+        overdue().push(thread);
+        silence()
+    })?
+}
+
 /// A unit's properties at one moment. All methods block.
 struct Unit {
     name: UnitName,
@@ -30,8 +56,7 @@ struct Unit {
 
 impl Unit {
     fn read(config: &SystemdConfig, kind: &str, timeout: Duration) -> zbus::Result<Unit> {
-        let (connection, name) =
-            (builder(config)?.method_timeout(timeout).build()?, UnitName::for_action(kind));
+        let (connection, name) = (connect(config, timeout)?, UnitName::for_action(kind));
         let loaded = connection.call_method(
             Some(SYSTEMD),
             MANAGER_PATH,
@@ -101,10 +126,13 @@ impl Unit {
     /// systemd completes a stop even if it could not, or was not allowed to, kill the unit's processes.
     fn survivors(&self) -> zbus::Result<usize> {
         let kills_all = matches!(self.text("KillMode"), "control-group" | "mixed");
-        if self.text("ActiveState") != "failed"
-            || self.text("ControlGroup").is_empty()
-            || !kills_all && self.text("Result") != "timeout"
-        {
+        // The other modes leave helpers running on purpose.
+        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
+        let main = main.filter(|pid| *pid > 0 && !kills_all);
+        let may_survive = self.text("KillMode") == "none" && main.is_some()
+            || self.text("ActiveState") == "failed"
+                && (kills_all || self.text("Result") == "timeout");
+        if !may_survive || self.text("ControlGroup").is_empty() {
             return Ok(0);
         }
         let unit = (self.name.as_str(),);
@@ -116,9 +144,6 @@ impl Unit {
             &unit,
         )?;
         let processes = reply.body().deserialize::<Vec<(String, u32, String)>>()?;
-        // The other modes leave helpers running on purpose.
-        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
-        let main = main.filter(|pid| *pid > 0 && !kills_all);
         Ok(processes.iter().filter(|(_, pid, _)| main.is_none_or(|main| main == *pid)).count())
     }
 }
@@ -207,7 +232,7 @@ fn verify_stop(survivors: impl Fn() -> zbus::Result<usize>) -> Option<String> {
         let reason = match survivors() {
             Ok(0) => return None,
             Ok(count) => {
-                format!("the unit's stop has timed out, and left processes running ({count})")
+                format!("the unit's stop has left processes running ({count})")
             }
             Err(error) => {
                 format!("failed to verify that the unit's processes have exited: {error}")

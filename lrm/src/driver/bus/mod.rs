@@ -43,6 +43,8 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 
 /// systemd counts as hung if it leaves a call unanswered from one check to the next.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// A monitor or stop waits at most this long for a reply before it uses `systemctl`.
+pub(super) const BUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pacemaker's name for the override file, so that either stack removes the other's.
 const OVERRIDE: &str = "50-pacemaker.conf";
 /// A link to that file. systemd applies drop-ins in the order of their names, and this one follows `override.conf`.
@@ -88,7 +90,7 @@ pub(super) enum UnitEnd {
     Answered(Outcome),
     /// There is no connection to the bus. This is the result unless systemd can be asked in another way.
     NoBus(Outcome),
-    /// The same, but a call is unanswered, and may still take effect.
+    /// The same, but a call is unanswered.
     Silent(Outcome),
     /// It is no unit; run the init script.
     Script,
@@ -110,6 +112,8 @@ pub(super) struct Systemd {
     window: Window,
     actions: BTreeMap<RunId, UnitAction>,
     calls: BTreeMap<u32, RunId>,
+    /// The calls that start a unit. They outlast their actions, because the bus may still deliver them.
+    starts: BTreeMap<u32, UnitName>,
     watched: WatchedUnits,
     /// The calls of inspections, by serial number.
     queries: BTreeMap<u32, WatchId>,
@@ -127,7 +131,19 @@ struct Supervision {
 impl Systemd {
     pub(super) fn new(config: SystemdConfig, waker: Arc<Waker>) -> Self {
         let (window, actions, calls, watched, queries, supervised) = Default::default();
-        Self { config, waker, link: None, window, actions, calls, watched, queries, supervised }
+        let starts = BTreeMap::new();
+        Self {
+            config,
+            waker,
+            link: None,
+            window,
+            actions,
+            calls,
+            starts,
+            watched,
+            queries,
+            supervised,
+        }
     }
 
     /// Begins an action; its end comes from here or from [`turn`](Self::turn).
@@ -177,6 +193,12 @@ impl Systemd {
         });
         // The start that follows reports a broken connection.
         let _ = self.send(call);
+    }
+
+    fn may_still_start(&self, unit: &UnitName) -> bool {
+        self.starts
+            .iter()
+            .any(|(serial, other)| other == unit && self.window.is_unanswered(*serial))
     }
 
     /// Ends an action if one of its calls stays unanswered for an interval.
@@ -298,6 +320,10 @@ impl Systemd {
         match step {
             Step::Call(call) => match self.send(message(call)) {
                 Ok(serial) => {
+                    if let Call::Start(unit) | Call::Restart(unit) = call {
+                        self.starts.retain(|serial, _| self.window.is_unanswered(*serial));
+                        self.starts.insert(serial, unit.clone());
+                    }
                     if *call != Call::Reload {
                         self.calls.insert(serial, run);
                     }

@@ -36,6 +36,10 @@ impl Window {
         Some(call)
     }
 
+    pub(super) fn is_unanswered(&self, serial: u32) -> bool {
+        self.in_flight.contains_key(&serial) || self.waiting.contains_key(&serial)
+    }
+
     pub(super) fn answered(&mut self, serial: u32) {
         self.in_flight.remove(&serial);
     }

@@ -51,19 +51,21 @@ fn is_stopped(unit: &UnitName, allowed: &Allowance) -> Option<bool> {
 }
 
 impl Driver {
-    /// Reports the result of an action that has failed on the bus with this `outcome`. If the bus `may_deliver` an
-    /// earlier call, such as a start, no stop is certain.
+    /// Reports the result of an action that has failed on the bus with this `outcome`.
     pub(in crate::driver) fn unit_unanswered(
         &mut self,
         run: RunId,
         kind: &str,
         outcome: Outcome,
-        may_deliver: bool,
+        has_bus: bool,
     ) {
         let (check, unit) = (self.health_check(run), UnitName::for_action(kind));
         let request = self.executor.request_of(run).map(|(request, _)| request);
         let Some(request) = request.filter(|request| {
-            self.config.systemd.is_of_host() && (!may_deliver || request.action.asks_status())
+            // No stop is certain while the bus may still deliver a start.
+            let may_stop = request.action.is("stop") && !self.systemd.may_still_start(&unit);
+            self.config.systemd.is_of_host()
+                && (!has_bus || may_stop || request.action.asks_status())
         }) else {
             return self.unit_answered(run, kind, outcome);
         };

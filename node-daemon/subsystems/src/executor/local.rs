@@ -301,7 +301,7 @@ impl LocalExecutor for RealExecutor {
     }
 
     fn stuck_agents(&self) -> BTreeMap<String, String> {
-        let all = self.driver.executor().stuck_agents();
+        let all = self.driver.stuck_agents();
         all.map(|(id, action, pid)| (id.to_string(), format!("{action} (process {pid})"))).collect()
     }
 
