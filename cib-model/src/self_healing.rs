@@ -26,7 +26,7 @@ pub enum Kind {
     /// The fencing of `node` is tried again at `time`. Without a time, the configured limit is reached.
     FencingRetry,
     /// A stop of `subject` has failed. Only on `node`, if any, does that lead to fencing, which was last decided at `time`.
-    /// `text` lists the nodes on which the stop was part of a retry. It has a `lead` if that node had a stuck agent.
+    /// `text` lists the nodes on which the stop was part of a retry. `lead` is when it last had a stuck agent.
     FailedStop,
     /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
     /// `lead` is how far the location constraints favoured `node` at the retry. Release 0.4.0 omits it, and holds any resource, not only a primary.

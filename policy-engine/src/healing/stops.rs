@@ -5,14 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::Element;
-use cib_model::self_healing::{Kind, Record};
+use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
 
 use super::cleanup::{ban, remove};
 use super::view::{Change, Verb, View};
 use super::{Failure, INCIDENT, LONG_PAUSE, Review, Step};
+use crate::cluster::history::matching::without_number;
 use crate::model::role::Role;
 use crate::plan::{Options, plan_live};
 use crate::transition::Transition;
+
+/// For how many seconds a stuck agent counts as evidence that storage hangs. The next node may need a whole start to find out.
+const FREEZE_MEMORY: u64 = UNIT_LIMIT.as_secs() + 300;
+/// How often the time of that evidence is renewed, in seconds.
+const FREEZE_RENEWAL: u64 = 30;
 
 fn failed_stops<'v, 'c>(
     view: &'v View<'c>,
@@ -97,14 +103,20 @@ pub(super) fn limit_fencing(
             .filter(|left| !left.is_zero())
     };
     let stuck = Kind::StuckAgent.read(view.cib);
-    let stuck = Vec::from_iter(stuck.filter(|agent| view.online_node(&agent.node).is_some()));
+    // A failed stop has made its node unclean.
+    let is_member =
+        |name: &str| view.cluster.nodes.iter().any(|node| node.name == name && node.online);
+    let stuck = Vec::from_iter(stuck.filter(|agent| is_member(&agent.node)));
+    let was_stuck_within = |record: &Record, seconds: u64| {
+        record.lead.is_some_and(|time| epoch.abs_diff(time) < seconds)
+    };
     let known = Kind::FailedStop.read(view.cib).filter(|record| is_limited(&record.subject));
     let mut records = BTreeMap::from_iter(known.map(|record| (record.subject.clone(), record)));
     records.retain(|id, record| {
         if !failed_stops(view, id).any(|failure| failure.node == record.node) {
             record.node.clear();
         }
-        if time_left(record).is_none() && stuck.is_empty() {
+        if !was_stuck_within(record, FREEZE_MEMORY) {
             record.lead = None;
         }
         time_left(record).is_some()
@@ -133,13 +145,17 @@ pub(super) fn limit_fencing(
                 records.values().filter(|other| time_left(other).is_some() && other.node != node);
             retried.contains(&node) || recent.any(|other| view.are_related(id, &other.subject))
         };
-        let is_stuck = |node: &str| stuck.iter().any(|agent| agent.node == node);
+        let is_stuck = |node: &str| {
+            stuck.iter().any(|agent| agent.node == node && without_number(&agent.subject) == id)
+        };
         // However long storage hangs for all nodes, and whichever resources use it, one reset is enough to learn that.
-        let shares_freeze = |node: &str| {
-            let mut fenced = records.values().filter(|other| other.lead.is_some());
-            is_stuck(node)
-                && (stuck.iter().any(|agent| agent.node != node)
-                    || fenced.any(|other| other.node != node))
+        let shares_freeze = |node: &str| match is_stuck(node) {
+            true => {
+                stuck.iter().any(|agent| agent.node != node)
+                    || records.values().any(|other| other.lead.is_some() && other.node != node)
+            }
+            // The storage is back, and the stop has yet to be repeated.
+            false => was_stuck_within(&record, INCIDENT.as_secs()),
         };
         let target = nodes.iter().find(|node| {
             record.node.is_empty()
@@ -148,7 +164,9 @@ pub(super) fn limit_fencing(
         });
         if let Some(node) = target {
             (record.node, record.time) = ((*node).to_owned(), Some(epoch));
-            record.lead = is_stuck(node).then_some(1);
+        }
+        if nodes.iter().any(|node| is_stuck(node)) && !was_stuck_within(&record, FREEZE_RENEWAL) {
+            record.lead = Some(epoch);
         }
         records.insert(id.to_owned(), record);
     }
@@ -156,6 +174,9 @@ pub(super) fn limit_fencing(
         .values()
         .filter_map(time_left)
         .for_each(|left| review.review_by(view.now.elapsed + left));
+    if records.values().any(|record| record.lead.is_some()) {
+        review.review_by(view.now.elapsed + Duration::from_secs(FREEZE_RENEWAL));
+    }
     review.record(view.cib, Kind::FailedStop, records.into_values().collect());
 }
 

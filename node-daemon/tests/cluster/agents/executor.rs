@@ -158,9 +158,17 @@ impl VirtualExecutor {
         result
     }
 
+    fn is_frozen(&self, work: &Work) -> bool {
+        let reality = self.reality.lock().unwrap();
+        let is_it = |call: &Call| {
+            reality.frozen.iter().any(|(node, id)| *node == self.node && *id == call.resource)
+        };
+        work.call.as_ref().is_some_and(is_it)
+    }
+
     fn advance(&mut self, now: Now, mut work: Work) {
         let is_held = self.reality.lock().unwrap().recorder.holds(work.traced, work.done.is_some());
-        if is_held && !work.killed {
+        if is_held && !work.killed || self.is_frozen(&work) {
             return self.work.push(Work { at: now.elapsed + POLL, ..work });
         }
         if let (Some(call), None) = (&work.call, work.done) {
@@ -268,6 +276,18 @@ impl LocalExecutor for VirtualExecutor {
     fn dead_links(&self) -> std::collections::BTreeMap<String, String> {
         let is_unplugged = self.reality.lock().unwrap().unplugged.contains(&self.node);
         is_unplugged.then(|| ("eth1".to_owned(), "192.0.2.0/24".to_owned())).into_iter().collect()
+    }
+
+    fn stuck_agents(&self) -> BTreeMap<String, String> {
+        let stuck = self.work.iter().filter(|work| work.killed && self.is_frozen(work));
+        stuck
+            .flat_map(|work| &work.call)
+            .map(|call| (call.resource.clone(), call.action.clone()))
+            .collect()
+    }
+
+    fn speak(&mut self, now: Now, speaker: &mut dyn FnMut(&mut Executor, LrmNow)) {
+        self.with(now, speaker);
     }
 
     fn fence_answered(&mut self, now: Now, run: RunId, outcome: Outcome) {

@@ -127,6 +127,8 @@ pub struct Reality {
     pub alerts: Vec<(String, String)>,
     /// Nodes whose link `eth1`, to 192.0.2.0/24, has no carrier.
     pub unplugged: BTreeSet<NodeId>,
+    /// The agents of these resources on these nodes neither proceed nor die.
+    pub frozen: BTreeSet<(NodeId, String)>,
     pub recorder: Recorder,
     pub random: fastrand::Rng,
 }

@@ -43,7 +43,10 @@ fn start(bed: &Bed, seed: u64) -> Scene {
     scene.world.start_all();
     scene.settle();
     let mut defaults = initial::missing_in(&Document::new("cib"));
-    let alerts = Document::parse("<alerts><alert id='chat' path='/chat'/></alerts>").unwrap();
+    let alerts = Document::parse(
+        "<alerts><alert id='chat' path='/usr/share/understudy/alerts/alert_webhook'/></alerts>",
+    )
+    .unwrap();
     defaults.copy_subtree(defaults.root_id(), alerts.root());
     scene.world.modify(id(1), 0, "configuration", &defaults.to_xml());
     scene.run(8.0);

@@ -687,7 +687,7 @@ fn a_start_gets_twice_the_time_of_one_that_was_too_slow_unless_the_user_has_set_
     each_seed(|seed| {
         for (startup, comes_up) in [("#default", true), ("60s", false)] {
             let bed = bed(&["app"]).meta("health-check", "8080");
-            let mut scene = bed.meta("health-check-startup", startup).settled(seed);
+            let mut scene = start(&bed.meta("health-check-startup", startup), seed);
             // Longer than the first attempt on each of the three nodes.
             scene.reality().warm_up.insert("d".into(), Duration::from_secs(300));
             let node = scene.place("d");
@@ -696,6 +696,38 @@ fn a_start_gets_twice_the_time_of_one_that_was_too_slow_unless_the_user_has_set_
             scene.mark();
             scene.run(200.0);
             assert_eq!(scene.did("d", "start").is_empty(), comes_up, "{:?}", scene.changes());
+        }
+    });
+}
+
+#[test]
+fn frozen_storage_fences_one_node_at_most_and_none_if_it_returns_in_time() {
+    each_seed(|seed| {
+        let both: &[&str] = &["d", "other"];
+        for (resources, nodes, seconds, most) in [
+            (&["d"][..], &[2][..], 40.0, 0),
+            (&["d"], &[2], 300.0, 1),
+            (&["d"], ALL, 600.0, 1),
+            (both, ALL, 600.0, 1),
+            (&["s"], ALL, 600.0, 1),
+        ] {
+            let mut scene = start(&bed(&["app"]).service("other", id(3)), seed);
+            for (node, resource) in
+                nodes.iter().flat_map(|node| resources.iter().map(move |it| (node, it)))
+            {
+                scene.reality().frozen.insert((id(*node), (*resource).to_owned()));
+            }
+            scene.run(seconds);
+            if let [node] = nodes
+                && most == 1
+            {
+                assert_ne!(scene.place("d"), id(*node));
+            }
+            scene.reality().frozen.clear();
+            scene.run(200.0);
+            assert!(scene.fenced().len() <= most, "{resources:?} {nodes:?}: {:?}", scene.fenced());
+            assert!(both.iter().all(|resource| scene.places(resource).len() == 1));
+            assert!(!scene.findings().contains("waits in the kernel"));
         }
     });
 }
