@@ -43,6 +43,8 @@ pub struct CibManager {
     /// `None` unless it uses the groups of this host.
     lookups: Option<lookups::Lookups>,
     is_disk_failing: bool,
+    /// When the latest write counts as hung, unless it has completed.
+    write_deadline: Option<Duration>,
 }
 
 impl CibManager {
@@ -78,6 +80,7 @@ impl CibManager {
             backlog: Backlog::default(),
             lookups: None,
             is_disk_failing: false,
+            write_deadline: None,
         }
     }
 
@@ -166,7 +169,11 @@ impl CibManager {
             Output::Changed(client, changed) => out.here(client.room, changed),
             Output::Outdated(client) => out.here(client.room, CibOutdated),
             Output::Save { document, patch, certificate } => match patch {
-                Some(patch) => self.store.save(&document, &patch, certificate),
+                Some(patch) => {
+                    self.write_deadline =
+                        Some(now.elapsed + writer::PATIENCE + Duration::from_secs(1));
+                    self.store.save(&document, &patch, certificate);
+                }
                 None => self.store.certify(&document, certificate),
             },
             Output::Flush => {
@@ -232,12 +239,16 @@ impl Subsystem for CibManager {
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
+        self.write_deadline.take_if(|at| *at <= now.elapsed);
         self.resume_requests(now, out);
         self.step(now, Input::Timeout, out);
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
         let lookups = self.lookups.as_ref().and_then(lookups::Lookups::poll_timeout);
-        [self.manager.poll_timeout(), self.backlog.until(), lookups].into_iter().flatten().min()
+        [self.manager.poll_timeout(), self.backlog.until(), lookups, self.write_deadline]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }

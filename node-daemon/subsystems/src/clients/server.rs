@@ -139,7 +139,10 @@ impl Server {
         for (id, applicant) in std::mem::take(&mut self.applicants) {
             let Applicant { endpoint, client, asked } = applicant;
             let has_group = self.transport.has_group(id);
-            let access = |account: &Account| self.authority.access_with(client, account, has_group);
+            let access = |account: &Account| {
+                // The groups of a process outlast the removal of its user from them.
+                self.authority.access_with(client, account, has_group && account.groups.is_none())
+            };
             let suffices = |account: &Account| account.name.is_some() && access(account).is_some();
             match self.accounts.get(now, asked, &Key::Id(client.uid), suffices) {
                 Some(account) => {

@@ -126,6 +126,9 @@ fn run(mut server: Server, stop: &AtomicBool, controller: &Controller) {
             server.note(event);
         }
         server.handle_timeout(now(), &mut from_server);
+        if cib.poll_timeout().is_some_and(|at| at <= now().elapsed) {
+            cib.handle_timeout(now(), &mut from_cib);
+        }
         deliver(me, now(), (&mut server, &mut cib), (&mut from_server, &mut from_cib), controller);
     }
 }
