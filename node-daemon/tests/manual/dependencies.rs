@@ -18,14 +18,14 @@ const ALLOWED: &str = "
     failover: cib-model fence-config member tenure fencing lrm policy-engine
     fence-config: cib-model fencing policy-engine
     fencing: agent-process
-    health: cib-model incident infrastructure policy policy-engine quorum
+    health: census cib-model incident infrastructure policy policy-engine quorum
     infrastructure: cib-model fence-config fencing policy-engine quorum
     input: cib-model corosync-conf incident infrastructure quorum
     lrm: agent-process
     mailbox: cib-model incident tenure lrm policy-engine quorum
     member: files cpg quorum
     messaging: agent-process configuration control files incident ipc mailbox services tenure transport cpg quorum
-    node-daemon: cib-model client configuration controller files incident ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
+    node-daemon: cib-model client configuration controller files incident input ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model

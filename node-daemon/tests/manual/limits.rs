@@ -103,7 +103,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("key for remote nodes", &[("lrm/src/remote/key.rs", "MAX_KEY:")]),
     ("token of the web UI; its certificate or key", &[(CREDENTIALS, "MAX_TOKEN:"), (CREDENTIALS, "MAX_PEM:")]),
     ("log lines that wait to be written", &[("node-daemon/src/logging/writer.rs", "MAX_WAITING:")]),
-    ("restarts of a failing subsystem", &[("node-daemon/src/supervisor/processes.rs", "MAX_RESTARTS:")]),
+    ("restarts of a failing subsystem", &[("node-daemon/src/supervisor/restarts.rs", "MAX_RESTARTS:")]),
     ("time that a subsystem may be unresponsive", &[(HEALTH, "IDLE:"), (HEALTH, "STARTING:"), (HEALTH, "SILENT:")]),
 ];
 

@@ -1,12 +1,12 @@
 //! Each service of the host hangs, on one node and then on all, under Understudy and under Pacemaker. Meanwhile a
-//! monitoring account polls the status, and the controller of the first node is killed.
+//! monitoring account polls the status, and Understudy's controller on the first node is killed.
 
 use std::fs::File;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use cluster_lab::{Machine, Outcome};
+use cluster_lab::{Machine, Outcome, Signal, Stack};
 
 use crate::setup::{self, FENCE_DEVICE, load, run_on_all};
 
@@ -109,7 +109,9 @@ fn first_disturbance(is_understudy: bool) -> Option<String> {
         for sick in [&nodes[..1], &nodes[..]] {
             run_on_all(sick, &begin);
             let is_answered = n1.sh(poll).succeeded();
-            n1.sh("pkill -KILL -x pacemaker-contr");
+            if is_understudy {
+                Stack::Understudy("".into()).subsystem(n1, "controller")[0].signal(Signal::KILL);
+            }
             sleep(HANG);
             sick.iter().filter(|node| node.is_on()).for_each(|node| drop(node.sh(end)));
             assert!(is_answered || !is_understudy, "no status while the {name} hangs");

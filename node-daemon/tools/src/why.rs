@@ -112,6 +112,7 @@ fn unit_log(state: &Path, incident: &Incident) -> Option<Vec<String>> {
     let log =
         cluster_operations::unit_log::read(state, node, kind, incident.began_ms + step.offset_ms);
     Some(match log {
+        Ok(log) if log.is_empty() => log,
         Ok(log) => {
             let title = format!("Log of {kind} on {node}, up to its last failure:");
             [title].into_iter().chain(log.iter().map(|line| format!("  {line}"))).collect()

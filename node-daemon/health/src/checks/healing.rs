@@ -134,13 +134,10 @@ fn stuck_agents(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
     let stuck = Kind::StuckAgent.read(cluster.cib).filter(|agent| is_online(cluster, &agent.node));
     stuck.map(|Record { subject, node, text, .. }| {
         let title = format!("An agent of {subject} on {node} cannot be killed");
-        let reason = format!(
-            "Its {text} has timed out, and waits in the kernel, usually for storage. No other operation of \
-             {subject} runs there until it exits."
-        );
-        let fence = [cluster.facts.program, "node", "fence", &node];
+        let reason =
+            format!("Its {text} was killed, but waits in the kernel, usually for storage.");
         Finding::new(Critical, Code::AgentStuck, &subject, title, reason)
-            .fix("If only that node has lost its storage", &fence)
+            .fix(format!("On {node}, see what it waits for"), &["ps", "-eo", "pid,stat,wchan,args"])
     })
 }
 

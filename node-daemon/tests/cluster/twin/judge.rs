@@ -94,6 +94,7 @@ pub fn judge(history: &History, on: &Outcome, off: &Outcome) -> Verdict {
                 .push(format!("{event:?} takes longer: {:?}, not {:?}", on.command, off.command));
         }
     }
+    let has_unplugged = history.iter().any(|(event, _)| matches!(event, Event::Unplug(..)));
     for (service, needs) in SERVICES {
         let is_own_fault = |(event, _): &(Event, u64)| matches!(event, Event::Break(broken, ..) if *broken == service || needs.contains(broken));
         if history.iter().any(is_own_fault) {
@@ -103,6 +104,10 @@ pub fn judge(history: &History, on: &Outcome, off: &Outcome) -> Verdict {
         let is_more_often = on.len() > off.len() && bursts(&on) > bursts(&off);
         if is_more_often && are_within(&on, &off) {
             verdict.exceptions.insert("a service runs for a part of one outage of the twin");
+        } else if is_more_often && service == "app" && has_unplugged && !is_slower(&on, &off) {
+            verdict
+                .exceptions
+                .insert("a service leaves a dead link, and returns to the node that it prefers");
         } else if is_more_often {
             verdict
                 .harms

@@ -44,6 +44,10 @@ fn of_resources() -> Vec<Case> {
         case("agent-degraded db", "crm_resource", "fail db.monitor 190").shows("rc=190").then("repair db.monitor; healthy"),
         case("agent-outage db", "crm_mon", "attrd_updater -n db-outage -U stuck").shows("stuck").then("attrd_updater -n db-outage -D; healthy"),
         case("agent-waiting db", "crm_mon", "attrd_updater -n db-waiting -U copying").shows("copying").then("attrd_updater -n db-waiting -D; healthy"),
+        case("agent-stuck db", "ps", r#"cibadmin -C -o status -X '<understudy_stuck_agent id="stuck" subject="db" node="n2" text="monitor"/>'"#)
+            .on("n2").shows("WCHAN").then("cibadmin -D --xpath //understudy_stuck_agent; healthy"),
+        case("disk-failing n2", "journalctl", r#"cibadmin -C -o status -X '<understudy_disk_failure id="disk" node="n2"/>'"#)
+            .on("n2").shows("pacemaker-controld").then("cibadmin -D --xpath //understudy_disk_failure; healthy"),
         case("alert-failed chat", "alert test", r#"cibadmin -C -o configuration -X '<alerts><alert id="chat" path="/share/chat"/></alerts>'; ! understudy alert test"#)
             .first("ln -s /bin/true /share/chat").then("delete chat"),
         case("address-link-down ip", "ip link", "ip link add svc up type veth peer cable; ip address add 198.51.100.1/24 dev svc; \

@@ -386,7 +386,7 @@ impl Code {
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
             || matches!(self, Code::LateToken)
-            || (Code::DlmCannotFence as u8..=Code::AgentWaiting as u8).contains(&(self as u8))
+            || (Code::DlmCannotFence as u8..=Code::DiskFailing as u8).contains(&(self as u8))
     }
 }
 
