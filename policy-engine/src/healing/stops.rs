@@ -110,14 +110,20 @@ pub(super) fn limit_fencing(
     let was_stuck_within = |record: &Record, seconds: u64| {
         record.lead.is_some_and(|time| epoch.abs_diff(time) < seconds)
     };
+    let awaits_fencing = |id: &str, record: &Record| {
+        failed_stops(view, id).any(|failure| failure.node == record.node)
+    };
     let known = Kind::FailedStop.read(view.cib).filter(|record| is_limited(&record.subject));
     let mut records = BTreeMap::from_iter(known.map(|record| (record.subject.clone(), record)));
     records.retain(|id, record| {
-        if !failed_stops(view, id).any(|failure| failure.node == record.node) {
-            record.node.clear();
-        }
         if !was_stuck_within(record, FREEZE_MEMORY) {
             record.lead = None;
+        }
+        // If the freeze returns only on the node that was fenced for it, it is not shared.
+        let may_be_local =
+            record.lead.is_some() && stuck.iter().all(|agent| agent.node == record.node);
+        if !may_be_local && !awaits_fencing(id, record) {
+            record.node.clear();
         }
         time_left(record).is_some()
             || record.lead.is_some()
@@ -158,7 +164,7 @@ pub(super) fn limit_fencing(
             false => was_stuck_within(&record, INCIDENT.as_secs()),
         };
         let target = nodes.iter().find(|node| {
-            record.node.is_empty()
+            !awaits_fencing(id, &record)
                 && !shares_freeze(node)
                 && (!is_spared(node) || holds_others_up(view, id, node))
         });

@@ -1,6 +1,7 @@
 use std::time::Duration;
 
 use super::{ALL, bed, primitive, start};
+use crate::agents::Role;
 use crate::chronicle::LINES;
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id};
@@ -623,6 +624,8 @@ fn the_loss_of_the_dc_gives_one_message_for_its_resource() {
         scene.delete("//rsc_location[@id='here']");
         scene.run(10.0);
         scene.reality().alerts.clear();
+        // A simulated node can be back within a second, before the new DC has looked for a cause.
+        scene.world.nodes_stay_off = true;
         scene.world.kill(dc);
         scene.run(60.0);
         let own =
@@ -718,14 +721,24 @@ fn frozen_storage_fences_one_node_at_most_and_none_if_it_returns_in_time() {
                 scene.reality().frozen.insert((id(*node), (*resource).to_owned()));
             }
             scene.run(seconds);
-            if let [node] = nodes
-                && most == 1
-            {
-                assert_ne!(scene.place("d"), id(*node));
+            let is_local = nodes.len() == 1 && most == 1;
+            if is_local {
+                // The freeze outlasts each reboot, and the failed probe must not block the service for good.
+                scene.until("d runs", |world| {
+                    !world
+                        .reality
+                        .lock()
+                        .unwrap()
+                        .holders("d", Role::Active)
+                        .iter()
+                        .all(|node| *node == id(2))
+                });
             }
             scene.reality().frozen.clear();
             scene.run(200.0);
-            assert!(scene.fenced().len() <= most, "{resources:?} {nodes:?}: {:?}", scene.fenced());
+            let mut fenced = scene.fenced();
+            fenced.dedup_by(|one, other| is_local && one == other);
+            assert!(fenced.len() <= most, "{resources:?} {nodes:?}: {fenced:?}");
             assert!(both.iter().all(|resource| scene.places(resource).len() == 1));
             assert!(!scene.findings().contains("waits in the kernel"));
         }
