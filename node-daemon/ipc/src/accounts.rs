@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
@@ -44,7 +45,8 @@ struct Entry {
     account: Account,
     /// When the latest lookup began.
     began: Option<Duration>,
-    lookup: Option<Receiver<Account>>,
+    /// The mutex only keeps the servers that hold it `Sync`.
+    lookup: Option<Mutex<Receiver<Account>>>,
 }
 
 #[derive(Debug, Default)]
@@ -68,7 +70,7 @@ impl Accounts {
         let entry = self.0.entry(key.clone()).or_default();
         if entry.lookup.is_none() && entry.began < Some(asked) && running < MAX_LOOKUPS {
             let key = key.clone();
-            entry.lookup = spawn(move |results| look_up(&key, results));
+            entry.lookup = spawn(move |results| look_up(&key, results)).map(Mutex::new);
             entry.began = entry.lookup.as_ref().map(|_| now);
         }
         let is_current = entry.lookup.is_none() && entry.began >= Some(asked);
@@ -83,8 +85,8 @@ impl Accounts {
 
 impl Entry {
     fn collect(&mut self) {
-        while let Some(lookup) = &self.lookup {
-            match lookup.try_recv() {
+        while let Some(lookup) = &mut self.lookup {
+            match lookup.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
                 Ok(Account { name, groups: None, .. }) => self.account.name = name,
                 Ok(complete) => (self.account, self.lookup) = (complete, None),
                 Err(TryRecvError::Disconnected) => self.lookup = None,
@@ -171,7 +173,11 @@ mod tests {
     #[test]
     fn a_lookup_that_hangs_delays_a_known_user_briefly_and_is_not_repeated() {
         let (key, (directory, lookup)) = (Key::Id(7), channel());
-        let entry = Entry { lookup: Some(lookup), began: Some(Duration::ZERO), ..Entry::default() };
+        let entry = Entry {
+            lookup: Some(Mutex::new(lookup)),
+            began: Some(Duration::ZERO),
+            ..Entry::default()
+        };
         let mut accounts = Accounts(BTreeMap::from([(key.clone(), entry)]));
         let mut name = |now| {
             let account = accounts.get(now, Duration::ZERO, &key, |known| known.name.is_some());
