@@ -9,6 +9,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_types::threads::inherit;
+
 /// After a failure the disk is tried again this often.
 const AGAIN: Duration = Duration::from_secs(10);
 
@@ -45,7 +47,7 @@ impl Numbers {
         }
         let shared = disk.clone();
         let work = move || keep(store, asked, &asks, &shared);
-        thread::Builder::new().name("ring-numbers".to_owned()).spawn(work)?;
+        thread::Builder::new().name("ring-numbers".to_owned()).spawn(inherit(work))?;
         Ok(Numbers { reservation, disk, waiting: None, told: false, ask })
     }
 

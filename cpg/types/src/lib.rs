@@ -15,6 +15,8 @@
 
 mod node;
 mod now;
+#[doc(hidden)]
+pub mod threads;
 mod timers;
 
 pub use node::NodeId;

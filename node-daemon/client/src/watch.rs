@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_types::threads::inherit;
 use rustix::event::{EventfdFlags, eventfd};
 use rustix::io::retry_on_intr;
 
@@ -95,7 +96,7 @@ impl Watch {
         let feeder =
             Feeder { cluster, sender, queued: Arc::downgrade(&queued), last: None, baseline: None };
         let thread = thread::Builder::new().name("cluster-watch".into());
-        thread.spawn(move || feeder.run()).map_err(ClientError::Io)?;
+        thread.spawn(inherit(move || feeder.run())).map_err(ClientError::Io)?;
         Ok(Watch { events, queued })
     }
 

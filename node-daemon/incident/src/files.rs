@@ -11,6 +11,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
+
 use crate::format;
 use crate::journal::{Journal, MAX_BYTES, Stream};
 
@@ -89,12 +91,12 @@ pub fn open(directory: &Path) -> io::Result<Journal> {
         lost: lost.clone(),
         is_failing: false,
     };
-    thread::Builder::new().name("events-file".to_owned()).stack_size(256 << 10).spawn(
+    thread::Builder::new().name("events-file".to_owned()).stack_size(256 << 10).spawn(inherit(
         move || {
             writer.run(&receiver);
             drop(running);
         },
-    )?;
+    ))?;
     let queue = Queue { sender: Some(sender), exited, lost };
     Ok(Journal::new(&stored, Box::new(move |stream, line| queue.push((stream, line)))))
 }

@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 use crate::server::CLUSTER_USER;
@@ -99,7 +100,7 @@ impl Entry {
 fn spawn<T: Send + 'static>(job: impl FnOnce(&Sender<T>) + Send + 'static) -> Option<Receiver<T>> {
     let (sender, receiver) = channel();
     let thread = std::thread::Builder::new().name("accounts".to_owned()).stack_size(STACK);
-    thread.spawn(move || job(&sender)).ok().map(|_| receiver)
+    thread.spawn(inherit(move || job(&sender))).ok().map(|_| receiver)
 }
 
 /// Sends the name first: that of a local user needs no server, unlike the groups.

@@ -5,6 +5,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::{fs, io, thread};
 
 use cluster_mailbox::Room;
+use cluster_types::threads::inherit;
 
 use crate::make_private;
 use crate::socket::marker;
@@ -21,7 +22,7 @@ impl Markers {
             let _ = fs::remove_file(path);
         }
         let ((ask, asks), directory) = (channel::<(Room, Option<u32>)>(), PathBuf::from(directory));
-        thread::Builder::new().name("markers".to_owned()).spawn(move || {
+        thread::Builder::new().name("markers".to_owned()).spawn(inherit(move || {
             for (room, process) in asks {
                 let path = marker(&directory, room);
                 let Some(process) = process else {
@@ -35,7 +36,7 @@ impl Markers {
                     );
                 }
             }
-        })?;
+        }))?;
         let markers = Markers(ask);
         markers.mark(Room::Messaging, Some(std::process::id()));
         Ok(markers)

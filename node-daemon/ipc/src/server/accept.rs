@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::unix::net::{UnixListener, UnixStream};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use nix::unistd::Gid;
@@ -118,13 +119,22 @@ fn remove_stale(path: &std::path::Path) -> io::Result<()> {
     }
 }
 
+static KEEPS_LIMIT: AtomicBool = AtomicBool::new(false);
+
+/// Keeps the servers of this process from raising its limit of open files. They then accept fewer connections.
+#[doc(hidden)]
+pub fn keep_descriptor_limit() {
+    KEEPS_LIMIT.store(true, Ordering::Relaxed);
+}
+
 /// Raises the limit of open files as far as needed and allowed; returns for how many connections it suffices.
 pub(super) fn raise_descriptor_limit() -> usize {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let needed = DESCRIPTORS_PER_CONNECTION * MAX_CONNECTIONS as u64;
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit.maximum.unwrap_or(u64::MAX).min(needed);
-    if limit.current.is_some_and(|current| current < wanted) {
+    if !KEEPS_LIMIT.load(Ordering::Relaxed) && limit.current.is_some_and(|current| current < wanted)
+    {
         let raised = Rlimit { current: Some(wanted), maximum: limit.maximum };
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
             log::warn!("ipc: failed to raise the limit of open files to {wanted}: {error}");

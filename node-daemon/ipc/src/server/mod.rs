@@ -28,6 +28,7 @@ use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use nix::unistd::Gid;
 
+pub use self::accept::keep_descriptor_limit;
 use self::accept::{listen, raise_descriptor_limit};
 use self::admission::{Admission, Class};
 use self::connection::{Connection, Road, Sight, Told};

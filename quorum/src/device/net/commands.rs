@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
+use cluster_types::threads::inherit;
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::driver::Wake;
@@ -33,12 +34,14 @@ impl Run {
         let abandoned = Arc::new(AtomicBool::new(false));
         let (question, answer) = mpsc::channel();
         let stop = Arc::clone(&abandoned);
-        std::thread::Builder::new().name("qdevice-checks".to_owned()).spawn(move || {
-            // Nobody listens any more if the run was abandoned.
-            if question.send(pass(&commands, timeout, &stop)).is_ok() {
-                wake();
-            }
-        })?;
+        std::thread::Builder::new().name("qdevice-checks".to_owned()).spawn(inherit(
+            move || {
+                // Nobody listens any more if the run was abandoned.
+                if question.send(pass(&commands, timeout, &stop)).is_ok() {
+                    wake();
+                }
+            },
+        ))?;
         Ok(Run { round, answer, abandoned })
     }
 

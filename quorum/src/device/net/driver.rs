@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 use rustls::ClientConnection;
@@ -183,13 +184,14 @@ impl NetDevice {
         }
         let (answer, question) = mpsc::channel();
         let (name, wake) = ((host.clone(), *port), Arc::clone(&self.wake));
-        let thread = std::thread::Builder::new().name("qnetd-name".to_owned()).spawn(move || {
-            let found = name.to_socket_addrs().map(Iterator::collect);
-            // Nobody listens any more if it took too long.
-            if answer.send(found).is_ok() {
-                wake();
-            }
-        });
+        let thread =
+            std::thread::Builder::new().name("qnetd-name".to_owned()).spawn(inherit(move || {
+                let found = name.to_socket_addrs().map(Iterator::collect);
+                // Nobody listens any more if it took too long.
+                if answer.send(found).is_ok() {
+                    wake();
+                }
+            }));
         match thread {
             Ok(_) => self.connection = Connection::Resolving(question),
             Err(error) => self.close(now, &error),
