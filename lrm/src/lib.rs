@@ -32,6 +32,9 @@ pub mod service;
 #[cfg(feature = "driver")]
 pub mod driver;
 #[cfg(feature = "driver")]
+#[doc(hidden)]
+pub mod in_process;
+#[cfg(feature = "driver")]
 mod local_resource;
 #[cfg(feature = "remote")]
 pub mod remote;

@@ -6,6 +6,8 @@ use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use cluster_types::threads::inherit;
+
 use super::Driver;
 use super::health_check::{Health, HealthCheck, ServiceRun};
 use crate::executor::{Input, Output, RunEnd, RunId};
@@ -113,10 +115,10 @@ impl Driver {
             wanted: Arc::downgrade(&wanted),
         };
         let thread = std::thread::Builder::new().name("follow-up".into()).stack_size(STACK).spawn(
-            move || {
+            inherit(move || {
                 let _ = sender.send(correct(allowance));
                 let _ = waker.wake();
-            },
+            }),
         );
         match thread {
             Ok(_) => {

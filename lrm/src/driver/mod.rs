@@ -61,6 +61,10 @@ use crate::watch::Watcher;
 /// Wakes the loop from another thread.
 const WAKE: Token = Token(usize::MAX);
 
+/// The agents of [`Driver::with_own_provider`] declare nothing, so a change of any parameter restarts them.
+const OWN_METADATA: &str =
+    "<resource-agent name='own'><version>1.1</version><parameters/><actions/></resource-agent>";
+
 /// The configuration for creating a [`Driver`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DriverConfig {
@@ -222,6 +226,12 @@ impl Driver {
     #[doc(hidden)]
     pub fn poll_own_run(&mut self) -> Option<Invocation> {
         self.own_runs.pop_front()
+    }
+
+    /// Kills and reaps the running agents, without results. Only dropping the driver may follow.
+    #[doc(hidden)]
+    pub fn end_agents(&mut self) {
+        self.processes.end_all();
     }
 
     /// The orphaned agents of a previous executor that were killed at startup.
@@ -504,8 +514,14 @@ impl Driver {
             self.cancelled_waits.remove(key.resource.as_str());
             self.health.remove(&key.resource);
         }
+        let is_own = |agent: &AgentSpec| {
+            self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
+        };
+        if matches!(&invocation.task, Task::Metadata { agent } if is_own(agent)) {
+            return self.tell_core(Input::Ended { run, end: printed(OWN_METADATA.to_owned()) });
+        }
         if let Task::Resource { key, agent, parameters } = &mut invocation.task
-            && self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
+            && is_own(agent)
         {
             if let Some(directory) = &self.config.secrets
                 && let Err(error) = secrets::substitute_parameters(directory, key, parameters)
@@ -646,7 +662,9 @@ impl Driver {
             let path = self.config.paths.init_script(kind);
             return self.spawn(invocation, Standard::Lsb, path);
         }
-        let outcome = Outcome::new(OcfExit::Error, ExecStatus::Error, "No DBus connection");
+        // As for a missing agent. After any other failed probe, the stop would fail and get the node fenced.
+        let reason = "this program was built without support for systemd units";
+        let outcome = Outcome::new(OcfExit::NotInstalled, ExecStatus::NotInstalled, reason);
         self.tell_core(Input::Ended { run, end: RunEnd::Answered(outcome) });
     }
 
@@ -665,16 +683,16 @@ fn make_agent_directory(directory: &std::path::Path) {
     }
 }
 
+fn printed(metadata: String) -> RunEnd {
+    let (standard, end) = (Standard::Lsb, ProcessEnd::Exited(0));
+    RunEnd::Process { standard, end, stdout: metadata.into(), stderr: Vec::new() }
+}
+
 /// The metadata of an init script, as if it had printed it.
 fn lsb_metadata(agent: &AgentSpec, path: Option<PathBuf>) -> RunEnd {
     let text = path.ok_or_else(|| io::Error::from_raw_os_error(2)).and_then(std::fs::read);
     match text {
-        Ok(text) => RunEnd::Process {
-            standard: Standard::Lsb,
-            end: ProcessEnd::Exited(0),
-            stdout: metadata::lsb_metadata(agent.kind(), &String::from_utf8_lossy(&text)).into(),
-            stderr: Vec::new(),
-        },
+        Ok(text) => printed(metadata::lsb_metadata(agent.kind(), &String::from_utf8_lossy(&text))),
         Err(error) => RunEnd::NotStarted(StartError::from_errno(
             error.raw_os_error().unwrap_or(0),
             &os_text(&error),

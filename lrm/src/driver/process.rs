@@ -53,6 +53,11 @@ pub(super) struct Processes {
 }
 
 impl Processes {
+    pub(super) fn end_all(&mut self) {
+        self.by_run.clear();
+        self.children.drain().for_each(|child| child.process.end());
+    }
+
     pub(super) fn new(registry: Registry, journal: Option<Journal>) -> io::Result<Self> {
         Ok(Self {
             registry,

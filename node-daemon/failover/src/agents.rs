@@ -18,7 +18,8 @@ use fencing::process::{ProcessDriver, SECRETS_DIRECTORY, SecretStore};
 use fencing::{Fencer, Input, Request, Response, Standalone};
 use lrm::agent::AgentSpec;
 use lrm::driver::{Driver, DriverConfig};
-use lrm::executor::{EventKind, FenceAction, FenceRequest, OperationResult, RunEnd, RunId};
+use lrm::executor::{EventKind, FenceAction, FenceRequest, OperationResult, RunId};
+use lrm::in_process::{PROVIDER, Workers};
 use lrm::operation::{ClientId, OpKey, Parameters, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use mio::unix::SourceFd;
@@ -27,7 +28,6 @@ use policy_engine::transition::FenceTask;
 
 use crate::order::Work;
 use crate::report::{Ending, is_ignored};
-use crate::workers::{Answer, PROVIDER, Workers};
 use crate::{DurableCib, Error, Order, Report, Resource, SharedCib, configuration, watchdog};
 
 const CLIENT: &str = "failover";
@@ -139,7 +139,7 @@ impl Agents {
     /// Registers a resource agent written in Rust as `ocf:rust:NAME`. `new` is called once for each resource that uses
     /// the agent, at the resource's first operation.
     pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
-        self.workers.register(name, Box::new(move || Box::new(new())));
+        self.workers.factories.register(name, new);
     }
 
     /// How long an event loop may wait for this value's file descriptor to become readable before it must call
@@ -242,21 +242,6 @@ impl Agents {
         });
     }
 
-    fn run_workers(&mut self) {
-        loop {
-            while let Some(invocation) = self.executor.poll_own_run() {
-                self.workers.begin(invocation);
-            }
-            match self.workers.next_answer() {
-                Some(Answer::Attribute(ending)) => self.endings.push_back(ending),
-                Some(Answer::Outcome(run, outcome)) => {
-                    self.executor.ended(run, RunEnd::Answered(outcome));
-                }
-                None => return,
-            }
-        }
-    }
-
     fn collect(&mut self) -> Result<(), Error> {
         self.hear_fencer();
         while let Ok(FenceRequest { run, device, action }) = self.device_requests.try_recv() {
@@ -277,7 +262,10 @@ impl Agents {
             self.ask_fencer(Caller::Executor(run), request);
             self.hear_fencer();
         }
-        self.run_workers();
+        self.workers.turn(&mut self.executor);
+        while let Some((name, value)) = self.workers.poll_attribute() {
+            self.endings.push_back(Ending::Attribute { name, value });
+        }
         while let Some(event) = self.executor.poll_event() {
             let EventKind::Completed(mut result) = event.kind else { continue };
             if result.outcome.status == ExecStatus::Cancelled {

@@ -14,22 +14,21 @@ mod ledger;
 mod location;
 mod order;
 mod report;
-mod resource;
 mod run;
 mod shared_cib;
 mod shutdown;
 mod system;
 mod watchdog;
-mod workers;
 
 pub use agents::Agents;
 pub use daemon::{Daemon, Event};
 pub use durable_cib::{DurableCib, PendingChange};
 pub use error::{ConfigureError, Error};
 pub use location::Location;
+#[doc(inline)]
+pub use lrm::in_process::{Activity, Context, Failure, Resource};
 pub use order::{Order, OrderKind};
 pub use report::Report;
-pub use resource::{Activity, Context, Failure, Resource};
 pub use shared_cib::SharedCib;
 pub use shutdown::Shutdown;
 pub use system::{now, wait};

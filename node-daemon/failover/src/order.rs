@@ -5,14 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lrm::agent::AgentSpec;
+use lrm::in_process::FENCING_TOKEN;
 use lrm::operation::{Action, Interval, OpKey, Parameters, Request, Resource, ResourceId};
 use policy_engine::transition::FenceTask;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-
-/// A meta attribute, so that it is not part of the digest.
-pub(crate) const FENCING_TOKEN: &str = "CRM_meta_fencing_token";
 
 /// One action of a transition, to be passed to [`Agents::begin`](crate::Agents::begin). Its `Display` form omits the
 /// parameters.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lrm::executor::OperationResult;
+use lrm::in_process::failure;
 use lrm::operation::{CallId, OpKey};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use serde::{Deserialize, Serialize};
@@ -12,13 +13,6 @@ use crate::{Activity, Order, now};
 
 /// The call id of a result that no executor has numbered. It gets one when it is recorded.
 pub(crate) const UNNUMBERED: CallId = CallId(0);
-/// Characters of a failure's reason that are recorded.
-const MAX_REASON: usize = 1000;
-
-pub(crate) fn failure(reason: &str) -> Outcome {
-    let line = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_REASON);
-    Outcome::new(OcfExit::Error, ExecStatus::Done, line.collect::<String>())
-}
 
 /// The result of an action or a changed result of a monitor, for [`DurableCib::report`](crate::DurableCib::report).
 #[derive(Debug, Clone)]

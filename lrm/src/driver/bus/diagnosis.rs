@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use zbus::blocking::Connection;
 use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue};
 
@@ -38,9 +39,9 @@ fn connect(config: &SystemdConfig, timeout: Duration) -> zbus::Result<Connection
     }
     let (config, (sender, result)) = (config.clone(), channel());
     let thread = std::thread::Builder::new().name("systemd-connect".into()).stack_size(STACK);
-    let thread = thread.spawn(move || {
+    let thread = thread.spawn(inherit(move || {
         let _ = sender.send(builder(&config).and_then(|bus| bus.method_timeout(timeout).build()));
-    })?;
+    }))?;
     result.recv_timeout(timeout).map_err(|_| {
         overdue().push(thread);
         silence()

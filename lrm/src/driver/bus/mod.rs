@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use mio::Waker;
 use zbus::blocking::{Connection, MessageIterator, connection::Builder};
 use zbus::message::{Message, Type};
@@ -406,14 +407,14 @@ impl Systemd {
         let (calls, to_send) = channel();
         let (sender, heard) = channel();
         let (config, waker) = (self.config.clone(), self.waker.clone());
-        std::thread::Builder::new().name("systemd-calls".into()).spawn(move || {
+        std::thread::Builder::new().name("systemd-calls".into()).spawn(inherit(move || {
             let end = match talk(&config, &to_send, &sender, &waker) {
                 Ok(()) => Heard::Closed,
                 Err(error) => Heard::Unreachable(error),
             };
             let _ = sender.send(end);
             let _ = waker.wake();
-        })?;
+        }))?;
         self.link = Some(Link { calls, heard });
         Ok(())
     }
@@ -438,7 +439,7 @@ fn talk(
     let (sender, waker) = (heard.clone(), waker.clone());
     std::thread::Builder::new()
         .name("systemd-answers".into())
-        .spawn(move || listen(incoming, &sender, &waker))
+        .spawn(inherit(move || listen(incoming, &sender, &waker)))
         .map_err(|error| zbus::Error::InputOutput(Arc::new(error)))?;
     while let Ok(call) = calls.recv() {
         if let Err(error) = connection.send(&call) {

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use cib_text::health_check::{FORMS, Target};
+use cluster_types::threads::inherit;
 
 use self::exchange::{Exchange, is_local};
 use super::process::os_text;
@@ -203,9 +204,9 @@ impl HealthCheck {
             None => {
                 let (name, (sender, lookup)) = (self.target.to_string(), channel());
                 let thread = std::thread::Builder::new().name("lookup".into());
-                thread.stack_size(super::follow_up::STACK).spawn(move || {
+                thread.stack_size(super::follow_up::STACK).spawn(inherit(move || {
                     let _ = sender.send(name.to_socket_addrs().map(Iterator::collect));
-                })?;
+                }))?;
                 lookup
             }
         };

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use mio::Waker;
 
 use super::Degradation;
@@ -121,14 +122,16 @@ impl Inspector {
 fn spawn(waker: Arc<Waker>) -> io::Result<(Sender<Batch>, Receiver<Answers>)> {
     let (batches, to_answer) = channel::<Batch>();
     let (answered, answers) = channel();
-    std::thread::Builder::new().name("watch".into()).stack_size(STACK).spawn(move || {
-        let mut survey = Survey::default();
-        for batch in to_answer {
-            if answered.send(survey.answer_all(batch)).is_err() {
-                return;
+    std::thread::Builder::new().name("watch".into()).stack_size(STACK).spawn(inherit(
+        move || {
+            let mut survey = Survey::default();
+            for batch in to_answer {
+                if answered.send(survey.answer_all(batch)).is_err() {
+                    return;
+                }
+                let _ = waker.wake();
             }
-            let _ = waker.wake();
-        }
-    })?;
+        },
+    ))?;
     Ok((batches, answers))
 }

@@ -7,7 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use mio::{Events, Poll, Token, Waker};
+use cluster_types::threads::inherit;
+use mio::unix::pipe;
+use mio::{Events, Interest, Poll, Token, Waker};
 
 use super::survey::{Assigned, addresses};
 use super::tables::{Kind, Table};
@@ -26,6 +28,8 @@ type Links = BTreeMap<String, BTreeSet<String>>;
 #[derive(Debug)]
 pub struct LinkMonitor {
     dead: Arc<Mutex<Links>>,
+    /// Closing it wakes the thread, which then exits.
+    _stop: pipe::Sender,
 }
 
 impl LinkMonitor {
@@ -36,28 +40,35 @@ impl LinkMonitor {
     pub fn start(waker: Arc<Waker>) -> io::Result<LinkMonitor> {
         let (mut poll, mut table) = (Poll::new()?, Table::new(Kind::Addresses, Token(0)));
         table.subscribe(poll.registry(), WatchId::new(0));
+        let (stop, mut stopped) = pipe::new()?;
+        poll.registry().register(&mut stopped, Token(1), Interest::READABLE)?;
         let dead = Arc::new(Mutex::new(Links::new()));
         let shared = Arc::downgrade(&dead);
-        std::thread::Builder::new().name("links".into()).stack_size(STACK).spawn(move || {
-            let (mut events, mut when_up) = (Events::with_capacity(1), Links::new());
-            while let Some(shared) = shared.upgrade() {
-                table.acknowledge().for_each(drop);
-                if let Ok(mut all) = addresses() {
-                    let sysfs = Path::new("/sys/class/net");
-                    let cut_off = bridges_without_uplink(&all, sysfs);
-                    all.iter_mut().for_each(|entry| entry.is_up &= !cut_off.contains(&entry.link));
-                    let dead = dead_links(&all, &mut when_up);
-                    let mut known = shared.lock().unwrap_or_else(PoisonError::into_inner);
-                    if *known != dead {
-                        *known = dead;
-                        let _ = waker.wake();
+        std::thread::Builder::new().name("links".into()).stack_size(STACK).spawn(inherit(
+            move || {
+                let (mut events, mut when_up) = (Events::with_capacity(1), Links::new());
+                let _stopped = stopped;
+                while let Some(shared) = shared.upgrade() {
+                    table.acknowledge().for_each(drop);
+                    if let Ok(mut all) = addresses() {
+                        let sysfs = Path::new("/sys/class/net");
+                        let cut_off = bridges_without_uplink(&all, sysfs);
+                        all.iter_mut()
+                            .for_each(|entry| entry.is_up &= !cut_off.contains(&entry.link));
+                        let dead = dead_links(&all, &mut when_up);
+                        let mut known = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                        if *known != dead {
+                            *known = dead;
+                            let _ = waker.wake();
+                        }
                     }
+                    drop(shared);
+                    std::thread::sleep(REST);
+                    let _ = poll.poll(&mut events, Some(LONGEST_WAIT));
                 }
-                std::thread::sleep(REST);
-                let _ = poll.poll(&mut events, Some(LONGEST_WAIT));
-            }
-        })?;
-        Ok(LinkMonitor { dead })
+            },
+        ))?;
+        Ok(LinkMonitor { dead, _stop: stop })
     }
 
     /// The links that are down, with their networks.

@@ -13,8 +13,9 @@ use lrm::outcome::OcfExit;
 use policy_engine::{Options, plan};
 
 use super::*;
-use crate::order::{FENCING_TOKEN, Work};
+use crate::order::Work;
 use crate::{Activity, OrderKind, PendingChange, configuration, durable_cib, location, watchdog};
+use lrm::in_process::FENCING_TOKEN;
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(20);

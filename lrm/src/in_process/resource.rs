@@ -1,12 +1,10 @@
 //! A resource agent written in Rust.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::fmt;
 
-use lrm::operation::{Parameters, ResourceId};
-use lrm::outcome::OcfExit;
-
-use crate::order::FENCING_TOKEN;
-use crate::report::Ending;
+use super::FENCING_TOKEN;
+use crate::outcome::OcfExit;
 
 /// The error type of a resource agent written in Rust. The error's text is recorded as the reason for the failure.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -25,7 +23,8 @@ pub enum Activity {
 }
 
 impl Activity {
-    pub(crate) fn exit(self) -> OcfExit {
+    #[doc(hidden)]
+    pub fn exit(self) -> OcfExit {
         match self {
             Activity::Stopped => OcfExit::NotRunning,
             Activity::Running => OcfExit::Ok,
@@ -34,7 +33,7 @@ impl Activity {
     }
 }
 
-/// A resource agent in your program; see [`Daemon::register`](crate::Daemon::register).
+/// A resource agent in your program. A policy names it `ocf:rust:NAME`, with the name under which it is registered.
 ///
 /// Each resource has a thread of its own, so a method may block. An error, a panic or a timeout is a failure. A method
 /// that has timed out cannot be interrupted and later operations wait for it; if the stop times out too, the node is
@@ -64,17 +63,46 @@ pub trait Resource: Send + 'static {
 }
 
 /// The configuration of a resource during one operation.
+///
+/// To test a [`Resource`] without a cluster, create a context and call the resource's methods yourself.
 pub struct Context {
-    pub(crate) node: Arc<str>,
-    pub(crate) resource: ResourceId,
-    pub(crate) parameters: Arc<Parameters>,
-    pub(crate) attributes: Vec<Ending>,
+    node: String,
+    resource: String,
+    parameters: BTreeMap<String, String>,
+    pub(super) attributes: Vec<(String, Option<String>)>,
+}
+
+impl fmt::Debug for Context {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The parameters may have secrets.
+        let mut context = f.debug_struct("Context");
+        context.field("resource", &self.resource).field("node", &self.node).finish_non_exhaustive()
+    }
 }
 
 impl Context {
+    /// Creates the context of the resource with this id on the named node, without parameters.
+    pub fn new(resource: &str, node: &str) -> Context {
+        let (parameters, attributes) = Default::default();
+        Context { node: node.to_owned(), resource: resource.to_owned(), parameters, attributes }
+    }
+
+    /// Sets a [parameter](Context::parameter).
+    #[must_use]
+    pub fn with_parameter(mut self, name: &str, value: &str) -> Context {
+        self.parameters.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Sets the [fencing token](Context::fencing_token).
+    #[must_use]
+    pub fn with_fencing_token(self, token: u64) -> Context {
+        self.with_parameter(FENCING_TOKEN, &token.to_string())
+    }
+
     /// The id of the resource.
     pub fn resource(&self) -> &str {
-        self.resource.as_str()
+        &self.resource
     }
 
     /// The name of this node.
@@ -84,25 +112,33 @@ impl Context {
 
     /// A parameter of the resource. Meta attributes are named `CRM_meta_NAME`.
     pub fn parameter(&self, name: &str) -> Option<&str> {
-        self.parameters.get(name)
+        self.parameters.get(name).map(String::as_str)
     }
 
-    /// During `start` and `promote`, a number that is higher than that of every earlier start or promotion in the
-    /// cluster, also after restarts. `None` during other operations, and with a `SharedCib`.
+    /// During `start` and `promote`, a number that is higher than that of every earlier start or promotion of this
+    /// resource on any node, also after a restart of all nodes. `None` during other operations, and with the
+    /// `SharedCib` of `cluster-failover`.
     ///
     /// Send it with each write to external storage, and have the storage reject tokens below the highest it has seen.
-    /// OCF agents get it as `OCF_RESKEY_CRM_meta_fencing_token`.
+    /// A cluster that is created again starts with low tokens.
     pub fn fencing_token(&self) -> Option<u64> {
         self.parameter(FENCING_TOKEN)?.parse().ok()
     }
 
-    /// Sets or deletes an [attribute](crate::Report::attribute) of this node, together with the operation's result.
+    /// Sets or deletes a transient attribute of this node, together with the operation's result. Rules can test it, and
+    /// it lasts until the node restarts.
     pub fn set_attribute(&mut self, name: &str, value: Option<&str>) {
-        self.attributes.push(crate::Report::attribute(name, value).0);
+        self.attributes.push((name.to_owned(), value.map(str::to_owned)));
+    }
+
+    /// The value that [`Context::set_attribute`] was last given for this name in this context. It does not read the
+    /// cluster's attributes.
+    pub fn attribute(&self, name: &str) -> Option<&str> {
+        self.attributes.iter().rfind(|(set, _)| set == name)?.1.as_deref()
     }
 
     /// Sets this instance's promotion score. The instance with the highest score is promoted; one with `None` is never
-    /// promoted.
+    /// promoted. The score is the attribute `master-RESOURCE`.
     pub fn set_promotion_score(&mut self, score: Option<i32>) {
         let name = format!("master-{}", self.resource);
         self.set_attribute(&name, score.map(|score| score.to_string()).as_deref());

@@ -1,0 +1,23 @@
+//! Resource agents that are Rust types. `cluster-node` and `cluster-failover` export the supported items.
+#![expect(clippy::disallowed_methods, reason = "a driver, with threads and a clock")]
+
+mod resource;
+mod workers;
+
+pub use resource::{Activity, Context, Failure, Resource};
+pub use workers::{Factories, Workers, call};
+
+use crate::outcome::{ExecStatus, OcfExit, Outcome};
+
+/// The OCF provider under which Rust resources are configured.
+pub const PROVIDER: &str = "rust";
+/// The parameter with the [fencing token](Context::fencing_token). A meta attribute is not part of the digest.
+pub const FENCING_TOKEN: &str = "CRM_meta_fencing_token";
+/// In characters.
+const MAX_REASON: usize = 1000;
+
+/// The outcome of a failed operation. The reason is cut to one short line.
+pub fn failure(reason: &str) -> Outcome {
+    let line = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_REASON);
+    Outcome::new(OcfExit::Error, ExecStatus::Done, line.collect::<String>())
+}

@@ -1,0 +1,261 @@
+//! Runs the operations of resource agents written in Rust, on one thread per resource, and enforces their timeouts.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use cluster_types::threads::inherit;
+use mio::Waker;
+
+use super::{Activity, Context, Failure, Resource, failure};
+use crate::driver::Driver;
+use crate::executor::{Invocation, RunEnd, RunId, Task};
+use crate::operation::{Action, Parameters, ResourceId};
+use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessKind};
+
+/// Operations that can wait behind one that hangs.
+const QUEUED: usize = 8;
+
+type Factory = Arc<Mutex<dyn Fn() -> Box<dyn Resource> + Send>>;
+type Finished = (RunId, Outcome, Context);
+
+/// The constructors of resources, by agent name.
+#[derive(Clone, Default)]
+pub struct Factories(BTreeMap<String, Factory>);
+
+impl Factories {
+    /// Registers `ocf:rust:NAME`. `new` runs on the resource's thread, before its first operation.
+    pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
+        let boxed = move || Box::new(new()) as Box<dyn Resource>;
+        self.0.insert(name.to_owned(), Arc::new(Mutex::new(boxed)));
+    }
+
+    /// The registered names.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+}
+
+struct Job {
+    run: RunId,
+    action: Action,
+    parameters: Arc<Parameters>,
+    deadline: Option<Instant>,
+}
+
+struct Thread {
+    jobs: SyncSender<Job>,
+    /// Disconnects when the thread has dropped its resource.
+    exited: Receiver<()>,
+    last_start: Option<RunId>,
+}
+
+/// Runs the operations that a [`Driver`] leaves to its caller.
+pub struct Workers {
+    node: String,
+    waker: Arc<Waker>,
+    /// The agents that can be run.
+    pub factories: Factories,
+    /// By resource and agent name.
+    threads: BTreeMap<(ResourceId, String), Thread>,
+    finished: (Sender<Finished>, Receiver<Finished>),
+    /// The deadline and the timeout of each unanswered operation.
+    running: BTreeMap<RunId, (Option<Instant>, Duration)>,
+    attributes: VecDeque<(String, Option<String>)>,
+    is_stopping: Arc<AtomicBool>,
+}
+
+impl Workers {
+    /// `waker` is woken when an operation has returned.
+    pub fn new(node: &str, waker: Arc<Waker>) -> Workers {
+        let (factories, threads, running, attributes, is_stopping) = Default::default();
+        let (node, finished) = (node.to_owned(), channel());
+        Workers { node, waker, factories, threads, finished, running, attributes, is_stopping }
+    }
+
+    /// Begins the driver's new operations, and reports those that have ended. Returns whether any has.
+    pub fn turn(&mut self, driver: &mut Driver) -> bool {
+        let mut has_ended = false;
+        loop {
+            let ended = match driver.poll_own_run() {
+                Some(invocation) => match (invocation.run, self.begin(invocation)) {
+                    (_, Ok(())) => continue,
+                    (run, Err(outcome)) => Some((run, outcome)),
+                },
+                None => self.next_result(),
+            };
+            let Some((run, outcome)) = ended else { return has_ended };
+            driver.ended(run, RunEnd::Answered(outcome));
+            has_ended = true;
+        }
+    }
+
+    /// The next attribute that an operation has set or deleted. Take them all before the driver's events.
+    pub fn poll_attribute(&mut self) -> Option<(String, Option<String>)> {
+        self.attributes.pop_front()
+    }
+
+    /// The time until an operation times out.
+    pub fn timeout(&self) -> Option<Duration> {
+        let first = self.running.values().filter_map(|(deadline, _)| *deadline).min()?;
+        Some(first.saturating_duration_since(Instant::now()))
+    }
+
+    /// Stops the resources that may be active, in the reverse order of their starts, and drops all. It waits at most
+    /// `limit` for each.
+    pub fn stop_all(&mut self, limit: Duration) {
+        self.is_stopping.store(true, Ordering::Release);
+        let mut threads = Vec::from_iter(std::mem::take(&mut self.threads).into_values());
+        threads.sort_by_key(|thread| std::cmp::Reverse(thread.last_start));
+        for Thread { jobs, exited, .. } in threads {
+            drop(jobs);
+            let _ = exited.recv_timeout(limit);
+        }
+    }
+
+    fn begin(&mut self, Invocation { run, task, timeout }: Invocation) -> Result<(), Outcome> {
+        let Task::Resource { key, agent, parameters } = task else { return Ok(()) };
+        let name = agent.kind();
+        let thread = match self.threads.entry((key.resource.clone(), name.to_owned())) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let factory = self.factories.0.get(name).cloned().ok_or_else(|| {
+                    let reason =
+                        format!("the program has registered no Rust resource named {name}");
+                    Outcome::new(OcfExit::NotInstalled, ExecStatus::NotInstalled, reason)
+                })?;
+                let (node, id) = (self.node.clone(), key.resource);
+                let worker = Worker { node, id, factory, resource: None, active: None };
+                let (finished, waker) = (self.finished.0.clone(), self.waker.clone());
+                entry.insert(worker.spawn(finished, waker, self.is_stopping.clone())?)
+            }
+        };
+        if key.action.is("start") {
+            thread.last_start = Some(run);
+        }
+        let deadline = Instant::now().checked_add(timeout).filter(|_| !timeout.is_zero());
+        let job = Job { run, action: key.action, parameters, deadline };
+        thread.jobs.try_send(job).map_err(|_| failure("an earlier operation has not returned"))?;
+        self.running.insert(run, (deadline, timeout));
+        Ok(())
+    }
+
+    fn next_result(&mut self) -> Option<(RunId, Outcome)> {
+        for (run, outcome, context) in self.finished.1.try_iter() {
+            if self.running.remove(&run).is_some() {
+                self.attributes.extend(context.attributes);
+                return Some((run, outcome));
+            }
+        }
+        let (&run, &(_, timeout)) =
+            self.running.iter().find(|(_, (deadline, _))| has_passed(*deadline))?;
+        self.running.remove(&run);
+        Some((run, Outcome::timed_out(ProcessKind::ResourceAgent, timeout)))
+    }
+}
+
+fn has_passed(deadline: Option<Instant>) -> bool {
+    deadline.is_some_and(|at| at <= Instant::now())
+}
+
+/// Calls the program's code. An error or a panic gives the reason for the failure; `subject` names what has panicked.
+pub fn call<T>(subject: &str, code: impl FnOnce() -> Result<T, Failure>) -> Result<T, String> {
+    let result = catch_unwind(AssertUnwindSafe(|| code().map_err(|error| error.to_string())));
+    result.unwrap_or_else(|_| Err(format!("the {subject} panicked")))
+}
+
+/// The state of one resource's thread.
+struct Worker {
+    node: String,
+    id: ResourceId,
+    factory: Factory,
+    resource: Option<Box<dyn Resource>>,
+    /// The role and the parameters with which the resource may be active.
+    active: Option<(Activity, Arc<Parameters>)>,
+}
+
+impl Worker {
+    fn spawn(
+        mut self,
+        finished: Sender<Finished>,
+        waker: Arc<Waker>,
+        is_stopping: Arc<AtomicBool>,
+    ) -> Result<Thread, Outcome> {
+        let ((jobs, queue), (exiting, exited)) = (sync_channel::<Job>(QUEUED), channel());
+        let work = move || {
+            let is_stopping = || is_stopping.load(Ordering::Acquire);
+            // An operation that has timed out in the queue was reported as failed, and must not run after that.
+            for job in queue.iter().filter(|job| !has_passed(job.deadline) && !is_stopping()) {
+                let (outcome, context) = self.run(job.action.as_str(), &job.parameters);
+                if finished.send((job.run, outcome, context)).is_err() || waker.wake().is_err() {
+                    break;
+                }
+            }
+            if is_stopping() {
+                self.stop();
+            }
+            drop((self, exiting));
+        };
+        match std::thread::Builder::new().name("resource".to_owned()).spawn(inherit(work)) {
+            Ok(_) => Ok(Thread { jobs, exited, last_start: None }),
+            Err(error) => Err(failure(&format!("failed to start a thread: {error}"))),
+        }
+    }
+
+    fn stop(&mut self) {
+        let Some((role, parameters)) = self.active.take() else { return };
+        for action in (role == Activity::Promoted).then_some("demote").into_iter().chain(["stop"]) {
+            if let Some(reason) = self.run(action, &parameters).0.reason {
+                log::error!("the {action} of {} failed while the node ended: {reason}", self.id);
+            }
+        }
+    }
+
+    fn run(&mut self, action: &str, parameters: &Arc<Parameters>) -> (Outcome, Context) {
+        let mut context = Context::new(self.id.as_str(), &self.node);
+        for (name, value) in parameters.iter() {
+            context = context.with_parameter(name, value);
+        }
+        let Worker { factory, resource, active, .. } = self;
+        let mut note = |role: Activity| {
+            *active = (role != Activity::Stopped).then(|| (role, parameters.clone()));
+        };
+        let result = call("resource", || {
+            let new = || factory.lock().unwrap_or_else(PoisonError::into_inner)();
+            let (resource, context) = (resource.get_or_insert_with(new), &mut context);
+            // A start or promotion that fails may have been carried out in part.
+            match action {
+                "monitor" => {
+                    let role = resource.monitor(context)?;
+                    note(role);
+                    return Ok(role.exit());
+                }
+                "start" => {
+                    note(Activity::Running);
+                    resource.start(context)?;
+                }
+                "promote" => {
+                    note(Activity::Promoted);
+                    resource.promote(context)?;
+                }
+                "demote" => resource.demote(context).map(|()| note(Activity::Running))?,
+                "stop" => resource.stop(context).map(|()| note(Activity::Stopped))?,
+                _ => return Ok(OcfExit::Unimplemented),
+            }
+            Ok(OcfExit::Ok)
+        });
+        let outcome = match result {
+            Ok(exit @ OcfExit::Unimplemented) => {
+                let reason = format!("a Rust resource has no action {action}");
+                Outcome::new(exit, ExecStatus::Done, reason)
+            }
+            Ok(exit) => Outcome::new(exit, ExecStatus::Done, ""),
+            Err(reason) => failure(&reason),
+        };
+        (outcome, context)
+    }
+}
