@@ -1,8 +1,7 @@
-//! The library half of the `node-daemon` binary: it starts a node's subsystems (`supervisor`), runs each in an event
-//! loop (`wiring`), and logs.
+//! The library half of the `node-daemon` binary: it starts a node's processes (`supervisor`), and logs.
 //!
 //! **Internal to the binary.** Released items keep working, but none is supported for new programs. To build a daemon,
-//! use `cluster-member` or `cluster-failover`; to talk to a node, `cluster-client`. These paths have moved:
+//! use `cluster-node`; to talk to a node, `cluster-client`. These paths have moved:
 //!
 //! | path | replacement |
 //! |---|---|

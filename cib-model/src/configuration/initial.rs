@@ -45,6 +45,14 @@ pub fn missing_in(cib: &Document) -> Document {
     )
 }
 
+/// Whether the cluster has no resources, and no policy was ever applied to it.
+#[doc(hidden)]
+pub fn is_unconfigured(cib: &Document) -> bool {
+    let resources = cib.root().child("configuration").and_then(|it| it.child("resources"));
+    resources.is_none_or(|section| section.children().next().is_none())
+        && !super::ownership::Owners::of(cib).is_recorded()
+}
+
 /// Turns self-healing on or off. Returns an XPath for the pairs to delete, and the `configuration` to merge then.
 #[doc(hidden)]
 pub fn switch_self_healing(cib: &Document, on: bool) -> (String, Document) {

@@ -19,6 +19,18 @@ pub struct Stamp {
     pub(crate) change: u64,
 }
 
+impl Stamp {
+    /// The stamp as a number of the same order that fits a signed 64-bit integer. `None` from ring 2^30 on, or after
+    /// 2^24 changes in one view.
+    #[doc(hidden)]
+    pub fn number(self) -> Option<u64> {
+        let fields = [(self.ring, 30), (u64::from(self.members), 9), (self.change, 24)];
+        fields.into_iter().try_fold(0, |number, (field, bits)| {
+            (field >> bits == 0).then_some(number << bits | field)
+        })
+    }
+}
+
 /// The state of a cluster node's latest *tenure*: a period during which the node may start resources. A tenure is open
 /// until the node stops cleanly or is fenced.
 #[derive(

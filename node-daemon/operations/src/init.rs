@@ -20,9 +20,6 @@ use crate::{keygen, token};
 /// corosync's port for the first link.
 pub const DEFAULT_PORT: u16 = 5405;
 
-/// In milliseconds. Covers a stall of 1 s, the hold of an idle token and one retransmission.
-const TOKEN_TIMEOUT: u32 = 2000;
-
 #[derive(Debug)]
 pub struct Options {
     /// The cluster's name.
@@ -159,13 +156,7 @@ fn configuration(
     let key_file = (host.directory != Path::new(DEFAULT_DIRECTORY)).then(|| host.key_file());
     let mut document =
         Document::for_one_node(&options.name, &host.node, addresses, key_file.as_deref())?
-            .with_key(
-                "totem.token",
-                Some(&options.token_timeout.unwrap_or(TOKEN_TIMEOUT).to_string()),
-            )?
-            // A longer ring loses its token more often. The default of 650 ms per node is far more than that needs.
-            .with_key("totem.token_coefficient", Some("50"))?
-            .with_key("totem.fast_exclusion", Some("yes"))?;
+            .with_initial_timing(options.token_timeout)?;
     let ports = options.port.into_iter().flat_map(|first| first..=u16::MAX);
     for (link, port) in ports.take(addresses.len()).enumerate() {
         let key = format!("totem.interface.{link}.mcastport");

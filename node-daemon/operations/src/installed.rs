@@ -15,11 +15,13 @@ use fencing::outcome::ExecutionStatus;
 use fencing::process::{ask_agent, installed_plugins};
 use fencing::secret::Parameters;
 use lrm::agent::{AgentSpec, Standard};
-use lrm::driver::{AgentPaths, Driver, DriverConfig, SystemdConfig, describe_unit, list_units};
+use lrm::driver::{AgentPaths, Driver, DriverConfig};
 use lrm::executor::EventKind;
 use lrm::metadata::systemd_metadata;
 use lrm::operation::ClientId;
 use policy_engine::lint::{AgentLookup, Agents};
+
+use crate::bus;
 
 /// Names the directory of fence agents, if it is not the usual one.
 const AGENTS_VARIABLE: &str = "UNDERSTUDY_FENCE_AGENTS";
@@ -51,7 +53,7 @@ pub fn paths() -> AgentPaths {
 
 /// Names of units; none without systemd.
 pub fn units() -> Vec<String> {
-    list_units(&SystemdConfig::default()).unwrap_or_default()
+    bus::units()
 }
 
 /// The installed agents of a standard; for `stonith`, the Linux-HA plugins first.
@@ -91,8 +93,7 @@ pub fn metadata(agent: AgentSpec) -> Result<String, Error> {
 
 /// A unit's description, in the form of an agent's metadata.
 fn of_unit(unit: &str) -> Result<String, Error> {
-    let found = describe_unit(&SystemdConfig::default(), unit)
-        .map_err(|error| Error::Query(error.into()))?;
+    let found = bus::describe(unit).map_err(Error::Query)?;
     let description = found.ok_or_else(|| Error::NoUnit(unit.to_owned()))?;
     Ok(systemd_metadata(unit, Some(&description)))
 }

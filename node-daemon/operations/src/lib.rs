@@ -46,6 +46,7 @@ pub mod status;
 pub mod demo;
 
 // Shared by the operations.
+mod bus;
 pub mod calls;
 pub mod fencing_events;
 pub mod installed;

@@ -237,6 +237,12 @@ impl Policy {
         }
     }
 
+    /// Checks that the policy makes a valid CIB, without reading its secrets.
+    #[doc(hidden)]
+    pub fn check_offline(&self) -> Result<(), Error> {
+        self.offline(&|_| Ok(None)).map(drop)
+    }
+
     pub(crate) fn xml(&self) -> Option<&Document> {
         if let Source::Xml(cib) = &self.source { Some(cib) } else { None }
     }

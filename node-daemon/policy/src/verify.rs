@@ -56,6 +56,14 @@ impl Verification {
             && self.expectations.iter().all(|it| it.holds() || it.is_inconclusive())
     }
 
+    /// The findings and expectations that keep it from [passing](Verification::passes).
+    #[doc(hidden)]
+    pub fn errors(&self) -> impl Iterator<Item = String> {
+        let findings = self.findings.iter().filter(|it| it.lint.severity == Severity::Error);
+        let broken = self.expectations.iter().filter(|it| !it.holds() && !it.is_inconclusive());
+        findings.map(ToString::to_string).chain(broken.map(ToString::to_string))
+    }
+
     /// The number of findings with this severity.
     pub fn count(&self, severity: Severity) -> usize {
         self.findings.iter().filter(|finding| finding.lint.severity == severity).count()

@@ -3,88 +3,40 @@
 
 mod arguments;
 mod family;
-mod instance;
 mod processes;
 mod pulse;
 mod restarts;
 mod ring_alone;
-mod sbd;
-mod threads;
-mod watchdog;
 
 pub use arguments::{PlaceArguments, RunArguments, RunCommand, SubsystemArguments};
+
+pub use cluster_node::supervisor::{DISCONNECTED, FATAL, ORDER, PANIC};
 
 use std::ffi::CString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::mpsc::Sender;
-use std::time::Duration;
 use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_ipc::Place;
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_mailbox::Room;
+use cluster_node::supervisor::threads::{self, Threads};
+use cluster_node::supervisor::watchdog::{self, ResetTimer};
+use cluster_node::supervisor::{
+    News, boot_mark, failed_start, instance, patience, sbd, send_news, status, stop_envelope,
+    take_down,
+};
 use cluster_operations::check::{self, Environment};
-use cluster_subsystems::fencer::BootMark;
-use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-use self::watchdog::ResetTimer;
 use crate::logging;
 use crate::wiring::NodeSettings;
 use crate::wiring::memory::{self, Hold};
 
-/// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.
-pub const ORDER: [Room; 7] = [
-    Room::Cib,
-    Room::Fencer,
-    Room::Executor,
-    Room::Attributes,
-    Room::Scheduler,
-    Room::Clients,
-    Room::Controller,
-];
-
-/// Exit status of a node, or a subsystem, that must not be started again.
-pub const FATAL: u8 = 100;
-/// Exit status when the host must self-fence immediately.
-pub const PANIC: u8 = 101;
-/// Exit status when messaging is lost.
-pub const DISCONNECTED: u8 = 102;
-
 /// The variable that passes [`NodeSettings::resolved_names`] to the subsystems, so that their restart needs no DNS.
 const ADDRESSES: &str = "UNDERSTUDY_RESOLVED_NAMES";
-
-/// What happens to a supervisor.
-enum News {
-    /// A subsystem has ended.
-    Ended(Room, Ending),
-    /// A subsystem does not answer.
-    Hangs(Room),
-    /// SIGTERM or SIGINT.
-    Stop,
-    /// SIGHUP: the log follows the configuration anew.
-    HangUp,
-}
-
-/// What a subsystem's process ends with.
-fn status(ending: Ending) -> u8 {
-    match ending {
-        Ending::Done => 0,
-        Ending::Failed => 1,
-        Ending::Fatal => FATAL,
-        Ending::Panic => PANIC,
-    }
-}
-
-/// The error of a start during which a subsystem has exited.
-fn failed_start(room: Room, ending: Ending) -> io::Error {
-    let is_fatal = ending == Ending::Fatal;
-    let kind = if is_fatal { io::ErrorKind::Unsupported } else { io::ErrorKind::Other };
-    io::Error::new(kind, format!("{room} failed to start; aborting node startup"))
-}
 
 /// Tells of SIGTERM and SIGINT, for as long as the process lives.
 fn watch_signals(mut told: impl FnMut() + Send + 'static) -> io::Result<()> {
@@ -95,22 +47,6 @@ fn watch_signals(mut told: impl FnMut() + Send + 'static) -> io::Result<()> {
         }
     })?;
     Ok(())
-}
-
-fn send_news(sender: &Sender<News>, news: News) {
-    // With the receiver gone the process is about to end.
-    let _ = sender.send(news);
-}
-
-/// The word by which a subsystem is told to end.
-fn stop_envelope(me: NodeId, room: Room) -> Envelope {
-    let from = Address { node: me, room: Room::Supervisor };
-    Envelope { from, to: Target::Here(room), body: Body::Stop }
-}
-
-/// Whether resources were started on this node, and it has not shut down cleanly since.
-fn boot_mark(node: &NodeSettings) -> BootMark {
-    BootMark::of(&cluster_configuration::directories::runtime(&node.state, &node.ipc))
 }
 
 /// Tells the service manager, if there is one, how things are.
@@ -221,30 +157,27 @@ fn run_node(mut node: NodeSettings, arguments: &RunArguments) -> io::Result<u8> 
         timer.enforce(&node, sbd)?;
     }
     if arguments.single_process {
-        threads::run(&node, sbd.as_ref())
+        run_threads(&node, sbd.as_ref())
     } else {
         processes::run(&node, &places, sbd.as_ref())
     }
 }
 
-/// How long a subsystem may take to end once it is told to. The executor waits for alerts that run, which have
-/// time-outs of their own.
-fn patience(room: Room) -> Duration {
-    Duration::from_secs(if room == Room::Executor { 120 } else { 10 })
-}
-
-/// Takes the machine down in the way that `PCMK_panic_action` says. Without it that is left to the watchdog,
-/// or to whoever looks at the exit status: the nodes of a demonstration share a machine.
-fn take_down(node: &NodeSettings) {
-    if let Ok(wanted) = std::env::var("PCMK_panic_action") {
-        let (action, sync) = parse_panic_action(Some(&wanted));
-        let error = HostReset { action, sync, proc: PathBuf::from("/proc") }
-            .reset("a subsystem requested immediate self-fencing");
-        log::error!("supervisor: failed to self-fence this host with PCMK_panic_action: {error}");
-    }
-    if let Some(sbd) = Sbd::in_use(&node.ipc) {
-        sbd::kill(&sbd);
-    }
+/// Runs all subsystems in this process. If one fails, the process exits and the service manager restarts it.
+fn run_threads(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
+    let _instance = threads::claim(&node.state)?;
+    let threads = Threads::start(node, sbd)?;
+    let news = threads.news();
+    watch_signals(move || {
+        log::info!("Node was shut down by a signal");
+        send_news(&news, News::Stop);
+    })?;
+    let follows = node.clone();
+    logging::on_hangup(move || logging::follow(&follows))?;
+    notify("READY=1");
+    let code = threads.run().map_or_else(|failure| failure.status, |()| 0);
+    notify("STOPPING=1");
+    Ok(code)
 }
 
 /// Runs one subsystem of a node.

@@ -93,7 +93,7 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
     loop {
         match receiver.recv() {
             Ok(News::Stop) => stop_messaging(node, &mailboxes),
-            Ok(News::HangUp | News::Hangs(_)) => {}
+            Ok(News::HangUp | News::Hangs(_) | News::Abort) => {}
             Ok(News::Ended(_, ending)) => return Ok(ending),
             Err(_) => return Ok(Ending::Failed),
         }
@@ -291,7 +291,7 @@ fn watch(
                 log::error!("supervisor: {room} has failed, and PCMK_fail_fast is set");
                 return Ok(PANIC);
             }
-            News::Ended(Room::Messaging, _) => return Ok(DISCONNECTED),
+            News::Ended(Room::Messaging, _) | News::Abort => return Ok(DISCONNECTED),
             News::Ended(room, Ending::Fatal) => {
                 log::error!("supervisor: shutting down because {room} had a fatal failure");
                 guard.retire();
@@ -356,7 +356,7 @@ fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
                     family.forget(other);
                     ended.insert(other);
                 }
-                Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}
+                Ok(_) => {}
                 Err(_) => {
                     log::error!("supervisor: timeout waiting for {room} to exit during shutdown");
                     return 1;

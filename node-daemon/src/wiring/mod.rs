@@ -1,24 +1,14 @@
-//! Connects the subsystems to a real host.
-//!
-//! Every subsystem runs in its own [`event_loop`] with a mailbox; [`rooms`] builds the subsystems from the node's
-//! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
-//! [`cluster_transport`].
+//! The released paths of the wiring, which is in the crate `cluster-node`, and the memory locking of the daemon.
 
-mod absence;
-pub(crate) mod activity;
-pub(crate) mod attribute_snapshot;
-pub(crate) mod definitions;
-pub mod event_loop;
 pub(crate) mod memory;
-pub(crate) mod precedence;
-pub mod rooms;
-mod watchdog_reports;
 
 pub use clock::Clock;
 pub use cluster_configuration::{
     NodeSettings, SettingsError, WatchdogSettings, advice, keys, orders, settings, understood,
 };
 pub use cluster_messaging::{driver as ring, report_socket};
+pub(crate) use cluster_node::wiring::{attribute_snapshot, definitions, precedence};
+pub use cluster_node::wiring::{event_loop, rooms};
 pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox, clock, connection, incoming};
 pub use earlier::*;
 

@@ -2,6 +2,17 @@
 //! nodes elect one writer, which writes transient attributes to the CIB.
 
 mod restart;
+/// Asks the local attribute manager to set or delete a transient attribute of a node, without an answer.
+#[doc(hidden)]
+pub fn update(node: &str, name: &str, value: Option<&str>, out: &mut Outputs) {
+    let mut message = cib_model::Document::new("attrd");
+    let fields = [("task", "update"), ("attr_host", node), ("attr_name", name)];
+    for (name, value) in fields.into_iter().chain(value.map(|value| ("attr_value", value))) {
+        message.set_attribute(message.root_id(), name, value);
+    }
+    out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
+}
+
 #[cfg(test)]
 mod tests;
 mod writes;

@@ -8,6 +8,7 @@ mod bed;
 mod daily;
 mod differential;
 mod directed;
+mod embedded;
 mod machines;
 mod order;
 mod postgresql;

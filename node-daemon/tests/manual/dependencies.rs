@@ -25,7 +25,8 @@ const ALLOWED: &str = "
     mailbox: cib-model incident tenure lrm policy-engine quorum
     member: files cpg quorum
     messaging: agent-process configuration control files incident ipc mailbox services tenure transport cpg quorum
-    node-daemon: cib-model client configuration controller files incident input ipc mailbox messaging operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
+    node-daemon: cib-model configuration controller ipc mailbox messaging node operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
+    node: cib-model client configuration controller files incident infrastructure input ipc mailbox messaging operations policy subsystems transport fencing lrm
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model

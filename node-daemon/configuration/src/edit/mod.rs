@@ -26,6 +26,8 @@ pub use self::document::Document;
 pub use self::nodes::Node;
 
 const VERSION: &str = "totem.config_version";
+/// In milliseconds. Covers a stall of 1 s, the hold of an idle token and one retransmission.
+const INITIAL_TOKEN: u32 = 2000;
 
 /// Why an edit is impossible, as a message for the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -136,6 +138,18 @@ impl Document {
         new.set("quorum.provider", "corosync_votequorum")?;
         new.set("logging.to_syslog", "yes")?;
         Ok(new)
+    }
+
+    /// A copy with the timers of a new cluster. `token` is the token timeout in milliseconds, if one was chosen.
+    ///
+    /// # Errors
+    /// When the file has no place for them.
+    #[doc(hidden)]
+    pub fn with_initial_timing(&self, token: Option<u32>) -> Result<Document, EditError> {
+        self.with_key("totem.token", Some(&token.unwrap_or(INITIAL_TOKEN).to_string()))?
+            // A longer ring loses its token more often. The default of 650 ms per node is far more than that needs.
+            .with_key("totem.token_coefficient", Some("50"))?
+            .with_key("totem.fast_exclusion", Some("yes"))
     }
 
     /// `totem.config_version`; 0 if it is not set.

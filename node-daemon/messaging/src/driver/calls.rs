@@ -12,6 +12,7 @@ use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn};
 use cluster_control::Response;
 use cluster_control::calls::text;
 use cluster_control::server::Caller;
+use cluster_types::threads::inherit;
 use mio::{Events, Poll, Token, Waker};
 
 use super::{NodeSettings, RingLoop};
@@ -19,30 +20,44 @@ use crate::calls::{Action, Answer, CallError, Here, MAX_PAYLOAD, Origin, SUBCOMM
 
 /// The memory of messaging is locked.
 const STACK: usize = 256 << 10;
+const HANDLER_STACK: usize = 2 << 20;
 /// Most characters of a failed process's error output that are passed on.
 const MAX_REASON: usize = 2000;
 
+/// Answers a request in this process, with what the answering process would print.
+pub type CallHandler = Arc<dyn Fn(&Here, &[u8]) -> Vec<u8> + Send + Sync>;
+
 pub(super) struct CallRunner {
+    handler: Option<CallHandler>,
     waker: Arc<Waker>,
     sender: Sender<(Origin, Answer)>,
     finished: Receiver<(Origin, Answer)>,
 }
 
 impl CallRunner {
-    pub fn new(waker: Arc<Waker>) -> CallRunner {
+    pub fn new(waker: Arc<Waker>, handler: Option<CallHandler>) -> CallRunner {
         let (sender, finished) = channel();
-        CallRunner { waker, sender, finished }
+        CallRunner { handler, waker, sender, finished }
     }
 
     fn start(&self, origin: Origin, job: Job) -> io::Result<()> {
         let (sender, waker) = (self.sender.clone(), self.waker.clone());
+        let handler = self.handler.clone();
+        let stack = if handler.is_some() { HANDLER_STACK } else { STACK };
         let run = move || {
-            let answer = job.run().unwrap_or_else(|error| Err(not_started(&error)));
+            let answer = match handler {
+                Some(handler) => Ok(handler(&job.here, &job.payload)),
+                None => job.run().unwrap_or_else(|error| Err(not_started(&error))),
+            };
             // These fail only when the loop has exited.
             let _ = sender.send((origin, answer));
             let _ = waker.wake();
         };
-        thread::Builder::new().name("call".to_owned()).stack_size(STACK).spawn(run).map(drop)
+        thread::Builder::new()
+            .name("call".to_owned())
+            .stack_size(stack)
+            .spawn(inherit(run))
+            .map(drop)
     }
 }
 

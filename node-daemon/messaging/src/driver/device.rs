@@ -13,6 +13,7 @@ use std::time::Duration;
 use cluster_configuration::candidate::Device;
 use cluster_control::server::{Framing, Server};
 use cluster_ipc::Place;
+use cluster_types::threads::inherit;
 use mio::{Registry, Token, Waker};
 use quorum::Votes;
 use quorum::device::net::{
@@ -129,7 +130,7 @@ impl DeviceHost {
         let wanted = Arc::new(());
         let is_wanted = Arc::downgrade(&wanted);
         #[expect(clippy::disallowed_methods, reason = "it runs on a thread")]
-        std::thread::Builder::new().name("device-key".to_owned()).spawn(move || {
+        std::thread::Builder::new().name("device-key".to_owned()).spawn(inherit(move || {
             while is_wanted.strong_count() > 0 {
                 match Credentials::of(&settings) {
                     Ok(key) => return drop(key.map(|key| (sender.send(key), waker.wake()))),
@@ -139,7 +140,7 @@ impl DeviceHost {
                 }
                 std::thread::sleep(Duration::from_secs(60));
             }
-        })?;
+        }))?;
         self.conversion = Some((path.clone(), result, wanted));
         Ok(false)
     }

@@ -7,6 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 use cluster_mailbox::{Address, Envelope, HealthAnswer, Room, Target};
+use cluster_types::threads::ThreadGroup;
 use rustix::process::Pid;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -137,9 +138,13 @@ pub(super) fn works(subsystem: Room, process: Option<Pid>) -> bool {
     }
 }
 
-/// The status line of a thread of this process that runs a subsystem.
+/// The status line of the thread that runs a subsystem. A program that embeds the node may have others of that name.
 fn thread_of(subsystem: Room) -> Option<String> {
-    let mut threads = fs::read_dir("/proc/self/task").ok()?.flatten().map(|entry| entry.path());
+    let mut threads = match ThreadGroup::current() {
+        Some(group) => group.tasks(),
+        None => fs::read_dir("/proc/self/task").ok()?.flatten().map(|entry| entry.path()).collect(),
+    }
+    .into_iter();
     let is_it = |name: &str| name.trim_end() == subsystem.name();
     let thread = threads
         .find(|path| fs::read_to_string(path.join("comm")).is_ok_and(|name| is_it(&name)))?;

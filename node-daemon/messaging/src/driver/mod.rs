@@ -33,6 +33,8 @@ use quorum::Votes;
 use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
+#[doc(hidden)]
+pub use self::calls::CallHandler;
 use self::calls::CallRunner;
 #[doc(hidden)]
 pub use self::claims_file::{ClaimsFile, has_claims};
@@ -126,6 +128,17 @@ impl RingLoop {
     /// # Errors
     /// When that fails.
     pub fn start(node: &NodeSettings, clock: Clock) -> Result<RingLoop, RingError> {
+        RingLoop::start_in(node, clock, None)
+    }
+
+    /// With `embedded`, the ring runs in another program than the daemon. That function then answers the calls, and
+    /// corosync's clients are not served, because their shared memory needs a handler for SIGBUS.
+    #[doc(hidden)]
+    pub fn start_in(
+        node: &NodeSettings,
+        clock: Clock,
+        embedded: Option<CallHandler>,
+    ) -> Result<RingLoop, RingError> {
         let node = &reload::finish_installation(node)?;
         let directory = node.state.join("ring");
         cluster_transport::make_private(&directory)?;
@@ -156,16 +169,20 @@ impl RingLoop {
         driver.act_on_endpoint(|endpoint, _| node.configure_endpoint(endpoint))?;
         let waker = Arc::new(Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN))?);
         let control = ControlSocket::open(&node.state, driver.registry(), CONTROL)?;
-        let calls = CallRunner::new(waker.clone());
+        let serves_clients = embedded.is_none();
+        let calls = CallRunner::new(waker.clone(), embedded);
         let subsystem_socket =
             SubsystemSocket::open(node.id, &node.state, driver.registry(), SUBSYSTEM_SOCKET)?
                 .marking_in(&runtime)?;
-        let clients =
-            CorosyncClients::open(node.id.into(), &node.ipc, driver.registry(), COROSYNC_SOCKETS);
-        let clients = clients.inspect_err(|error| {
-            log::warn!("failed to open the corosync IPC sockets: {error}; corosync clients cannot connect to this node");
-        });
-        let place = clients.is_ok().then_some(&node.ipc);
+        let open = || {
+            CorosyncClients::open(node.id.into(), &node.ipc, driver.registry(), COROSYNC_SOCKETS)
+                .inspect_err(|error| {
+                    log::warn!("failed to open the corosync IPC sockets: {error}; corosync clients cannot connect to this node");
+                })
+                .ok()
+        };
+        let clients = serves_clients.then(open).flatten();
+        let place = clients.is_some().then_some(&node.ipc);
         let mut device = DeviceHost::new(driver.registry(), waker.clone(), place)?;
         if let Some(client) = device.activate(device.client(running.device.as_ref())?) {
             messaging = messaging.with_device(client);
@@ -179,7 +196,7 @@ impl RingLoop {
             control,
             calls,
             subsystem_socket,
-            clients: clients.ok(),
+            clients,
             is_view_stale: true,
             is_outdated: false,
             health: HealthChecks::default(),
@@ -260,6 +277,8 @@ impl RingLoop {
             more = true;
             for _ in 0..BATCH {
                 match self.inbox.next() {
+                    // The node has failed, so the others must not take this for a clean exit.
+                    Ok(Some(Mail::Detach(Room::Messaging))) => return Ok(Ending::Failed),
                     Ok(Some(mail)) => {
                         if self.take(mail, mailboxes)? {
                             return self.leave(mailboxes);

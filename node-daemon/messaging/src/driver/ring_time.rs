@@ -7,6 +7,8 @@ use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, UNIX_EPOCH};
 
+use cluster_types::threads::inherit;
+
 const NAME: &str = "last-ring";
 /// The process locks its memory, so a stack is resident as a whole.
 const STACK: usize = 128 << 10;
@@ -28,14 +30,14 @@ fn start(directory: &Path, now: Duration) -> io::Result<(Duration, Sender<Durati
     };
     let file = OpenOptions::new().append(true).create(true).open(path)?;
     let (sender, times) = channel();
-    std::thread::Builder::new().name("ring-time".to_owned()).stack_size(STACK).spawn(
+    std::thread::Builder::new().name("ring-time".to_owned()).stack_size(STACK).spawn(inherit(
         move || {
             for time in &times {
                 store(&file, times.try_iter().last().unwrap_or(time))
                     .unwrap_or_else(|error| log_failure(&error));
             }
         },
-    )?;
+    ))?;
     Ok((stored, sender))
 }
 

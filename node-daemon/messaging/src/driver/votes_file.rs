@@ -5,6 +5,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use cluster_types::threads::inherit;
 use quorum::store::{Directory, Persistent, Store, StoreError};
 
 use crate::VotesStore;
@@ -34,7 +35,9 @@ impl VotesFile {
     fn persist<D: Directory + Send + 'static>(store: Store<D>) -> VotesFile {
         let (ask, asks) = channel();
         let work = move || persist(store, &asks);
-        if let Err(error) = thread::Builder::new().name("votes-file".to_owned()).spawn(work) {
+        if let Err(error) =
+            thread::Builder::new().name("votes-file".to_owned()).spawn(inherit(work))
+        {
             log::error!(
                 "failed to start the thread that persists quorum state: {error}; continuing in memory"
             );

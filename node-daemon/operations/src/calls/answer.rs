@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Write};
 
 use super::{Call, Here, Reply, Version, run};
 
-fn answer(here: &Here, name: &str, json: &str) -> Reply {
+pub(super) fn answer(here: &Here, name: &str, json: &str) -> Reply {
     type Run = fn(&Here, &str) -> Reply;
     const fn entry<C: Call>() -> (&'static str, Run) {
         (C::NAME, run::<C>)

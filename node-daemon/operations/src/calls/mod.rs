@@ -4,6 +4,7 @@
 //! the types of a call may only gain fields that have defaults.
 
 mod answer;
+mod embedded;
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::answer::serve;
+pub use self::embedded::Embedded;
 
 /// A request that the addressed node answers with the rights and environment of its daemon.
 pub trait Call: Serialize + DeserializeOwned {
@@ -79,9 +81,13 @@ fn position(error: &serde_json::Error) -> String {
 
 /// Answers a call of type `C`.
 fn run<C: Call>(here: &Here, json: &str) -> Reply {
+    run_with(json, |call: C| call.answer(here))
+}
+
+fn run_with<C: Call>(json: &str, answer: impl FnOnce(C) -> Result<C::Answer, C::Error>) -> Reply {
     let call = serde_json::from_str::<C>(json);
     let call = call.map_err(|error| format!("{INVALID_REQUEST}{}", position(&error)));
-    let answer = call.and_then(|call| call.answer(here).map_err(|error| error.to_string()));
+    let answer = call.and_then(|call| answer(call).map_err(|error| error.to_string()));
     let value = answer.and_then(|it| serde_json::to_value(it).map_err(|e| e.to_string()));
     value.map_or_else(Reply::Failed, Reply::Answer)
 }

@@ -10,7 +10,12 @@ use cluster_configuration::{NodeSettings, dialect, directories};
 
 use super::{Environment, Findings};
 
-pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &mut Findings) {
+pub(super) fn check(
+    node: &NodeSettings,
+    environment: &Environment,
+    built_in: &[&str],
+    findings: &mut Findings,
+) {
     let path = path(node);
     let cib = read(&path);
     let is_used = |agent: &str| {
@@ -27,7 +32,7 @@ pub(super) fn check(node: &NodeSettings, environment: &Environment, findings: &m
         }
     };
     unsupported(&cib).into_iter().for_each(|setting| findings.warning(setting));
-    super::fence_devices::check(&cib, &node.name, &node.fence_agents, findings);
+    super::fence_devices::check_with(&cib, &node.name, &node.fence_agents, built_in, findings);
     if node.cluster().nodes.len() > 1 {
         unsafe_options(&cib, findings);
     }

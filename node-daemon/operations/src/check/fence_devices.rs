@@ -16,6 +16,16 @@ use super::Findings;
 
 /// Checks the devices of the node with this name, whose fence agents are in the directory `agents`.
 pub fn check(cib: &Document, node: &str, agents: &Path, findings: &mut Findings) {
+    check_with(cib, node, agents, &[], findings);
+}
+
+pub(super) fn check_with(
+    cib: &Document,
+    node: &str,
+    agents: &Path,
+    built_in: &[&str],
+    findings: &mut Findings,
+) {
     let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = DateTime::from_epoch(i64::try_from(since_epoch.as_secs()).unwrap_or(0), 0);
     let plugins = LazyCell::new(|| installed_plugins(agents));
@@ -39,7 +49,10 @@ pub fn check(cib: &Document, node: &str, agents: &Path, findings: &mut Findings)
                      `stonith -L` of cluster-glue must list it"
                 ));
             }
-        } else if !agent.is_watchdog() && !is_executable(&path) {
+        } else if !agent.is_watchdog()
+            && !built_in.contains(&agent.as_str())
+            && !is_executable(&path)
+        {
             warn(format!("it cannot fence: {} is not installed or not executable", path.display()));
         }
         Device::new(definition).1.into_iter().for_each(warn);

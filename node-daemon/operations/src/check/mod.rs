@@ -45,7 +45,16 @@ pub(crate) fn stored_cib(node: &NodeSettings) -> Option<cib_model::Document> {
 
 /// The checks before a whole node starts.
 pub fn check_start(node: &NodeSettings, environment: &Environment) -> Findings {
-    let mut findings = check_messaging(node, environment);
+    check_start_with(node, environment, &[])
+}
+
+/// [`check_start`] for a program that has these fence agents built in.
+pub fn check_start_with(
+    node: &NodeSettings,
+    environment: &Environment,
+    built_in: &[&str],
+) -> Findings {
+    let mut findings = check_host(node, environment, built_in);
     watchdog::check(node, environment, &mut findings);
     findings
 }
@@ -73,6 +82,10 @@ pub fn new_warnings(
 
 /// The checks before messaging alone starts. They leave out sbd, which starts at the same time.
 pub fn check_messaging(node: &NodeSettings, environment: &Environment) -> Findings {
+    check_host(node, environment, &[])
+}
+
+fn check_host(node: &NodeSettings, environment: &Environment, built_in: &[&str]) -> Findings {
     let mut findings = Findings::default();
     for warning in &node.cluster().warnings {
         findings.warning(warning);
@@ -85,6 +98,6 @@ pub fn check_messaging(node: &NodeSettings, environment: &Environment) -> Findin
     variables::check(environment, variables::Daemon::Cluster, &mut findings);
     files::check(node, &mut findings);
     remote_key::check(environment, &mut findings);
-    cib::check(node, environment, &mut findings);
+    cib::check(node, environment, built_in, &mut findings);
     findings
 }

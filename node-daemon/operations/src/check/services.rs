@@ -8,7 +8,6 @@ use cib_model::self_healing::{OPTION, UNIT_LIMIT};
 use cib_model::settings::Settings;
 use cib_model::settings::inheritance::DEFAULT_TIMEOUT_MS;
 use cluster_configuration::NodeSettings;
-use lrm::driver::{SystemdConfig, unit_timeouts};
 
 /// The operations that time out before their units do, and the alerts that cannot run. It asks systemd, so the start of
 /// a node does not wait for it.
@@ -35,7 +34,7 @@ fn short_timeouts(settings: &Settings<'_>, id: &str) -> Vec<String> {
     } else {
         Duration::from_millis(DEFAULT_TIMEOUT_MS.unsigned_abs())
     };
-    let short = unit_timeouts(&SystemdConfig::default(), agent.agent).into_iter().filter_map(|(action, of_unit)| {
+    let short = crate::bus::timeouts(agent.agent).into_iter().filter_map(|(action, of_unit)| {
         let configured = settings.operation(id, action, Duration::ZERO).duration("timeout").filter(|time| !time.is_zero());
         let timeout = configured.unwrap_or(default);
         let allowed = match of_unit {

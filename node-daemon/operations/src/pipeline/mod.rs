@@ -284,13 +284,7 @@ impl Pipeline<'_> {
         if edits.is_empty() {
             return Ok(());
         }
-        let [admin_epoch, epoch, _] = self.status.version().fields();
-        let path = format!("/cib[@admin_epoch={admin_epoch} and @epoch={epoch}]");
-        let guard = Edit {
-            options: CallOptions::XPATH.0,
-            ..Edit::new(Operation::Modify, &path, Document::new("cib"))
-        };
-        match self.connect()?.apply(&[&[guard], edits].concat()) {
+        match self.connect()?.apply(&[&[guard(&self.status)], edits].concat()) {
             Err(CibError::Refused { code: NO_SUCH_OBJECT, .. }) => return Err(Error::Outdated),
             result => result?,
         }
@@ -337,6 +331,16 @@ impl Pipeline<'_> {
             ["the request", "in effect any more", "another command has replaced it"]
                 .map(str::to_owned);
         Error::Failed { subject, wanted, reason }
+    }
+}
+
+/// An edit that fails, and with it those that are applied together with it, if the configuration has changed since.
+pub fn guard(status: &Status) -> Edit {
+    let [admin_epoch, epoch, _] = status.version().fields();
+    let path = format!("/cib[@admin_epoch={admin_epoch} and @epoch={epoch}]");
+    Edit {
+        options: CallOptions::XPATH.0,
+        ..Edit::new(Operation::Modify, &path, Document::new("cib"))
     }
 }
 

@@ -37,12 +37,24 @@ impl Call for Inspect {
 
     fn answer(self, here: &Here) -> Result<Inspection, Self::Error> {
         let place = Place::from_environment();
-        let host = Host::new(&here.state, &place);
-        let (record, sbd) = (host.record(), Sbd::in_use(&place));
-        let fixed = match &sbd {
+        let fixed = match Sbd::in_use(&place) {
             Some(sbd) => Some(sbd.watchdog().timeout),
             None => processes::fixed_watchdog_timeout(processes::supervisor(&here.state)?),
         };
+        self.inspect(here, &place, fixed)
+    }
+}
+
+impl Inspect {
+    /// `fixed` is the timeout of the watchdog that the host's settings name.
+    pub fn inspect(
+        self,
+        here: &Here,
+        place: &Place,
+        fixed: Option<Duration>,
+    ) -> Result<Inspection, Box<dyn std::error::Error>> {
+        let host = Host::new(&here.state, place);
+        let (record, sbd) = (host.record(), Sbd::in_use(place));
         let obstacle = match (sbd, &self.wanted) {
             (Some(sbd), _) if !sbd.resets_failed_node() || sbd.watchdog_device().is_none() => {
                 Some("runs sbd with a disk, without a watchdog or with SBD_PACEMAKER=no".to_owned())

@@ -11,6 +11,7 @@ use cib_model::manager::LocalChanges;
 use cib_model::patch::versioned;
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
+use cluster_types::threads::inherit;
 
 use super::journal::Record;
 use super::store::{CibFiles, Health, Loaded, Store};
@@ -169,7 +170,7 @@ impl BackgroundStore {
             local_changes: VecDeque::new(),
         };
         let builder = thread::Builder::new().name("cib writer".to_owned());
-        let thread = builder.spawn(move || writer.run())?;
+        let thread = builder.spawn(inherit(move || writer.run()))?;
         Ok(BackgroundStore { found, local_changes, asleep: false, shared, thread: Some(thread) })
     }
 

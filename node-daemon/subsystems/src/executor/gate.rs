@@ -12,6 +12,7 @@ use cluster_mailbox::{
 };
 use cluster_tenure::Stamp;
 use cluster_tenure::evidence::{self, Evidence, Operations, Outcome};
+use lrm::in_process::{FENCING_TOKEN, PROVIDER};
 
 /// A request of the controller.
 #[derive(Debug)]
@@ -76,9 +77,16 @@ impl Gate {
 
     /// Removes and returns the held-back operation with this transition key, after its claim was granted or refused.
     pub fn decided(&mut self, key: &str, is_granted: bool) -> Option<(ExecutorPlace, Operation)> {
-        let (place, operation) = self.waiting.remove(key)?;
+        let (place, mut operation) = self.waiting.remove(key)?;
         if is_granted {
             self.queued(&place, &operation);
+            // The last progress is that of this grant, and all nodes agree on the order of grants.
+            if operation.agent.provider.as_deref() == Some(PROVIDER)
+                && let Some(token) = self.progress.and_then(Stamp::number)
+            {
+                let token = (FENCING_TOKEN.to_owned(), token.to_string());
+                operation.parameters = operation.parameters.into_iter().chain([token]).collect();
+            }
         }
         Some((place, operation))
     }

@@ -188,6 +188,18 @@ impl RealExecutor {
         RealExecutor { mark: Some(mark), ..self }
     }
 
+    /// Leaves the operations of `ocf:rust` agents to the caller, who takes them from [`RealExecutor::driver_mut`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rust_resources(self) -> RealExecutor {
+        RealExecutor { driver: self.driver.with_own_provider(lrm::in_process::PROVIDER), ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn driver_mut(&mut self) -> &mut Driver {
+        &mut self.driver
+    }
+
     fn version_of(&self, agent: &AgentSpec) -> Option<FileVersion> {
         let file = self.driver.paths().find(agent)?.metadata().ok()?;
         Some((file.ino(), file.ctime(), file.ctime_nsec()))

@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use cluster_mailbox::Now;
+use cluster_types::threads::inherit;
 use lrm::remote::{ConnectionError, PresharedKey, RemoteExecutor, TlsError};
 use mio::{Interest, Registry, Token};
 
@@ -79,7 +80,9 @@ impl NetworkLinks {
                 // Without a listener the attempt is over.
                 let _ = sender.send(found);
             };
-            if let Err(error) = thread::Builder::new().name("resolver".to_owned()).spawn(seek) {
+            if let Err(error) =
+                thread::Builder::new().name("resolver".to_owned()).spawn(inherit(seek))
+            {
                 return self.fail(node, error.to_string(), false);
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use cib_model::configuration::watchdog::{Setting, UNARMED};
 use cib_model::{DateTime, Document};
 use cluster_mailbox::internal::{ToWatchdog, WatchdogDuty, WatchdogState};
-use cluster_mailbox::{AttributesRequest, Ending, Membership, NodeId, Now, Outputs, Room};
+use cluster_mailbox::{Ending, Membership, NodeId, Now, Outputs};
 use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
@@ -302,10 +302,5 @@ impl<A: FenceAgents> FencerRoom<A> {
 
 /// For `status` on all nodes. Fencing does not depend on it.
 fn publish_unarmed(node: &str, is_unarmed: bool, out: &mut Outputs) {
-    let mut message = Document::new("attrd");
-    let update = [("task", "update"), ("attr_host", node), ("attr_name", UNARMED)];
-    for (name, value) in update.into_iter().chain(is_unarmed.then_some(("attr_value", "true"))) {
-        message.set_attribute(message.root_id(), name, value);
-    }
-    out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
+    crate::attributes::update(node, UNARMED, is_unarmed.then_some("true"), out);
 }

@@ -4,6 +4,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 
+use cluster_types::threads::inherit;
 use mio::Waker;
 
 /// Most readers that may run at once; those of discarded rounds cannot be interrupted.
@@ -53,14 +54,14 @@ impl<T: Send + 'static> Workers<T> {
     fn spawn(&self, job: impl FnOnce() -> T + Send + 'static) -> Result<JoinHandle<()>, String> {
         let (written, sender) = (self.written.clone(), self.results.0.clone());
         let waker = self.waker.clone();
-        let worker = thread::Builder::new().name("reload".to_owned()).spawn(move || {
+        let worker = thread::Builder::new().name("reload".to_owned()).spawn(inherit(move || {
             written.wait();
             if sender.send(job()).is_ok()
                 && let Err(error) = waker.wake()
             {
                 log::error!("reload: failed to wake the event loop: {error}");
             }
-        });
+        }));
         worker.map_err(|error| format!("failed to start a thread: {error}"))
     }
 }

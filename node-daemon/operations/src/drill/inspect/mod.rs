@@ -11,7 +11,7 @@ mod server;
 mod sockets;
 mod unit;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fs::File;
 use std::io::Read;
@@ -91,6 +91,25 @@ impl InspectResources {
     /// The longest that the answer takes.
     pub(super) fn timeout(&self) -> Duration {
         self.questions.iter().map(|it| job::QUEUE_TIMEOUT + self.timeout_of(it)).sum()
+    }
+
+    /// Answers only whether an agent is installed or `built_in`, which runs no process.
+    pub(crate) fn look_up(
+        &self,
+        here: &Here,
+        built_in: &BTreeSet<String>,
+    ) -> BTreeMap<String, ResourceAnswer> {
+        let look_up =
+            |question: &ResourceQuestion| match (question.role, question.agent.split(':').next()) {
+                (Role::Bystander, _) if built_in.contains(&question.agent) => {
+                    ResourceAnswer::default()
+                }
+                (Role::Bystander, Some("ocf" | "stonith")) => {
+                    agent::inspect(here, &self.terms, question)
+                }
+                _ => agent::unknown("the node is embedded in a program"),
+            };
+        self.questions.iter().map(|question| (question.id.clone(), look_up(question))).collect()
     }
 
     fn timeout_of(&self, question: &ResourceQuestion) -> Duration {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem, decode};
@@ -55,6 +56,7 @@ pub struct EventLoop {
     mailbox: Mailbox,
     incoming: Option<Incoming>,
     absence: Option<Absence>,
+    running: Option<Sender<()>>,
 }
 
 /// Where a subsystem's envelopes come from.
@@ -108,7 +110,14 @@ impl EventLoop {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), MAIL)?);
         let (mailbox, inbox) = Mailbox::new(Some(waker));
-        Ok(EventLoop { poll, inbox, mailbox: mailbox.drained(), incoming: None, absence: None })
+        Ok(EventLoop {
+            poll,
+            inbox,
+            mailbox: mailbox.drained(),
+            incoming: None,
+            absence: None,
+            running: None,
+        })
     }
 
     /// Also receives envelopes from the connection to messaging.
@@ -124,6 +133,12 @@ impl EventLoop {
     #[must_use]
     pub(super) fn minding_absence(self, node: NodeSettings) -> EventLoop {
         EventLoop { absence: Some(Absence::longer_than(move || node.tolerance_now())), ..self }
+    }
+
+    /// Sends a message once the subsystem is ready for clients.
+    #[must_use]
+    pub(crate) fn announcing(self, running: Sender<()>) -> EventLoop {
+        EventLoop { running: Some(running), ..self }
     }
 
     /// The mailbox for sending to this subsystem.
@@ -147,11 +162,12 @@ impl EventLoop {
         outbox: &dyn Outbox,
         mut subsystem: S,
     ) -> io::Result<Ending> {
-        let EventLoop { mut poll, inbox, mailbox, incoming, mut absence } = self;
+        let EventLoop { mut poll, inbox, mailbox, incoming, mut absence, running } = self;
         // In a process of its own nobody may have another mailbox: its end must not look like the end of all mail.
         let _own = incoming.is_some().then_some(mailbox);
         let mut sources = Sources { inbox, incoming };
         subsystem.settle(poll.registry())?;
+        running.into_iter().for_each(|running| _ = running.send(()));
         let from = Address { node: me, room: subsystem.room() };
         let clock = match from.room {
             Room::Controller | Room::Attributes => clock,

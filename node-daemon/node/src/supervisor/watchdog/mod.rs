@@ -11,7 +11,7 @@ mod chain;
 mod keeper;
 mod vigil;
 
-pub(super) use beside_sbd::ResetTimer;
+pub use beside_sbd::ResetTimer;
 
 use std::io;
 use std::sync::Arc;
@@ -26,6 +26,7 @@ use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Ta
 use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
 use cluster_transport::Mailbox;
+use cluster_types::threads::inherit;
 use rustix::time::{ClockId, clock_gettime};
 
 use self::keeper::Keeper;
@@ -34,7 +35,7 @@ use crate::wiring::activity::Activity;
 use crate::wiring::{Inbox, Mail, NodeSettings, Outbox};
 
 /// The thread that feeds the watchdog. One that is dropped has fed it for the last time.
-pub(super) struct Guard {
+pub struct Guard {
     me: NodeId,
     mark: BootMark,
     activity: Activity,
@@ -45,7 +46,7 @@ pub(super) struct Guard {
 
 impl Guard {
     /// Disarms the watchdog, so that the node can stop without a reset. False if other nodes may be waiting for one.
-    pub(super) fn release(mut self) -> bool {
+    pub fn release(mut self) -> bool {
         let room = Room::Watchdog;
         let from = Address { node: self.me, room };
         let stop = Envelope { from, to: Target::Here(room), body: Body::Stop };
@@ -53,7 +54,7 @@ impl Guard {
     }
 
     /// The node ends for good: the host needs no reset unless something is active that other nodes may take over.
-    pub(super) fn retire(self) {
+    pub fn retire(self) {
         let mark = self.mark.clone();
         if !(mark.is_set() && self.activity.is_any()) && self.release() {
             // Beside sbd, messaging would otherwise reset the host when it stops.
@@ -80,7 +81,7 @@ impl Drop for Guard {
 ///
 /// # Errors
 /// [`io::ErrorKind::Unsupported`] if that device cannot be used; then it is not armed.
-pub(super) fn guard(
+pub fn guard(
     node: &NodeSettings,
     sbd: Option<&Sbd>,
     taken_over: bool,
@@ -113,14 +114,14 @@ fn spawn<E: std::fmt::Display>(
     run: impl FnOnce(&mut Link) -> Result<(), E> + Send + 'static,
 ) -> io::Result<Guard> {
     let me = link.me;
-    let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
+    let thread = thread::Builder::new().name("watchdog".to_owned()).spawn(inherit(move || {
         link.notify(ToFencer::FeederStarted);
         let result = run(&mut link).inspect_err(|error| {
             log::error!("watchdog: {error}; self-fencing");
             send_news(&link.news, News::Ended(Room::Watchdog, Ending::Panic));
         });
         result.is_ok() && !link.is_awaited
-    })?;
+    }))?;
     Ok(Guard { me, mark, activity, mailbox, thread: Some(thread) })
 }
 

@@ -7,6 +7,7 @@ use std::{fs, io, thread};
 
 use cluster_files::AtomicFile;
 use cluster_subsystems::fencer::ReportStore;
+use cluster_types::threads::inherit;
 
 /// Within the time that the supervisor gives the fencer to exit.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,7 +27,7 @@ impl ReportFile {
         let path = state.join("watchdog-reports");
         let (stored, (sender, requests)) = (fs::read(&path).unwrap_or_default(), channel());
         thread::Builder::new().name("watchdog-reports".to_owned()).stack_size(STACK).spawn(
-            move || {
+            inherit(move || {
                 let mut is_durable = true;
                 for first in &requests {
                     let (mut latest, mut waiting) = (None, Vec::new());
@@ -39,7 +40,7 @@ impl ReportFile {
                     is_durable = latest.map_or(is_durable, |content| write(&path, &content));
                     waiting.into_iter().for_each(|answer| _ = answer.send(is_durable));
                 }
-            },
+            }),
         )?;
         Ok((stored, ReportFile(sender)))
     }

@@ -44,7 +44,7 @@ fn try_lock(file: &File, operation: FlockOperation) -> io::Result<bool> {
 
 /// Held for as long as a node runs.
 #[derive(Debug)]
-pub(super) struct Instance {
+pub struct Instance {
     _lock: File,
 }
 
@@ -110,7 +110,7 @@ impl Instance {
 ///
 /// # Errors
 /// [`io::ErrorKind::NotFound`] when there is none.
-pub(super) fn supervisor(state: &Path) -> io::Result<Pid> {
+pub fn supervisor(state: &Path) -> io::Result<Pid> {
     let pid = holder(state, SUPERVISOR)?;
     pid.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no supervisor is running"))
 }
@@ -119,7 +119,7 @@ pub(super) fn supervisor(state: &Path) -> io::Result<Pid> {
 ///
 /// # Errors
 /// If its lock file cannot be read.
-pub(super) fn messaging(state: &Path) -> io::Result<Option<Pid>> {
+pub fn messaging(state: &Path) -> io::Result<Option<Pid>> {
     holder(state, MESSAGING)
 }
 
@@ -131,14 +131,14 @@ fn holder(state: &Path, name: &str) -> io::Result<Option<Pid>> {
 }
 
 /// The error for a second instance.
-pub(super) fn in_use(state: &Path) -> io::Error {
+pub fn in_use(state: &Path) -> io::Error {
     let text = format!("a node is already running with state directory {}", state.display());
     io::Error::new(io::ErrorKind::AddrInUse, text)
 }
 
 /// Held for as long as a subsystem runs.
 #[derive(Debug)]
-pub(super) struct Presence {
+pub struct Presence {
     _lock: File,
 }
 

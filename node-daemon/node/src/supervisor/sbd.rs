@@ -22,7 +22,7 @@ const POLL: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// If a required ping does not come, or if a subsystem exits or the node is stopped meanwhile.
-pub(super) fn await_ping(sbd: &Sbd, node: &NodeSettings, news: &Receiver<News>) -> io::Result<()> {
+pub fn await_ping(sbd: &Sbd, node: &NodeSettings, news: &Receiver<News>) -> io::Result<()> {
     let limit = match sbd.start_sync() {
         StartSync::Required => REQUIRED_PING,
         StartSync::Optional => OPTIONAL_PING,
@@ -36,7 +36,7 @@ pub(super) fn await_ping(sbd: &Sbd, node: &NodeSettings, news: &Receiver<News>) 
         }
         match news.recv_timeout(POLL) {
             Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
-            Ok(News::Stop) => return Err(io::ErrorKind::Interrupted.into()),
+            Ok(News::Stop | News::Abort) => return Err(io::ErrorKind::Interrupted.into()),
             _ => {}
         }
     }

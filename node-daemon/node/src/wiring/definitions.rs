@@ -18,7 +18,7 @@ fn files(node: &NodeSettings) -> impl Iterator<Item = PathBuf> {
 }
 
 /// While the node was out of the cluster, others may have taken over its resources.
-pub(crate) fn discard(node: &NodeSettings) {
+pub fn discard(node: &NodeSettings) {
     files(node).for_each(|path| remove(&path));
 }
 

@@ -17,7 +17,7 @@ use crate::wiring::NodeSettings;
 /// A software watchdog. The supervisor writes its expiry to a file, in milliseconds since the boot, and every process
 /// of the resource manager enforces it. So it works while any of them runs, and a restart does not prolong it.
 #[derive(Debug)]
-pub(in crate::supervisor) struct ResetTimer(PathBuf);
+pub struct ResetTimer(PathBuf);
 
 impl ResetTimer {
     pub fn of(node: &NodeSettings) -> ResetTimer {

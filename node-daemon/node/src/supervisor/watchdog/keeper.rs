@@ -7,6 +7,7 @@ use cluster_configuration::WatchdogSettings;
 use cluster_mailbox::internal::{ToFencer, WatchdogDuty};
 use cluster_mailbox::{Body, HealthQuestion};
 use cluster_operations::watchdog::{Host, Record};
+use cluster_types::threads::inherit;
 use fencing::watchdog::{FeederInput, FeedingPlan, Watchdog, WatchdogError};
 
 use super::vigil::{Duty, VITAL, Vigil};
@@ -209,7 +210,8 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
         };
         let thread =
             std::thread::Builder::new().name("watchdog-module".to_owned()).stack_size(256 << 10);
-        if let Err(error) = thread.spawn(move || host.remember_driver(&device).unwrap_or_else(warn))
+        if let Err(error) =
+            thread.spawn(inherit(move || host.remember_driver(&device).unwrap_or_else(warn)))
         {
             warn(error);
         }

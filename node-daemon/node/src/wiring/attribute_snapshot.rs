@@ -15,7 +15,7 @@ fn path(node: &NodeSettings) -> PathBuf {
 }
 
 /// A node that starts has no transient attributes.
-pub(crate) fn discard(node: &NodeSettings) {
+pub fn discard(node: &NodeSettings) {
     remove(&path(node));
 }
 

@@ -34,7 +34,7 @@ fn place(wish: Scheduling<'_>, room: Room) -> Place {
 
 /// Gives the calling thread, which runs the loop of a subsystem, its place among the threads of the machine.
 /// Without the right to do so it goes on as it is.
-pub(crate) fn take(room: Room, node: &NodeSettings) {
+pub fn take(room: Room, node: &NodeSettings) {
     let done = match place(node.scheduling(), room) {
         Place::First => run_first().map(|precedence| format!("{precedence:?}")),
         Place::Nice(nice) => run_as_nice(nice).map(|()| format!("nice value {nice}")),

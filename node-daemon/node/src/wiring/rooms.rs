@@ -30,8 +30,12 @@ use mio::{Interest, Registry, Token};
 
 use super::activity::Activity;
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
+use super::executor::Executor;
+use super::fence_agents::AllAgents;
 use super::watchdog_reports::ReportFile;
-use super::{Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence};
+use super::{
+    Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence,
+};
 
 impl Resident for CibManager {}
 impl Resident for Attributes {}
@@ -66,6 +70,16 @@ impl Resident for FencerRoom<RealAgents> {
     }
 }
 
+impl Resident for FencerRoom<AllAgents> {
+    fn ready(&mut self, event: &Event) {
+        self.agents_mut().ready(event);
+    }
+
+    fn is_fit(&self) -> bool {
+        self.may_live()
+    }
+}
+
 /// Runs one subsystem until it exits.
 ///
 /// # Errors
@@ -76,6 +90,18 @@ pub fn run(
     clock: Clock,
     outbox: &dyn Outbox,
     inside: EventLoop,
+) -> io::Result<Ending> {
+    run_with(room, node, clock, outbox, inside, None)
+}
+
+/// `agents` are those of the program that embeds the node, if one does.
+pub(crate) fn run_with(
+    room: Room,
+    node: &NodeSettings,
+    clock: Clock,
+    outbox: &dyn Outbox,
+    inside: EventLoop,
+    agents: Option<Agents>,
 ) -> io::Result<Ending> {
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
@@ -152,22 +178,34 @@ pub fn run(
             let key = variable("PCMK_authkey_location").unwrap_or_else(|| KEY_FILE.to_owned());
             let ciphers = variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
             let links = NetworkLinks::new(name, key.into(), &ciphers);
-            inside.run(
-                me,
-                clock,
-                outbox,
-                ExecutorRoom::new(name, local)
-                    .with_links(Box::new(links))
-                    .with_checks("/proc/self/exe".into()),
-            )
+            let executor = |local| ExecutorRoom::new(name, local).with_links(Box::new(links));
+            match agents {
+                None => inside.run(
+                    me,
+                    clock,
+                    outbox,
+                    executor(local).with_checks("/proc/self/exe".into()),
+                ),
+                Some(agents) => {
+                    let executor = executor(local.with_rust_resources());
+                    inside.run(
+                        me,
+                        clock,
+                        outbox,
+                        Executor::new(name, executor, agents.resources, clock),
+                    )
+                }
+            }
         }
         Room::Fencer => {
             let secrets = SecretStore::new(settings::secrets_of(&node.state));
             let mut environment = node.environment.clone();
             environment.extend(fencing::process::fencer_environment());
-            let processes = ProcessDriver::new(&node.fence_agents, secrets, FIRST_TOKEN);
+            let processes = ProcessDriver::new(&node.fence_agents, secrets.clone(), FIRST_TOKEN);
             let processes = processes.with_environment(environment);
-            let agents = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
+            let programs = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
+            let devices = agents.map(|agents| agents.fence_devices).unwrap_or_default();
+            let agents = AllAgents::new(name, programs, devices, secrets, inside.registry())?;
             let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_zone(LOCAL);
             let fencer = fencer.with_supervisor(
@@ -201,7 +239,8 @@ fn watchdog_time(node: &NodeSettings) -> Option<std::time::Duration> {
 }
 
 /// Whom alert agents run as: the cluster's user, if the machine knows it.
-pub(crate) fn alert_user() -> Option<lrm::driver::User> {
+#[doc(hidden)]
+pub fn alert_user() -> Option<lrm::driver::User> {
     cluster_user().map(|(uid, gid)| lrm::driver::User { uid, gid })
 }
 
@@ -217,7 +256,8 @@ fn scratch(node: &NodeSettings) -> io::Result<PathBuf> {
 }
 
 /// Where an executor notes the agents that run.
-pub(crate) fn journal(state: &Path, place: &Place) -> PathBuf {
+#[doc(hidden)]
+pub fn journal(state: &Path, place: &Place) -> PathBuf {
     let (before, now) = (
         state.join("executor.journal"),
         directories::runtime(state, place).join("executor.journal"),

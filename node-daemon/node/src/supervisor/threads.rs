@@ -1,0 +1,259 @@
+//! Runs all subsystems as threads of one process. If one fails, all end.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, OnceLock};
+use std::thread;
+
+use cluster_configuration::sbd::Sbd;
+use cluster_mailbox::{Ending, Room};
+use cluster_types::threads::inherit;
+
+use super::instance::{self, Instance};
+use super::watchdog::{self, Guard};
+use super::{
+    DISCONNECTED, News, ORDER, PANIC, boot_mark, patience, send_news, status, stop_envelope,
+};
+use crate::wiring::event_loop::EventLoop;
+use crate::wiring::ring::{CallHandler, RingLoop, Wish};
+use crate::wiring::{
+    Agents, Clock, Mail, Mailboxes, NodeSettings, Outbox, attribute_snapshot, definitions,
+    precedence, rooms,
+};
+
+/// Takes a state directory for a node that runs its own messaging.
+pub fn claim(state: &Path) -> io::Result<Instance> {
+    cluster_transport::make_private(state)?;
+    let (instance, running) = Instance::claim(state)?;
+    if instance::messaging(state)?.is_some() {
+        return Err(instance::in_use(state));
+    }
+    if running {
+        instance.wait_for_subsystems(state)?;
+    }
+    Ok(instance)
+}
+
+/// Starts messaging and its socket in this process. What messaging cannot do itself it tells.
+pub fn start_ring(
+    node: &NodeSettings,
+    clock: Clock,
+    news: &Sender<News>,
+    tell: Box<dyn Fn(Wish) + Send>,
+) -> io::Result<Arc<Mailboxes>> {
+    Spawner { news: news.clone(), cause: Arc::default() }.ring(node, clock, tell, None)
+}
+
+/// Starts the threads of subsystems, and reports how they end.
+#[derive(Clone)]
+struct Spawner {
+    news: Sender<News>,
+    /// The first error of a subsystem.
+    cause: Arc<OnceLock<String>>,
+}
+
+impl Spawner {
+    fn spawn(
+        &self,
+        room: Room,
+        mailboxes: &Arc<Mailboxes>,
+        run: impl FnOnce(&Mailboxes) -> io::Result<Ending> + Send + 'static,
+    ) -> io::Result<()> {
+        let (Spawner { news, cause }, mailboxes) = (self.clone(), mailboxes.clone());
+        let work = move || {
+            let result = catch_unwind(AssertUnwindSafe(|| run(&mailboxes)));
+            let result = result.unwrap_or_else(|_| Err(io::Error::other("its thread panicked")));
+            let ending = result.unwrap_or_else(|error| {
+                log::error!("{room}: exiting after an error: {error}");
+                cause.get_or_init(|| format!("{room}: {error}"));
+                Ending::Failed
+            });
+            if room != Room::Messaging {
+                mailboxes.close(room);
+            }
+            send_news(&news, News::Ended(room, ending));
+        };
+        thread::Builder::new().name(room.name().to_owned()).spawn(inherit(work)).map(drop)
+    }
+
+    fn ring(
+        &self,
+        node: &NodeSettings,
+        clock: Clock,
+        tell: Box<dyn Fn(Wish) + Send>,
+        calls: Option<CallHandler>,
+    ) -> io::Result<Arc<Mailboxes>> {
+        cluster_transport::make_private(&node.state)?;
+        let ring = RingLoop::start_in(node, clock, calls)
+            .map_err(|error| io::Error::other(error.to_string()))?
+            .with_checks(cluster_operations::check::RELOAD)
+            .telling(tell);
+        attribute_snapshot::discard(node);
+        definitions::discard(node);
+        let (mailboxes, node) = (Mailboxes::new(node.id), node.clone());
+        mailboxes.open_messaging(ring.mailbox());
+        self.spawn(Room::Messaging, &mailboxes, move |mailboxes| {
+            // The others take a node for dead that does not get to answer for the token time-out.
+            precedence::take(Room::Messaging, &node);
+            ring.run(mailboxes).map_err(|error| io::Error::other(error.to_string()))
+        })?;
+        Ok(mailboxes)
+    }
+}
+
+/// Why a node has ended without a clean shutdown.
+#[derive(Debug)]
+pub struct Failure {
+    /// The exit status of the daemon.
+    pub status: u8,
+    /// `None` after [`News::Abort`].
+    pub cause: Option<String>,
+}
+
+/// The running subsystems of a node. Dropping it ends them without notice to the other nodes.
+pub struct Threads {
+    node: NodeSettings,
+    mailboxes: Arc<Mailboxes>,
+    spawner: Spawner,
+    receiver: Receiver<News>,
+    guard: Option<Guard>,
+}
+
+impl Threads {
+    /// Starts the node of the daemon. The caller must hold its [`claim`].
+    pub fn start(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<Threads> {
+        Threads::start_with(node, sbd, None)
+    }
+
+    /// `program` is what takes the place of the daemon's binary in an embedded node.
+    pub(crate) fn start_with(
+        node: &NodeSettings,
+        sbd: Option<&Sbd>,
+        program: Option<(Agents, CallHandler)>,
+    ) -> io::Result<Threads> {
+        let (clock, (agents, calls)) = (Clock::start(), program.unzip());
+        let (news, receiver) = channel();
+        let spawner = Spawner { news: news.clone(), cause: Arc::default() };
+        let tell = move |wish| match wish {
+            Wish::FollowLog => {} // it is the same process
+            Wish::ShutDown => send_news(&news, News::Stop),
+        };
+        let mailboxes = spawner.ring(node, clock, Box::new(tell), calls)?;
+        let mut threads = Threads { node: node.clone(), mailboxes, spawner, receiver, guard: None };
+        for room in ORDER {
+            if room == Room::Controller {
+                sbd.map_or(Ok(()), |sbd| super::sbd::await_ping(sbd, node, &threads.receiver))?;
+                let mailboxes = threads.mailboxes.clone();
+                threads.guard =
+                    Some(watchdog::guard(node, sbd, false, threads.news(), |mailbox| {
+                        mailboxes.open(Room::Watchdog, mailbox);
+                        Ok(mailboxes)
+                    })?);
+            }
+            threads.start_room(room, clock, agents.clone())?;
+        }
+        log::info!("supervisor: node {} ({}) started", node.name, node.id);
+        Ok(threads)
+    }
+
+    /// Returns when the subsystem runs.
+    fn start_room(&self, room: Room, clock: Clock, agents: Option<Agents>) -> io::Result<()> {
+        let (running, is_running) = channel();
+        let (inside, node) = (EventLoop::new()?.announcing(running), self.node.clone());
+        self.mailboxes.open(room, inside.mailbox());
+        self.spawner.spawn(room, &self.mailboxes, move |mailboxes| {
+            rooms::run_with(room, &node, clock, mailboxes, inside, agents)
+        })?;
+        is_running.recv().map_err(|_| {
+            self.receiver.iter().find(|news| matches!(news, News::Ended(..)));
+            io::Error::other(self.cause(format!("{room} failed to start")))
+        })
+    }
+
+    /// Takes [`News::Stop`] and [`News::Abort`].
+    pub fn news(&self) -> Sender<News> {
+        self.spawner.news.clone()
+    }
+
+    fn cause(&self, otherwise: String) -> String {
+        self.spawner.cause.get().cloned().unwrap_or(otherwise)
+    }
+
+    fn failure(&self, status: u8, cause: String) -> Failure {
+        let cause = self.cause(cause);
+        log::error!("supervisor: {cause}; stopping cluster services on this node");
+        Failure { status, cause: Some(cause) }
+    }
+
+    /// Runs the node until it has shut down, or a subsystem fails.
+    pub fn run(mut self) -> Result<(), Failure> {
+        let mut stopping = false;
+        loop {
+            match self.receiver.recv().unwrap_or(News::Abort) {
+                News::HangUp | News::Hangs(_) => {}
+                News::Abort => return Err(Failure { status: 1, cause: None }),
+                News::Stop => {
+                    stopping = true;
+                    self.mailboxes.post(stop_envelope(self.node.id, Room::Controller));
+                }
+                News::Ended(Room::Controller, Ending::Done) => {
+                    if !self.guard.take().is_none_or(Guard::release) {
+                        let cause = "other nodes may be waiting for the reset of this host";
+                        return Err(self.failure(PANIC, cause.to_owned()));
+                    }
+                    return self.stop_rest();
+                }
+                News::Ended(_, Ending::Done) if stopping => return Ok(()),
+                News::Ended(room, ending) => {
+                    let is_messaging = room == Room::Messaging;
+                    if ending == Ending::Fatal && !is_messaging {
+                        self.guard.take().into_iter().for_each(Guard::retire);
+                    }
+                    let status = if is_messaging { DISCONNECTED } else { status(ending).max(1) };
+                    let cause = match ending {
+                        Ending::Panic => format!("{room} requested self-fencing of this host"),
+                        Ending::Fatal => format!("{room} had a fatal failure"),
+                        Ending::Failed | Ending::Done => format!("{room} has failed"),
+                    };
+                    return Err(self.failure(status, cause));
+                }
+            }
+        }
+    }
+
+    /// Stops what is left after the controller, in order.
+    fn stop_rest(&self) -> Result<(), Failure> {
+        let mut ended = BTreeSet::from([Room::Controller]);
+        for room in ORDER.into_iter().rev().skip(1).chain([Room::Messaging]) {
+            if !ended.contains(&room) {
+                self.mailboxes.post(stop_envelope(self.node.id, room));
+            }
+            while !ended.contains(&room) {
+                match self.receiver.recv_timeout(patience(room)) {
+                    Ok(News::Ended(other, _)) => drop(ended.insert(other)),
+                    Ok(News::Abort) => return Err(Failure { status: 1, cause: None }),
+                    Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}
+                    Err(_) => {
+                        let cause = format!("timeout waiting for {room} to exit during shutdown");
+                        return Err(self.failure(1, cause));
+                    }
+                }
+            }
+        }
+        boot_mark(&self.node).clear();
+        log::info!("supervisor: all subsystems stopped");
+        Ok(())
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        // Messaging first, so that nothing else reaches the other nodes.
+        for room in [Room::Messaging].into_iter().chain(ORDER) {
+            self.mailboxes.put(room, Mail::Detach(Room::Messaging));
+        }
+    }
+}

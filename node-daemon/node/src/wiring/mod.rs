@@ -1,0 +1,35 @@
+//! Connects the subsystems to a real host.
+//!
+//! Every subsystem runs in its own [`event_loop`] with a mailbox; [`rooms`] builds the subsystems from the node's
+//! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
+//! [`cluster_transport`].
+
+mod absence;
+pub(crate) mod activity;
+pub mod attribute_snapshot;
+pub mod definitions;
+pub mod event_loop;
+mod executor;
+mod fence_agents;
+pub mod precedence;
+pub mod rooms;
+mod watchdog_reports;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub use cluster_configuration::NodeSettings;
+pub use cluster_messaging::driver as ring;
+pub use cluster_transport::clock::Clock;
+pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox};
+use lrm::in_process::Factories;
+
+use crate::FenceDevice;
+
+/// The agents of a program that embeds the node.
+#[derive(Clone, Default)]
+pub(crate) struct Agents {
+    pub resources: Factories,
+    /// By agent name.
+    pub fence_devices: BTreeMap<String, Arc<dyn FenceDevice>>,
+}

@@ -1,0 +1,8 @@
+//! Embedded nodes in one process, on loopback.
+
+mod bed;
+mod failover;
+mod guest;
+mod operating;
+mod settings;
+mod tutorial;
