@@ -32,6 +32,9 @@ struct Arguments {
     /// Run each node as one process
     #[arg(long)]
     single_process: bool,
+    /// Run the nodes with this build of cluster-node's example `embedded`
+    #[arg(long, value_name = "FILE", conflicts_with = "single_process")]
+    embedded: Option<PathBuf>,
     /// Script that measures another stack, for the peer's column
     #[arg(long, value_name = "SCRIPT")]
     peer: Option<PathBuf>,
@@ -83,7 +86,8 @@ fn run(arguments: &Arguments) -> Result<usize, Failure> {
     if arguments.single_process {
         options.push("--single-process".to_owned());
     }
-    let setup = Setup { program, token: 1000, nodes: 3, options, keep: arguments.keep };
+    let embedded = arguments.embedded.as_ref().map(|path| path.canonicalize()).transpose()?;
+    let setup = Setup { program, embedded, token: 1000, nodes: 3, options, keep: arguments.keep };
     let mut ours = Figures::default();
     measure(arguments, &parts, &setup, &mut ours)?;
     let peer = match &arguments.peer {

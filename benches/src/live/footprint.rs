@@ -39,6 +39,7 @@ fn watch(cluster: &Cluster, key: &str, figures: &mut Figures) -> Result<(), Fail
     std::thread::sleep(Duration::from_secs(5));
     let mut all = 0.0;
     let mut shared = 0.0;
+    let mut private = 0.0;
     let mut parts = std::collections::BTreeMap::<String, f64>::new();
     for node in cluster.alive() {
         for daemon in node.daemons() {
@@ -46,12 +47,14 @@ fn watch(cluster: &Cluster, key: &str, figures: &mut Figures) -> Result<(), Fail
             let rss = mebibytes(&text, "Rss:");
             all += rss;
             shared += mebibytes(&text, "Pss:");
+            private += mebibytes(&text, "Private_Clean:") + mebibytes(&text, "Private_Dirty:");
             let largest = parts.entry(name(&daemon)).or_default();
             *largest = largest.max(rss);
         }
     }
     let parts: Vec<String> = parts.iter().map(|(name, mib)| format!("{name} {mib:.1}")).collect();
     println!("    resident MiB, largest of each: {}", parts.join(", "));
+    println!("    private MiB of a node: {:.1}", private / cluster.alive().count() as f64);
     figures.add(&format!("memory {key}"), all);
     figures.add(&format!("proportional memory {key}"), shared);
     let before = cpu(cluster);

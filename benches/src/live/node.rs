@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use cluster_lab::{Kind, Lab, Machine};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 
+use super::cluster::Setup;
 use super::{Failure, wall};
 
 /// A lab with its switch.
@@ -138,12 +139,23 @@ impl Node {
     ///
     /// # Errors
     /// When it cannot be started.
-    pub fn launch(&self, options: &[String]) -> Result<(), Failure> {
+    pub fn launch(&self, setup: &Setup) -> Result<(), Failure> {
         let (folder, log) = (self.folder.display().to_string(), self.log().display().to_string());
+        let (config, fence) = (format!("{folder}/etc"), format!("{folder}/fence"));
         let mut command = self.command("setsid");
-        command.args(["-f", "node-daemon", "run", "--config", &format!("{folder}/etc")]);
-        command.args(["--state", "/run/understudy", "--ocf-root", &folder, "--log-file", &log]);
-        command.args(["--fence-agents", &format!("{folder}/fence")]).args(options);
+        if let Some(program) = &setup.embedded {
+            command.arg("-f").arg(program).args([
+                &self.name,
+                &config,
+                "/run/understudy",
+                &folder,
+                &fence,
+            ]);
+        } else {
+            command.args(["-f", "node-daemon", "run", "--config", &config]);
+            command.args(["--state", "/run/understudy", "--ocf-root", &folder, "--log-file", &log]);
+            command.args(["--fence-agents", &fence]).args(&setup.options);
+        }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let status = command.status()?;
         if status.success() { Ok(()) } else { Err(format!("{}: {status}", self.name).into()) }
@@ -165,7 +177,7 @@ impl Node {
     pub fn daemons(&self) -> Vec<PathBuf> {
         let is_daemon = |folder: &PathBuf| {
             let program = fs::read_link(folder.join("exe")).unwrap_or_default();
-            program.ends_with("node-daemon") || program.ends_with("corosync")
+            ["node-daemon", "embedded", "corosync"].iter().any(|name| program.ends_with(name))
         };
         let processes = self.machine.processes().into_iter();
         processes.map(|process| format!("/proc/{}", process.pid).into()).filter(is_daemon).collect()
