@@ -23,10 +23,13 @@ use terminal::Terminal;
 
 /// Each has a test of its own that runs it.
 const WHOLE_EXAMPLES: [&str; 2] =
-    ["node-daemon/member/examples/kv.rs", "node-daemon/failover/examples/listener.rs"];
+    ["node-daemon/member/examples/kv.rs", "node-daemon/node/examples/shop.rs"];
 
-const EXCERPTED: [&str; 2] =
-    ["node-daemon/policy/examples/what-if.rs", "policy-engine/src/plan/mod.rs"];
+const EXCERPTED: [&str; 3] = [
+    "node-daemon/node/examples/shop.rs",
+    "node-daemon/policy/examples/what-if.rs",
+    "policy-engine/src/plan/mod.rs",
+];
 
 /// These change the host, need a running node or its files, or do not exit. Only their arguments are checked.
 const PARSED_ONLY: &[&str] = &[
