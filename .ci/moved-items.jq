@@ -8,7 +8,7 @@ def moved($old):
     | ([$old.index[].inner.use // empty | $old.paths[.id | tostring] // empty | select(.crate_id != 0)
         | {(.path | join("::")): true}] | add) as $already_moved
     | .index[] | .id as $id | .inner.use // empty
-    | select(($defined[.name] or .is_glob) and ($new.index[.id | tostring] | not))
+    | select(($defined[.name] or $defined[$new.paths[.id | tostring].path[-1] // ""] or .is_glob) and ($new.index[.id | tostring] | not))
     | $new.paths[.id | tostring] // empty
     | select($already_moved[.path | join("::")] | not)
     | {$id, path, kind};

@@ -95,14 +95,7 @@ impl Build {
 
     fn setup(&self, nodes: usize, options: &[&str]) -> Setup {
         let options = options.iter().map(|option| (*option).to_owned()).collect();
-        Setup {
-            program: self.daemon.clone(),
-            embedded: None,
-            token: 1000,
-            nodes,
-            options,
-            keep: false,
-        }
+        Setup { program: self.daemon.clone(), token: 1000, nodes, options, keep: false }
     }
 
     pub fn messaging(&self) -> Vec<Cost<'_>> {

@@ -50,14 +50,7 @@ fn run(arguments: &Arguments) -> Result<bool, Failure> {
     let program = arguments.program.as_ref().unwrap_or(&beside);
     let program =
         program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
-    let setup = Setup {
-        program,
-        embedded: None,
-        token: 3000,
-        nodes: 3,
-        options: Vec::new(),
-        keep: arguments.keep,
-    };
+    let setup = Setup { program, token: 3000, nodes: 3, options: Vec::new(), keep: arguments.keep };
     let (mut ours, mut theirs) = (Figures::default(), Figures::default());
     if arguments.runs > 0 {
         println!("Understudy:");

@@ -100,14 +100,7 @@ fn measure(arguments: &Arguments, nodes: usize) -> Result<(), Failure> {
     let program =
         program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?;
     let options = vec!["--single-process".to_owned()];
-    let setup = Setup {
-        program,
-        embedded: None,
-        token: arguments.token,
-        nodes,
-        options,
-        keep: arguments.keep,
-    };
+    let setup = Setup { program, token: arguments.token, nodes, options, keep: arguments.keep };
     let delay = Duration::from_micros(arguments.delay);
     if arguments.corosync {
         return corosync::measure(&setup, delay);

@@ -32,8 +32,6 @@ const STEP: Duration = Duration::from_millis(50);
 pub struct Setup {
     /// The program `node-daemon`.
     pub program: PathBuf,
-    /// The example `embedded` of `cluster-node`, which then runs the nodes.
-    pub embedded: Option<PathBuf>,
     /// Token timeout in milliseconds.
     pub token: u32,
     /// How many nodes.
@@ -123,7 +121,8 @@ impl Cluster {
     pub fn launch_all(&self) -> Result<u128, Failure> {
         let began = wall();
         std::thread::scope(|scope| {
-            let launch = |node: &Node| node.launch(&self.setup).map_err(|error| error.to_string());
+            let launch =
+                |node: &Node| node.launch(&self.setup.options).map_err(|error| error.to_string());
             let threads: Vec<_> =
                 self.alive().map(|node| scope.spawn(move || launch(node))).collect();
             threads
@@ -155,7 +154,7 @@ impl Cluster {
     }
 
     pub(crate) fn launch(&self, name: &str) -> Result<(), Failure> {
-        self.node(name)?.launch(&self.setup)
+        self.node(name)?.launch(&self.setup.options)
     }
 
     pub(crate) fn folder(&self) -> &Path {
