@@ -86,8 +86,10 @@ fn run(arguments: &Arguments) -> Result<usize, Failure> {
     if arguments.single_process {
         options.push("--single-process".to_owned());
     }
-    let embedded = arguments.embedded.as_ref().map(|path| path.canonicalize()).transpose()?;
-    let setup = Setup { program, embedded, token: 1000, nodes: 3, options, keep: arguments.keep };
+    if let Some(program) = &arguments.embedded {
+        options = vec!["--embedded".to_owned(), program.canonicalize()?.display().to_string()];
+    }
+    let setup = Setup { program, token: 1000, nodes: 3, options, keep: arguments.keep };
     let mut ours = Figures::default();
     measure(arguments, &parts, &setup, &mut ours)?;
     let peer = match &arguments.peer {

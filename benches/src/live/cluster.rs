@@ -36,7 +36,7 @@ pub struct Setup {
     pub token: u32,
     /// How many nodes.
     pub nodes: usize,
-    /// Options of `node-daemon run`.
+    /// Options of `node-daemon run`; or `--embedded` and the path of that example of `cluster-node`, which then runs the nodes.
     pub options: Vec<String>,
     /// Leave the folder with the logs behind.
     pub keep: bool,

@@ -9,7 +9,6 @@ use std::process::{Command, Stdio};
 use cluster_lab::{Kind, Lab, Machine};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 
-use super::cluster::Setup;
 use super::{Failure, wall};
 
 /// A lab with its switch.
@@ -139,11 +138,13 @@ impl Node {
     ///
     /// # Errors
     /// When it cannot be started.
-    pub fn launch(&self, setup: &Setup) -> Result<(), Failure> {
+    pub fn launch(&self, options: &[String]) -> Result<(), Failure> {
         let (folder, log) = (self.folder.display().to_string(), self.log().display().to_string());
         let (config, fence) = (format!("{folder}/etc"), format!("{folder}/fence"));
         let mut command = self.command("setsid");
-        if let Some(program) = &setup.embedded {
+        if let [flag, program] = options
+            && flag == "--embedded"
+        {
             command.arg("-f").arg(program).args([
                 &self.name,
                 &config,
@@ -154,7 +155,7 @@ impl Node {
         } else {
             command.args(["-f", "node-daemon", "run", "--config", &config]);
             command.args(["--state", "/run/understudy", "--ocf-root", &folder, "--log-file", &log]);
-            command.args(["--fence-agents", &fence]).args(&setup.options);
+            command.args(["--fence-agents", &fence]).args(options);
         }
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let status = command.status()?;
