@@ -38,7 +38,10 @@ pub(super) fn substitute_parameters(
 ) -> Result<(), StartError> {
     for (name, _) in Arc::clone(parameters).iter().filter(|(_, value)| *value == PLACEHOLDER) {
         if let Some(secret) = resolve(directory, key, name)? {
-            Arc::make_mut(parameters).insert(name, &secret).map_err(|_| unloadable())?;
+            // Of two values for one name, the first counts.
+            let revealed =
+                Parameters::from_pairs([(name, &*secret)].into_iter().chain(parameters.iter()));
+            *parameters = Arc::new(revealed.map_err(|_| unloadable())?);
         }
     }
     Ok(())
