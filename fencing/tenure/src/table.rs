@@ -20,14 +20,14 @@ pub struct Stamp {
 }
 
 impl Stamp {
-    /// The stamp as a number of the same order that fits a signed 64-bit integer. `None` from ring 2^30 on, or after
-    /// 2^24 changes in one view.
+    /// The stamp of a grant as a number of the same order; `None` from ring 2^42 on, or after 2^23 changes in one ring.
+    ///
+    /// The members are left out, because only the last view of a ring grants claims.
     #[doc(hidden)]
     pub fn number(self) -> Option<u64> {
-        let fields = [(self.ring, 30), (u64::from(self.members), 9), (self.change, 24)];
-        fields.into_iter().try_fold(0, |number, (field, bits)| {
-            (field >> bits == 0).then_some(number << bits | field)
-        })
+        // The numbers of successive rings differ by at least 4, so the changes may carry into two of their bits.
+        (self.ring < (1 << 42) - 4 && self.change < 1 << 23)
+            .then(|| (self.ring << 21) + self.change)
     }
 }
 

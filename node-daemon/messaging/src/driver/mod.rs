@@ -10,6 +10,7 @@ mod events;
 pub mod health;
 pub mod logging;
 mod reload;
+mod ring_floor;
 mod ring_time;
 mod view;
 mod votes_file;
@@ -146,6 +147,9 @@ impl RingLoop {
         let (ring_time, store_ring_time) = ring_time::open(&directory, wall);
         let (store, remembered) =
             VotesFile::open(&directory).map_err(|error| RingError::Votes(error.to_string()))?;
+        if embedded.is_some() {
+            ring_floor::raise(&directory, node.id.into(), wall);
+        }
         let running = Loaded::read_without_conversion(node.clone())?;
         let votes = Votes::new(node.votes()?.0, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
