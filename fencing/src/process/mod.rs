@@ -12,4 +12,6 @@ pub use agents::{AGENT_DIRECTORY, Finished, ProcessDriver, installed_agents};
 pub use ask::{ask_agent, installed_plugins};
 #[doc(hidden)]
 pub use ask::{ask_agent_with, fencer_environment};
+#[doc(hidden)]
+pub use secrets::redactor;
 pub use secrets::{SECRETS_DIRECTORY, SecretError, SecretStore};

@@ -86,7 +86,7 @@ impl SecretStore {
 }
 
 /// The redactor for a run: whatever is sensitive by name, and whatever came from the store.
-pub(super) fn redactor(parameters: &Parameters, revealed: &[String]) -> crate::secret::Redactor {
+pub fn redactor(parameters: &Parameters, revealed: &[String]) -> crate::secret::Redactor {
     let mut hidden = parameters.clone();
     for (index, value) in revealed.iter().filter_map(|name| parameters.get(name)).enumerate() {
         hidden.set(format!("password {index}"), value);

@@ -153,6 +153,8 @@ pub struct Driver {
     /// The OCF provider whose operations the caller runs, and those that it has not taken yet.
     own_provider: Option<String>,
     own_runs: VecDeque<Invocation>,
+    /// The fence agents that are no programs.
+    own_fence_agents: Vec<String>,
     config: DriverConfig,
     waker: Arc<Waker>,
     began: Instant,
@@ -197,6 +199,7 @@ impl Driver {
             fencer: Box::new(NoFencer),
             own_provider: None,
             own_runs: VecDeque::new(),
+            own_fence_agents: Vec::new(),
             config,
             waker,
             began: Instant::now(),
@@ -219,6 +222,12 @@ impl Driver {
     pub fn with_own_provider(mut self, provider: &str) -> Self {
         self.own_provider = Some(provider.to_owned());
         self
+    }
+
+    /// Names the fence agents that the fencer runs itself, so that no program is asked for their metadata.
+    #[doc(hidden)]
+    pub fn set_own_fence_agents(&mut self, names: Vec<String>) {
+        self.own_fence_agents = names;
     }
 
     /// The next operation that the caller must run itself, with secrets resolved. The caller enforces the timeout and
@@ -517,7 +526,12 @@ impl Driver {
         let is_own = |agent: &AgentSpec| {
             self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
         };
-        if matches!(&invocation.task, Task::Metadata { agent } if is_own(agent)) {
+        let is_own_device = |agent: &AgentSpec| {
+            *agent.standard() == Standard::Stonith
+                && self.own_fence_agents.iter().any(|name| name == agent.kind())
+        };
+        if matches!(&invocation.task, Task::Metadata { agent } if is_own(agent) || is_own_device(agent))
+        {
             return self.tell_core(Input::Ended { run, end: printed(OWN_METADATA.to_owned()) });
         }
         if let Task::Resource { key, agent, parameters } = &mut invocation.task

@@ -6,12 +6,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use cluster_types::threads::inherit;
 use mio::Waker;
 
-use super::{Activity, Context, Failure, Resource, failure};
+use super::{Activity, Context, FENCING_TOKEN, Failure, Resource, failure};
 use crate::driver::Driver;
 use crate::executor::{Invocation, RunEnd, RunId, Task};
 use crate::operation::{Action, Parameters, ResourceId};
@@ -49,8 +50,8 @@ struct Job {
 
 struct Thread {
     jobs: SyncSender<Job>,
-    /// Disconnects when the thread has dropped its resource.
-    exited: Receiver<()>,
+    /// Returns whether the resource is stopped.
+    handle: JoinHandle<bool>,
     last_start: Option<RunId>,
 }
 
@@ -105,16 +106,17 @@ impl Workers {
         Some(first.saturating_duration_since(Instant::now()))
     }
 
-    /// Stops the resources that may be active, in the reverse order of their starts, and drops all. It waits at most
-    /// `limit` for each.
-    pub fn stop_all(&mut self, limit: Duration) {
+    /// Stops the resources that may be active, in the reverse order of their starts, and drops all. Returns those that
+    /// have failed to stop. It waits as long as a stop takes, because the next resource may be one that it needs.
+    pub fn stop_all(&mut self) -> Vec<ResourceId> {
         self.is_stopping.store(true, Ordering::Release);
-        let mut threads = Vec::from_iter(std::mem::take(&mut self.threads).into_values());
-        threads.sort_by_key(|thread| std::cmp::Reverse(thread.last_start));
-        for Thread { jobs, exited, .. } in threads {
+        let mut threads = Vec::from_iter(std::mem::take(&mut self.threads));
+        threads.sort_by_key(|(_, thread)| std::cmp::Reverse(thread.last_start));
+        let stop = |((id, _), Thread { jobs, handle, .. })| {
             drop(jobs);
-            let _ = exited.recv_timeout(limit);
-        }
+            (!handle.join().unwrap_or(false)).then_some(id)
+        };
+        threads.into_iter().filter_map(stop).collect()
     }
 
     fn begin(&mut self, Invocation { run, task, timeout }: Invocation) -> Result<(), Outcome> {
@@ -185,7 +187,7 @@ impl Worker {
         waker: Arc<Waker>,
         is_stopping: Arc<AtomicBool>,
     ) -> Result<Thread, Outcome> {
-        let ((jobs, queue), (exiting, exited)) = (sync_channel::<Job>(QUEUED), channel());
+        let (jobs, queue) = sync_channel::<Job>(QUEUED);
         let work = move || {
             let is_stopping = || is_stopping.load(Ordering::Acquire);
             // An operation that has timed out in the queue was reported as failed, and must not run after that.
@@ -198,18 +200,22 @@ impl Worker {
             if is_stopping() {
                 self.stop();
             }
-            drop((self, exiting));
+            self.active.is_none()
         };
         match std::thread::Builder::new().name("resource".to_owned()).spawn(inherit(work)) {
-            Ok(_) => Ok(Thread { jobs, exited, last_start: None }),
+            Ok(handle) => Ok(Thread { jobs, handle, last_start: None }),
             Err(error) => Err(failure(&format!("failed to start a thread: {error}"))),
         }
     }
 
     fn stop(&mut self) {
-        let Some((role, parameters)) = self.active.take() else { return };
+        let Some((role, parameters)) = self.active.clone() else { return };
+        let parameters = parameters.iter().filter(|(name, _)| *name != FENCING_TOKEN);
+        let parameters = Arc::new(Parameters::from_pairs(parameters).unwrap_or_default());
         for action in (role == Activity::Promoted).then_some("demote").into_iter().chain(["stop"]) {
-            if let Some(reason) = self.run(action, &parameters).0.reason {
+            let (outcome, _) = self.run(action, &parameters);
+            if let Some(reason) = outcome.reason.as_ref().filter(|_| !outcome.is_ok()) {
+                let reason = cib_text::secret::mask_sentence(reason);
                 log::error!("the {action} of {} failed while the node ended: {reason}", self.id);
             }
         }

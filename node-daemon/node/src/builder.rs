@@ -54,6 +54,9 @@ impl Builder {
     ///
     /// The nodes get the ids 1, 2, 3 and so on, so give all of them the same list in the same order. Two nodes fail
     /// over if they can fence each other, and both must be up for the cluster to start.
+    ///
+    /// The list is fixed: a later start with other peers or another key is refused. [The crate's page](crate#change-the-nodes)
+    /// shows how to change them.
     pub fn peers(self, peers: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Builder {
         peers.into_iter().fold(self, |builder, (name, address)| {
             let highest = builder.settings.ring.peers.iter().map(|peer| peer.id).max();
@@ -69,7 +72,7 @@ impl Builder {
     }
 
     /// Sets the secret that authenticates and encrypts the cluster's traffic: at least 128 random bytes, the same on
-    /// all nodes. The node stores it in its directory. To change it, stop all nodes.
+    /// all nodes. The node stores it in its directory.
     pub fn key(mut self, key: impl AsRef<[u8]>) -> Builder {
         self.settings.ring.key = Some(key.as_ref().to_vec());
         self
@@ -107,6 +110,8 @@ impl Builder {
 
     /// Sets the policy of a new cluster: its resources, fence devices and constraints, as the TOML of
     /// `understudy apply` or as the XML of a CIB.
+    ///
+    /// It must pass the checks of [`Node::apply`].
     ///
     /// **A start never changes a cluster that has a configuration.** So nodes of two versions of your program can run
     /// side by side, and an administrator's changes stay. Once it has quorum, the node reports

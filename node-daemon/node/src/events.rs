@@ -7,13 +7,14 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use cluster_client::Change;
+use cluster_incident::secrets::mask_sentence;
 
 use crate::Error;
 
 /// How many events a reader may fall behind.
 const KEPT: usize = 1024;
 
-/// Something that has happened to the cluster or to this node.
+/// Something that has happened to the cluster or to this node. Its `Display` form masks secrets with the usual names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
@@ -36,7 +37,7 @@ pub enum Event {
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Event::Changed(change) => change.fmt(f),
+            Event::Changed(change) => f.write_str(&mask_sentence(&change.to_string())),
             Event::PolicyInEffect => f.write_str("the policy is in effect"),
             Event::PolicyNotApplied(reason) => write!(f, "the policy was not applied: {reason}"),
             Event::Missed(count) => write!(f, "{count} events were missed"),

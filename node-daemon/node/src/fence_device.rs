@@ -4,8 +4,10 @@ use crate::{Context, Failure};
 
 /// A fence agent in your program; see [`Builder::fence_device`](crate::Builder::fence_device).
 ///
-/// `target` is the name of a node, or its entry in the device's `pcmk_host_map`. The context has the device's id and
-/// parameters. Without a `pcmk_host_list` or a map, the device is asked to fence any node.
+/// `target` is the name of a node, or its entry in the device's `pcmk_host_map`. With `pcmk_host_argument`, that entry
+/// is in the named parameter instead. The context has the device's id and parameters.
+///
+/// Without a `pcmk_host_list` or a map, the device is asked to fence any node.
 ///
 /// Each call has a thread of its own, so it may block. An error, a panic or a timeout is a failure, and the cluster
 /// tries again. A call that has timed out cannot be interrupted; until it returns, calls for the same target fail.

@@ -14,6 +14,7 @@ use cluster_operations::check::{Environment, check_start_with};
 use cluster_policy::Policy;
 use cluster_types::threads::{ThreadGroup, inherit};
 use lrm::in_process::PROVIDER;
+use lrm::operation::ResourceId;
 
 use crate::events::Log;
 use crate::settings::Settings;
@@ -66,12 +67,13 @@ pub(crate) fn start(
     let supervise = move || {
         let group = ThreadGroup::default();
         group.enter();
+        let unstopped = agents.unstopped.clone();
         let instance = threads::claim(&settings.state).map_err(Error::failed)?;
         let (threads, shared) = launch(&settings, agents, policy, &group).inspect_err(|_| {
             await_exit(&group);
         })?;
         let _ = started.send(shared.clone());
-        supervise(threads, &shared, instance);
+        supervise(threads, &shared, instance, &unstopped);
         Ok(())
     };
     let thread = thread::Builder::new().name("supervisor".to_owned()).spawn(supervise);
@@ -118,7 +120,12 @@ fn launch(
     Ok((threads, shared))
 }
 
-fn supervise(threads: Threads, shared: &Shared, instance: Instance) {
+fn supervise(
+    threads: Threads,
+    shared: &Shared,
+    instance: Instance,
+    unstopped: &OnceLock<Vec<ResourceId>>,
+) {
     let mut result =
         threads.run().map_err(|failure| failure.cause.map_or(Error::Killed, Error::Failed));
     shared.is_ending.store(true, Ordering::Release);
@@ -126,17 +133,16 @@ fn supervise(threads: Threads, shared: &Shared, instance: Instance) {
         shared.log.add(Event::Failed(error.clone()));
     }
     let is_complete = await_exit(&shared.threads);
-    // A resource may be active in a thread that hangs, and a new node in this process would not find it.
-    let _held = (!is_complete).then_some(instance);
-    if !is_complete {
-        let names = shared
-            .threads
-            .tasks()
-            .into_iter()
-            .flat_map(|task| fs::read_to_string(task.join("comm")));
-        let names = Vec::from_iter(names.map(|name| name.trim_end().to_owned())).join(", ");
-        let error =
-            Error::Failed(format!("these threads have not exited: {names}; exit the program"));
+    let leftover = || {
+        let ids = Vec::from_iter(unstopped.get().into_iter().flatten().map(ResourceId::as_str));
+        (!ids.is_empty())
+            .then(|| format!("these resources have failed to stop: {}", ids.join(", ")))
+    };
+    let problem = if is_complete { leftover() } else { Some(running(&shared.threads)) };
+    // A resource may still be active, and a new node in this process would not find it. The lock keeps one from starting.
+    let held = problem.is_some().then_some(instance);
+    if let Some(problem) = problem {
+        let error = Error::Failed(format!("{problem}; exit the program"));
         log::error!("supervisor: {error}");
         shared.log.add(Event::Failed(error.clone()));
         result = Err(error);
@@ -146,6 +152,15 @@ fn supervise(threads: Threads, shared: &Shared, instance: Instance) {
     while !is_complete && !shared.threads.is_empty() {
         thread::sleep(SLOW_POLL);
     }
+    if leftover().is_some() {
+        std::mem::forget(held);
+    }
+}
+
+fn running(threads: &ThreadGroup) -> String {
+    let names = threads.tasks().into_iter().flat_map(|task| fs::read_to_string(task.join("comm")));
+    let names = Vec::from_iter(names.map(|name| name.trim_end().to_owned()));
+    format!("these threads have not exited: {}", names.join(", "))
 }
 
 /// Returns whether all threads have exited in time.

@@ -141,12 +141,13 @@ impl Node {
     /// Moves this node's resources to other nodes or stops them, and leaves the cluster without being fenced. When it
     /// returns, the node has no thread or file descriptor left. For a node that has already ended, it returns how.
     ///
-    /// In maintenance, resources stay where they are. A Rust resource cannot outlive its node, so it is stopped, and
-    /// starts again when the maintenance ends.
+    /// In maintenance, resources stay where they are. A Rust resource cannot outlive its node, so it is stopped,
+    /// although the status still shows it. Start the node again before you end the maintenance.
     ///
     /// # Errors
     /// [`Error::Killed`] after `timeout`: the node is then [killed](Node::kill). [`Error::Failed`] if the node has
-    /// failed, or a method of a resource or fence device has still not returned 30 s after the node's end.
+    /// failed. Also if a Rust resource has failed its last stop, or a method has not returned 30 s after the node's
+    /// end; the directory then stays locked, so exit the program.
     pub fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         self.request_shutdown();
         let (began, mut events) = (Instant::now(), self.shared.log.reader());
@@ -155,8 +156,8 @@ impl Node {
     }
 
     /// Ends the node as a crash would, for tests: the other nodes get no notice, and fence it. Its Rust resources are
-    /// then stopped and dropped, since they would have died with the process; other resources keep running. When it
-    /// returns, a new node can start in the same directory.
+    /// then stopped and dropped, since they would have died with the process; other resources keep running. If they
+    /// stop within 30 s, a new node can start in the same directory when this returns.
     pub fn kill(&self) {
         let _ = self.end();
     }

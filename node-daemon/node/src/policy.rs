@@ -100,11 +100,12 @@ fn plan(node: &Shared, policy: &Policy, cib: &Document) -> Result<Plan, Error> {
     cluster_policy::plan(policy, cib, &context).map_err(Error::policy)
 }
 
-/// The errors for which `understudy apply` refuses a plan without `--force`.
-fn objections(plan: &Plan) -> Vec<String> {
-    let errors = plan.verification.errors();
+/// Refuses what `understudy apply` refuses without `--force`.
+fn check(node: &Shared, plan: &mut Plan) -> Result<(), Error> {
+    plan.check_installed(|questions| drill::installed(&node.settings.state, questions));
     let unstoppable = plan.unstoppable.iter().map(|id| format!("{id} cannot be stopped first"));
-    errors.chain(unstoppable).collect()
+    let objections = Vec::from_iter(plan.verification.errors().chain(unstoppable));
+    if objections.is_empty() { Ok(()) } else { Err(Error::Policy(objections.join("; "))) }
 }
 
 fn is_outdated(error: &cluster_policy::Error) -> bool {
@@ -124,11 +125,7 @@ pub(crate) fn apply(node: &Shared, policy: &Policy, timeout: Duration) -> Result
             return Err(Error::policy("this node has no quorum, or no DC"));
         }
         let mut plan = plan(node, policy, status.cib())?;
-        plan.check_installed(|questions| drill::installed(&node.settings.state, questions));
-        let objections = objections(&plan);
-        if !objections.is_empty() {
-            return Err(Error::Policy(objections.join("; ")));
-        }
+        check(node, &mut plan)?;
         if plan.ends_maintenance() {
             let probe = operate(node, PROBE_TIMEOUT, |options, events| {
                 maintenance::probe_before(plan.cib(), options, events)
@@ -208,14 +205,13 @@ fn configure(
     }
     let Some(policy) = policy else { return Ok(None) };
     let cib = live.query().map_err(Error::policy)?;
-    let plan = plan(node, policy, &cib)?;
+    let mut plan = plan(node, policy, &cib)?;
     if plan.has_changes() && !initial::is_unconfigured(&cib) {
         let reason = "the cluster has another configuration, which stays until a policy is applied";
         return Ok(Some(Event::PolicyNotApplied(reason.to_owned())));
     }
     if plan.has_changes() {
-        // Nothing runs that it could harm, and a cluster that relies on watchdogs has no means of fencing yet.
-        objections(&plan).iter().for_each(|objection| log::warn!("policy: {objection}"));
+        check(node, &mut plan)?;
         plan.apply(&mut live, None, now().offset()).map_err(Error::policy)?;
     }
     Ok(Some(Event::PolicyInEffect))

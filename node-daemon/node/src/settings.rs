@@ -1,6 +1,7 @@
 //! Turns a builder's settings into those of a node. Settings from code become a `corosync.conf` and a key file in the
 //! state directory, which the subsystems and the CLI tools then read as usual.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
@@ -118,6 +119,12 @@ fn at(path: &Path, error: std::io::Error) -> Error {
     Error::Failed(format!("{}: {error}", path.display()))
 }
 
+/// The nodes with their ids and addresses, and the port.
+fn membership(file: &Document) -> impl PartialEq {
+    let nodes = file.nodes().into_iter().map(|node| (node.id, (node.name, node.addresses)));
+    (BTreeMap::from_iter(nodes), file.map().number("totem.interface.0.mcastport"))
+}
+
 impl Ring {
     /// Returns the path of `corosync.conf`.
     fn write(&self, name: &str, state: &Path) -> Result<PathBuf, Error> {
@@ -129,6 +136,9 @@ impl Ring {
             let text = "all peers need the same port; on one host, give them 127.0.0.1, 127.0.0.2 and so on";
             return Err(Error::settings(text));
         }
+        if BTreeSet::from_iter(self.peers.iter().map(|peer| &peer.host)).len() < self.peers.len() {
+            return Err(Error::settings("two peers have the same address"));
+        }
         let key = self.key.as_ref().ok_or(Error::settings("the cluster's key is missing"))?;
         if key.len() < MIN_KEY {
             return Err(Error::Settings(format!(
@@ -136,10 +146,20 @@ impl Ring {
                 key.len()
             )));
         }
-        self.check_ids(&path)?;
         let token = self.token.map(|token| u32::try_from(token.as_millis())).transpose();
         let token = token.map_err(|_| Error::settings("the token timeout is too long"))?;
-        let text = self.document(token, &key_file).map_err(Error::settings)?.text();
+        let document = self.document(token, &key_file).map_err(Error::settings)?;
+        if let Some(stored) = fs::read(&path).ok().and_then(|bytes| Document::parse(&bytes).ok())
+            && (membership(&stored) != membership(&document)
+                || fs::read(&key_file).is_ok_and(|old| old != *key))
+        {
+            return Err(Error::Settings(format!(
+                "the peers or the key differ from those of the last start, and nodes that disagree on them split the cluster. \
+                 To change them, stop all nodes and delete {} on each",
+                path.display()
+            )));
+        }
+        let text = document.text();
         for (path, content) in [(&key_file, &key[..]), (&path, text.as_bytes())] {
             // A node with unchanged settings starts on a full disk.
             if !fs::read(path).is_ok_and(|stored| stored == content) {
@@ -150,22 +170,6 @@ impl Ring {
             }
         }
         Ok(path)
-    }
-
-    /// The CIB, the claims and the votes know a node by its id.
-    fn check_ids(&self, stored: &Path) -> Result<(), Error> {
-        let stored = fs::read(stored).ok().and_then(|bytes| Document::parse(&bytes).ok());
-        for old in stored.iter().flat_map(Document::nodes) {
-            if let Some(Peer { id, name, .. }) =
-                self.peers.iter().find(|peer| (peer.name == old.name) != (peer.id == old.id))
-            {
-                return Err(Error::Settings(format!(
-                    "{name} would get the id {id}, but {} has had the id {}; keep the ids with `Builder::peer`",
-                    old.name, old.id
-                )));
-            }
-        }
-        Ok(())
     }
 
     fn document(&self, token: Option<u32>, key_file: &Path) -> Result<Document, EditError> {

@@ -1,5 +1,6 @@
 //! A cluster of two embedded nodes, which run the example `embedded` of `cluster-node`, and an ordinary one.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -36,7 +37,8 @@ fn mixed() -> Cluster {
          <rsc_location id='writer-avoids' rsc='writer' node='{ORDINARY}' score='-INFINITY' resource-discovery='never'/>\
          </constraints></configuration>"
     );
-    cluster.machine("node1").run(&format!("cibadmin -M -c -o configuration -X \"{changes}\""));
+    cluster.machine("node1").write("/run/changes.xml", changes);
+    cluster.machine("node1").run("cibadmin -M -c -o configuration -x /run/changes.xml");
     cluster.until("writer runs", |status| status.places("writer") == ["node1"]);
     cluster.settle();
     cluster
@@ -60,7 +62,8 @@ fn the_tools_operate_an_embedded_node() {
     let cluster = mixed();
     let (first, second) = (cluster.machine("node1"), cluster.machine("node2"));
     first.exits(0, "crm_mon -1", r"writer\s+\(ocf:rust:Writer\):\s+Started node1");
-    first.exits(0, "understudy status", "writer");
+    // The usual configuration has warnings.
+    first.exits(1, "understudy status", "writer.*node1");
     first.run("understudy export | sed 's/100ms/200ms/' >/run/policy.toml");
     first.exits(0, "understudy apply --yes /run/policy.toml", "all resources run as planned");
     first.spawn("page", "understudy page --health-only --listen 127.0.0.1:7681");
@@ -108,7 +111,8 @@ fn random_faults_run_nothing_twice() {
                 .iter()
                 .filter(|node| !node.is_on() || !node.daemon("node").is_running())
             {
-                start(&cluster, node.name());
+                // The lab panics if the machine is fenced during the command.
+                let _ = catch_unwind(AssertUnwindSafe(|| start(&cluster, node.name())));
             }
         };
         wait_until("the cluster has recovered", || {

@@ -290,7 +290,7 @@ fn log_result(node: &str, end: &OperationEnd, expected: i32) {
         "controller: Result of {} operation for {} on {node}: {result}{} (rc={}, took {} ms, timeout {} ms)",
         if is_probe { "probe" } else { &end.action },
         end.resource,
-        end.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default(),
+        end.reason.as_ref().map(|reason| format!(": {}", cluster_incident::secrets::mask_sentence(reason))).unwrap_or_default(),
         end.exit,
         end.exec_ms,
         end.timeout_ms

@@ -206,7 +206,9 @@ impl Threads {
                     }
                     return self.stop_rest();
                 }
-                News::Ended(_, Ending::Done) if stopping => return Ok(()),
+                News::Ended(room, Ending::Done) if stopping && room != Room::Messaging => {
+                    return Ok(());
+                }
                 News::Ended(room, ending) => {
                     let is_messaging = room == Room::Messaging;
                     if ending == Ending::Fatal && !is_messaging {

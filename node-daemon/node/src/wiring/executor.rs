@@ -1,25 +1,24 @@
 //! The executor subsystem of an embedded node, which also runs the program's Rust resources.
 
 use std::io;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster_mailbox::{Envelope, Now, Outputs, Room, Subsystem};
 use cluster_subsystems::attributes::update;
 use cluster_subsystems::executor::{ExecutorRoom, RealExecutor};
-use lrm::in_process::{Factories, Workers};
+use lrm::in_process::Workers;
+use lrm::operation::ResourceId;
 use mio::Registry;
 
-use super::Clock;
 use super::event_loop::Resident;
-
-/// How long the end of a node waits for the stop of one resource before it stops the next. It is the default timeout of
-/// an operation.
-const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+use super::{Agents, Clock};
 
 pub(super) struct Executor {
     node: String,
     subsystem: ExecutorRoom<RealExecutor>,
     workers: Workers,
+    unstopped: Arc<OnceLock<Vec<ResourceId>>>,
     clock: Clock,
 }
 
@@ -27,12 +26,14 @@ impl Executor {
     pub fn new(
         node: &str,
         mut subsystem: ExecutorRoom<RealExecutor>,
-        factories: Factories,
+        agents: Agents,
         clock: Clock,
     ) -> Executor {
-        let mut workers = Workers::new(node, subsystem.local_mut().driver_mut().waker());
-        workers.factories = factories;
-        Executor { node: node.to_owned(), subsystem, workers, clock }
+        let driver = subsystem.local_mut().driver_mut();
+        driver.set_own_fence_agents(agents.fence_devices.into_keys().collect());
+        let mut workers = Workers::new(node, driver.waker());
+        workers.factories = agents.resources;
+        Executor { node: node.to_owned(), subsystem, workers, unstopped: agents.unstopped, clock }
     }
 
     /// A result can release an operation that has waited for it.
@@ -83,7 +84,7 @@ impl Resident for Executor {
 impl Drop for Executor {
     /// The process goes on, so what would have ended with it must be ended here.
     fn drop(&mut self) {
-        self.workers.stop_all(STOP_TIMEOUT);
+        let _ = self.unstopped.set(self.workers.stop_all());
         self.subsystem.local_mut().driver_mut().end_agents();
     }
 }

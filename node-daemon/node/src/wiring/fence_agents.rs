@@ -14,7 +14,7 @@ use fencing::agent::{Action, Metadata};
 use fencing::executor::{AgentRun, RunId};
 use fencing::name::{AgentName, DeviceId};
 use fencing::outcome::{ExecutionStatus, Outcome, exit};
-use fencing::process::{Finished, SecretStore};
+use fencing::process::{Finished, SecretStore, redactor};
 use lrm::in_process::call;
 use mio::event::Event;
 use mio::unix::pipe;
@@ -84,7 +84,7 @@ impl AllAgents {
     }
 
     fn begin(&mut self, device: Arc<dyn FenceDevice>, run: &AgentRun) -> Result<(), Outcome> {
-        let (parameters, _) =
+        let (parameters, revealed) =
             self.secrets.reveal(&run.device, &run.parameters).map_err(|error| {
                 Outcome::failed(ExecutionStatus::NoSecrets, exit::ERROR, error.to_string())
             })?;
@@ -109,7 +109,7 @@ impl AllAgents {
                 (Action::Monitor, _) => device.monitor(&context),
                 _ => Err(format!("a Rust fence device cannot run this {}", action.as_str()).into()),
             });
-            let result = result.map_err(|reason| parameters.redactor().apply(reason));
+            let result = result.map_err(|reason| redactor(&parameters, &revealed).apply(reason));
             let _ = returned.send((id, own, result.map_or_else(failed, |()| Outcome::ok())));
             let _ = (&*wake.0).write(&[0]);
             drop(wake);

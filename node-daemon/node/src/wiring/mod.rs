@@ -16,13 +16,14 @@ pub mod rooms;
 mod watchdog_reports;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use cluster_configuration::NodeSettings;
 pub use cluster_messaging::driver as ring;
 pub use cluster_transport::clock::Clock;
 pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox};
 use lrm::in_process::Factories;
+use lrm::operation::ResourceId;
 
 use crate::FenceDevice;
 
@@ -32,4 +33,6 @@ pub(crate) struct Agents {
     pub resources: Factories,
     /// By agent name.
     pub fence_devices: BTreeMap<String, Arc<dyn FenceDevice>>,
+    /// Set when the executor has ended: the resources that have failed to stop.
+    pub unstopped: Arc<OnceLock<Vec<ResourceId>>>,
 }

@@ -188,12 +188,7 @@ pub(crate) fn run_with(
                 ),
                 Some(agents) => {
                     let executor = executor(local.with_rust_resources());
-                    inside.run(
-                        me,
-                        clock,
-                        outbox,
-                        Executor::new(name, executor, agents.resources, clock),
-                    )
+                    inside.run(me, clock, outbox, Executor::new(name, executor, agents, clock))
                 }
             }
         }

@@ -80,6 +80,9 @@ impl Resource for Probe {
         if context.parameter("primary") == Some(context.node()) {
             context.set_promotion_score(Some(10));
         }
+        if let Some(pin) = context.parameter("pin") {
+            context.set_attribute("pin-length", Some(&pin.len().to_string()));
+        }
         self.change("start", context, Activity::Running)
     }
 

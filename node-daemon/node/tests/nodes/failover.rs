@@ -1,5 +1,6 @@
 //! Lost nodes, failed operations and fencing tokens.
 
+use std::fs;
 use std::time::Duration;
 
 use cluster_lab::TIMEOUT;
@@ -82,4 +83,29 @@ fn an_instance_is_promoted_by_its_score_and_demoted_when_its_node_is_killed() {
         bed.record.take_until("off power bert"),
         ["demote db bert", "stop db bert", "off power bert"]
     );
+}
+
+#[test]
+fn tokens_rise_when_no_node_remembers_the_last_one() {
+    let bed = Bed::new(1);
+    for _ in 0..3 {
+        drop(await_on(&bed.start_all(&writer(""))[0], "writer", "anna"));
+        fs::remove_dir_all(bed.directory.path().join("anna")).unwrap();
+        // The documented margin between two starts.
+        std::thread::sleep(Duration::from_secs(2));
+    }
+    let tokens = bed.record.with(|state| state.tokens.clone());
+    assert!(tokens.len() == 3 && tokens.is_sorted_by(|old, new| old < new), "{tokens:?}");
+}
+
+#[test]
+fn a_resource_that_fails_its_last_stop_keeps_a_new_node_from_starting() {
+    let bed = Bed::new(1);
+    let nodes = bed.start_all(&writer(""));
+    await_on(&nodes[0], "writer", "anna");
+    nodes[0].set_maintenance(None, true, TIMEOUT).unwrap();
+    bed.record.fail("stop writer anna", Fault::Panic);
+    let error = nodes[0].shutdown(TIMEOUT).unwrap_err().to_string();
+    assert!(error.contains("failed to stop: writer"), "{error}");
+    assert!(bed.builder("anna").start().unwrap_err().to_string().contains("already running"));
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use cluster_lab::{TIMEOUT, wait_until};
+use cluster_node::cluster_client::Status;
 use cluster_node::{Error, Event, Outcome};
 
 use crate::bed::{Bed, NAMES, POWER, await_on, policy_event, writer};
@@ -83,4 +84,17 @@ fn the_watchdog_is_disarmed_on_request_and_not_by_a_kill() {
     nodes[1].disable_watchdog().unwrap();
     let is_disarmed = devices.map(|device| fs::read(device).unwrap().ends_with(b"V"));
     assert_eq!(is_disarmed, [true, true, false]);
+}
+
+#[test]
+fn a_resource_gets_the_value_of_a_stored_secret() {
+    let bed = Bed::new(1);
+    let secrets = bed.directory.path().join("anna/secrets/writer");
+    fs::create_dir_all(&secrets).unwrap();
+    fs::write(secrets.join("pin"), "1234").unwrap();
+    fs::write(secrets.join("pin.sign"), cib_model::digest::md5_hex("1234")).unwrap();
+    let nodes = bed.start_all(&writer("params.pin = 'lrm://'"));
+    let length = |status: &Status| status.node("anna")?.attributes.get("pin-length").cloned();
+    let status = nodes[0].client().wait_until(TIMEOUT, |status| length(status).is_some()).unwrap();
+    assert_eq!(length(&status).unwrap(), "4");
 }

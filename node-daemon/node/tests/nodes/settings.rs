@@ -1,8 +1,11 @@
 //! Settings that a start refuses, and those from files.
 
-use cluster_lab::TIMEOUT;
+use std::fs;
 
-use crate::bed::{Bed, await_on, writer};
+use cluster_lab::TIMEOUT;
+use cluster_node::Event;
+
+use crate::bed::{Bed, await_on, policy_event, writer};
 
 #[test]
 fn a_start_names_the_wrong_setting() {
@@ -20,7 +23,6 @@ fn a_start_names_the_wrong_setting() {
         (bed.builder("anna").configuration("/nowhere"), "excludes peers"),
         (bed.builder("anna").policy("resource.web.agnet = 1"), "agnet"),
         (bed.builder("anna").policy("resource.all.group = ['web']"), "web"),
-        (bed.bare("anna").peers(bed.peers.iter().rev().cloned()).key([7; 128]), "Builder::peer"),
         (bed.builder("bert"), "already running"),
         (bed.builder("anna").socket_directory(bed.directory.path().join("bert")), "in use"),
         (taken.builder("anna"), "in use"),
@@ -40,4 +42,33 @@ fn a_node_on_files_shares_a_cluster_with_one_on_code() {
     await_on(&bert, "writer", "anna");
     anna.shutdown(TIMEOUT).unwrap();
     await_on(&bert, "writer", "bert");
+}
+
+#[test]
+fn the_peers_change_only_while_all_nodes_are_stopped() {
+    let (mut bed, policy) = (Bed::new(3), writer(""));
+    let third = bed.peers.pop().unwrap();
+    drop(bed.start_all(&policy));
+    let other_key = bed.builder("anna").key([8; 128]);
+    bed.peers.push(third);
+    for builder in [other_key, bed.builder("anna")] {
+        assert!(builder.start().unwrap_err().to_string().contains("stop all nodes"));
+    }
+    for name in ["anna", "bert"] {
+        fs::remove_file(bed.directory.path().join(name).join("corosync.conf")).unwrap();
+    }
+    let nodes = bed.start_all(&policy);
+    await_on(&nodes[2], "writer", "anna");
+    assert!(bed.record.with(|state| state.calls.iter().all(|call| !call.starts_with("off"))));
+}
+
+#[test]
+fn a_first_policy_that_apply_would_refuse_is_not_applied() {
+    for (right, wrong) in [("fence_test", "fence_tset"), ("Probe", "Prboe")] {
+        let bed = Bed::new(1);
+        let node = bed.start("anna", &writer("").replace(right, wrong));
+        let event = policy_event(&node);
+        assert!(matches!(&event, Event::PolicyNotApplied(text) if text.contains(wrong)), "{event}");
+        assert_eq!(node.client().status().unwrap().resources(), []);
+    }
 }

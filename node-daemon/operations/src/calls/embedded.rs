@@ -47,7 +47,7 @@ impl Embedded {
     fn answer(&self, here: &Here, name: &str, json: &str) -> Reply {
         match name {
             Stage::NAME | Retire::NAME if self.has_settings_from_code => Reply::Failed(format!(
-                "{} is an embedded node whose program sets the node list and the key; change them there",
+                "{} is an embedded node whose program sets the nodes, the key and the arbiter; change them there",
                 here.node
             )),
             Stage::NAME | Retire::NAME => answer(here, name, json),

@@ -50,6 +50,13 @@ impl<'o> Options<'o> {
     pub fn new(state: &'o Path, config: &'o Path) -> Options<'o> {
         Options { state, config, timeout: Duration::from_secs(8), messaging_only: false }
     }
+
+    /// An embedded node with settings from code has its `corosync.conf` in the state directory.
+    fn configuration(&self) -> std::path::PathBuf {
+        let own = self.state.join("corosync.conf");
+        let is_default = self.config == Path::new(crate::setup::host::DEFAULT_DIRECTORY);
+        if is_default && own.exists() { own } else { self.config.to_owned() }
+    }
 }
 
 /// The facts of the running node, without the agents' metadata.
@@ -104,7 +111,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
         Probe::Failed(reason) => return Facts { membership: Probe::Failed(reason), ..facts },
         _ => {
             if matches!(facts.cib, Probe::NotRunning | Probe::Skipped) {
-                facts.host = host::without_daemons(options.config, timeout);
+                facts.host = host::without_daemons(&options.configuration(), timeout);
             }
             return Facts { membership: Probe::NotRunning, ..facts };
         }
@@ -115,7 +122,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.environment.votes = crate::votes::of_report(&report);
     facts.environment.watchdog = processes::is_always_fed().then_some(false);
     facts.ring_addresses = ring_addresses(&report);
-    facts.drift = drift(options.config, &report);
+    facts.drift = drift(&options.configuration(), &report);
     facts.dlm_problem = crate::check::dlm::running_without_library();
     facts.tolerance = report.tolerance();
     facts.late_tokens = late_tokens(options.state, &report);

@@ -28,7 +28,8 @@ impl Decisions {
         let before = std::mem::take(&mut self.logged);
         for (level, text) in messages.chain(warnings).chain(blocked) {
             if !before.contains(&text) && !self.logged.contains(&text) {
-                log::log!(level, "scheduler: {text}");
+                // It may quote an agent's exit reason.
+                log::log!(level, "scheduler: {}", cib_text::secret::mask_sentence(&text));
             }
             self.logged.insert(text);
         }
