@@ -57,7 +57,7 @@ fn assert_no_overlap(cluster: &Cluster) -> usize {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "needs root and curl"]
 fn the_tools_operate_an_embedded_node() {
     let cluster = mixed();
     let (first, second) = (cluster.machine("node1"), cluster.machine("node2"));
@@ -66,8 +66,8 @@ fn the_tools_operate_an_embedded_node() {
     first.exits(1, "understudy status", "writer.*node1");
     first.run("understudy export | sed 's/100ms/200ms/' >/run/policy.toml");
     first.exits(0, "understudy apply --yes /run/policy.toml", "all resources run as planned");
-    first.spawn("page", "understudy page --health-only --listen 127.0.0.1:7681");
-    first.until("curl -fs http://127.0.0.1:7681/health");
+    first.spawn("page", "understudy page");
+    first.until("curl -fs --noproxy 127.0.0.1 http://127.0.0.1:7680/api/health | grep writer");
     let drill = cluster.machine(ORDINARY).sh("understudy drill").text();
     assert!(drill.contains("embedded"), "{drill}");
 
