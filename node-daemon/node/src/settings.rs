@@ -149,7 +149,9 @@ impl Ring {
         let token = self.token.map(|token| u32::try_from(token.as_millis())).transpose();
         let token = token.map_err(|_| Error::settings("the token timeout is too long"))?;
         let document = self.document(token, &key_file).map_err(Error::settings)?;
+        let has_run = state.join("ring").exists();
         if let Some(stored) = fs::read(&path).ok().and_then(|bytes| Document::parse(&bytes).ok())
+            && has_run
             && (membership(&stored) != membership(&document)
                 || fs::read(&key_file).is_ok_and(|old| old != *key))
         {
