@@ -25,6 +25,8 @@ mod storage;
 mod testing;
 mod transport;
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 pub use error::{Error, RequestError};
 #[cfg(feature = "tokio")]
 pub use handle::{Events, Handle};
@@ -33,3 +35,10 @@ pub use node::Node;
 pub use request::Pending;
 pub use status::{Event, FencingToken, NodeStatus, Role, Stall, Status};
 pub use testing::TestCluster;
+#[doc(hidden)]
+pub use transport::Busy;
+
+/// A thread that panics stops the node, and what it has left is only read or dropped.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -12,14 +12,14 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::background::Snapshots;
 use super::backup::{self, Backup};
-use super::core::{Core, Settings};
+use super::core::{CONNECTION_CHECKS, Core, Settings};
 use super::machine::encode_command;
 
 use super::request::{Reply, Request};
 use super::resolver::Resolver;
 use super::roster::{Change, MAX_NODES};
 use super::storage::{Directory, Disk, LOG, RESTORED};
-use super::transport::{self, Transport};
+use super::transport::{self, Busy, SharedTransport};
 use super::{Error, Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
 use crate::{Cluster, Unusable};
 
@@ -40,11 +40,11 @@ enum Origin<'a, S> {
 /// One node of a cluster, with its copy of the replicated state.
 ///
 /// Call [`Node::turn`] at least every tenth of the failure timeout ([`Cluster::token`]); it blocks while it syncs the
-/// log to disk. In an event loop, wait until the node's file descriptor is readable or [`Node::timeout`] has passed,
-/// then call `turn` with a timeout of zero.
+/// log to disk. Meanwhile a helper thread keeps the node reachable, for up to two minutes. In an event loop, wait until
+/// the node's file descriptor is readable or [`Node::timeout`] has passed, then call `turn` with a timeout of zero.
 pub struct Node<S: StateMachine> {
     pub(super) core: Core<S>,
-    pub(super) transport: Transport,
+    pub(super) transport: SharedTransport,
     snapshots: Snapshots,
     resolver: Resolver,
     backup: Option<Backup>,
@@ -127,7 +127,7 @@ impl<S: StateMachine> Node<S> {
             }
             backup::store(path, &*disk)?;
         }
-        let transport = Transport::new(listener, cluster.secret(), core.instance(), timeout)
+        let transport = SharedTransport::new(listener, cluster.secret(), core.instance(), timeout)
             .map_err(Error::system)?;
         let mut node = Node {
             core,
@@ -139,8 +139,8 @@ impl<S: StateMachine> Node<S> {
             has_requests: false,
             failure: None,
         };
-
-        node.turn(Some(Duration::ZERO))?;
+        node.wait_for_input(Some(Duration::ZERO))?;
+        node.handle_input()?;
         Ok(node)
     }
 
@@ -171,7 +171,7 @@ impl<S: StateMachine> Node<S> {
     /// How long an event loop may wait for this node's file descriptor to become readable before it must call
     /// [`Node::turn`].
     pub fn timeout(&self) -> Duration {
-        if self.has_requests || self.transport.has_unread() {
+        if self.has_requests || self.transport.lock().has_unread() {
             return Duration::ZERO;
         }
         self.core.deadline().min(self.next_maintenance).saturating_sub(now())
@@ -189,30 +189,45 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn wait_for_input(&mut self, longest: Option<Duration>) -> Result<(), Error> {
         self.unless_failed(|node| {
             let wait = node.timeout().min(longest.unwrap_or(Duration::MAX));
-            node.transport.wait(wait).map_err(Error::system)
+            node.transport.lock().wait(wait).map_err(Error::system)
         })
     }
 
     pub(super) fn process(&mut self) -> Result<(), Error> {
+        let _busy = self.busy();
         self.unless_failed(|node| {
-            let messages = node.transport.receive(now());
-            let now = now();
-            for (from, message) in messages {
-                node.core.receive(now, from, &message)?;
-            }
-            if now >= node.next_maintenance {
-                node.next_maintenance = now + node.core.failure_timeout() / 10;
-                node.resolver.advance(now, &mut node.core, &node.transport.waker);
-                node.transport.maintain(now, &node.core.addresses());
-            }
-            node.has_requests = false;
-            node.snapshots.advance(&mut node.core, &node.transport.waker);
-            node.core.process(now, &mut node.transport)?;
-            node.backup =
-                node.backup.take().and_then(|it| it.advance(&node.core, &node.transport.waker));
-            node.transport.warnings.drain(..).for_each(|warning| node.core.warn(warning));
-            Ok(())
+            node.transport.start_thread().map_err(Error::system)?;
+            node.handle_input()
         })
+    }
+
+    /// Keeps the node reachable while the caller does work that a disk can block, as [`Node::turn`] does for its own.
+    #[doc(hidden)]
+    pub fn busy(&self) -> Busy {
+        self.transport.busy()
+    }
+
+    fn handle_input(&mut self) -> Result<(), Error> {
+        let messages = self.transport.lock().receive(now());
+        let now = now();
+        for (from, message) in messages {
+            self.core.receive(now, from, &message)?;
+        }
+        if now >= self.next_maintenance {
+            self.next_maintenance = now + self.core.failure_timeout() / CONNECTION_CHECKS;
+            self.resolver.advance(now, &mut self.core, &self.transport.waker);
+            let mut transport = self.transport.lock();
+            transport.addresses = self.core.addresses();
+            transport.maintain(now);
+        }
+        self.has_requests = false;
+        self.snapshots.advance(&mut self.core, &self.transport.waker);
+        self.core.process(now, &mut self.transport)?;
+        self.backup =
+            self.backup.take().and_then(|it| it.advance(&self.core, &self.transport.waker));
+        let warnings = self.transport.lock().take_warnings();
+        warnings.into_iter().for_each(|warning| self.core.warn(warning));
+        Ok(())
     }
 
     fn unless_failed(
@@ -365,13 +380,14 @@ impl<S: StateMachine> Node<S> {
         while self.core.is_resigning() {
             self.turn(None)?;
         }
+        let _busy = self.busy();
         self.unless_failed(|node| node.core.store_commit())
     }
 }
 
 impl<S: StateMachine> AsFd for Node<S> {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.transport.registry().as_fd()
+        self.transport.as_fd()
     }
 }
 

@@ -49,7 +49,8 @@ pub struct NodeStatus {
     pub address: SocketAddr,
     /// Whether the node is a voter, is joining or is leaving.
     pub role: Role,
-    /// Whether a message from this node arrived within the failure timeout. Always true for the local node.
+    /// False once this node has been away for the failure timeout, which takes 15 % longer to tell. A node whose disk
+    /// stalls stays reachable for two minutes. Always true for the local node.
     pub reachable: bool,
 }
 

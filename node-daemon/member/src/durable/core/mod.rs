@@ -42,6 +42,8 @@ use crate::cluster::Address;
 
 /// Heartbeats per failure timeout.
 const HEARTBEATS: u32 = 10;
+/// How often per failure timeout the connections are checked, and a silent peer is dialled.
+pub(super) const CONNECTION_CHECKS: u32 = 20;
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Delivers a message at most once. Messages of one lane usually keep their order.
@@ -206,9 +208,14 @@ impl<S: StateMachine> Core<S> {
         self.requests.fail_until(Duration::MAX, |_| error.clone());
     }
 
-    /// Handles a message from another node. `now` must have been read from the clock after the message arrived.
+    /// Handles a message from another node; an empty one is a keepalive. `now` must have been read from the clock after
+    /// the message arrived.
     pub fn receive(&mut self, now: Duration, from: Instance, bytes: &[u8]) -> Result<(), Error> {
         self.advance_clock(now);
+        if bytes.is_empty() {
+            self.note_peer(from);
+            return Ok(());
+        }
         let Ok((Message { cluster, body }, rest)) = postcard::take_from_bytes(bytes) else {
             let node = from.node();
             self.warn(format!("ignoring a message from node {node}, which runs a later release"));
@@ -246,7 +253,8 @@ impl<S: StateMachine> Core<S> {
         if self.compaction.is_copying() {
             return self.now;
         }
-        self.election_deadline().map_or(self.next_heartbeat, |at| at.min(self.next_heartbeat))
+        let timers = [self.election_deadline(), self.next_peer_timeout()];
+        timers.into_iter().flatten().fold(self.next_heartbeat, Duration::min)
     }
 
     /// Handles expired timers, then writes pending log entries, sends pending messages and applies committed entries.
@@ -254,9 +262,9 @@ impl<S: StateMachine> Core<S> {
         self.advance_clock(now);
         let is_heartbeat = now >= self.next_heartbeat;
         self.bootstrap()?;
+        self.forget_silent_peers();
         if is_heartbeat {
             self.next_heartbeat = now + self.settings.timeout / HEARTBEATS;
-            self.forget_silent_peers();
             network.broadcast(self.encode(self.hello()));
             self.expire_requests();
             self.store_new_address();

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{Core, HEARTBEATS, start_raft};
+use super::{CONNECTION_CHECKS, Core, HEARTBEATS, start_raft};
 use crate::cluster::Address;
 use crate::durable::message::{Body, ClusterId, Details, Hello, Part, Position};
 use crate::durable::roster::{Instance, MAX_NODES, Roster};
@@ -124,8 +124,20 @@ impl<S: StateMachine> Core<S> {
         }
     }
 
+    /// An outage begins up to a heartbeat after the last message, and its end shows at the next attempt to connect. So
+    /// one that is shorter than the failure timeout causes less silence than this.
+    fn longest_silence(&self) -> Duration {
+        let timeout = self.settings.timeout;
+        timeout + timeout / HEARTBEATS + timeout / CONNECTION_CHECKS
+    }
+
+    pub(super) fn next_peer_timeout(&self) -> Option<Duration> {
+        self.peers.values().map(|peer| peer.heard + self.longest_silence()).min()
+    }
+
     pub(super) fn forget_silent_peers(&mut self) {
-        self.peers.retain(|_, peer| self.now < peer.heard + self.settings.timeout);
+        let silence = self.longest_silence();
+        self.peers.retain(|_, peer| self.now < peer.heard + silence);
         let members = &self.replicated.roster.members;
         self.upgraded.retain(|one| members.contains_key(one) || self.peers.contains_key(one));
     }

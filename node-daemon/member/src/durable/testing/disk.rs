@@ -3,14 +3,10 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use crate::durable::Error;
 use crate::durable::storage::{Disk, File, SECTOR};
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
+use crate::durable::{Error, lock};
 
 #[derive(Default)]
 pub(in crate::durable) struct MemoryDisk {

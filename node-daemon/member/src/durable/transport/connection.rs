@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use mio::net::TcpStream;
 use ring::hmac;
+use rustix::net::sockopt::set_socket_linger;
 use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
 use snow::{HandshakeState, TransportState};
 
@@ -76,12 +77,21 @@ enum Phase {
     Closed,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    Accepted,
+    Dialled,
+    /// Dialled beside the connections with a peer that has fallen silent.
+    Replacement,
+}
+
 pub(super) struct Connection {
     stream: TcpStream,
     pub address: SocketAddr,
-    pub is_outgoing: bool,
+    pub origin: Origin,
     pub is_readable: bool,
     pub is_writable: bool,
+    pub opened: Duration,
     /// When the connection was made, or last carried authentic data from the peer.
     pub heard: Duration,
     phase: Phase,
@@ -98,11 +108,12 @@ impl Connection {
     pub fn new(
         stream: TcpStream,
         address: SocketAddr,
-        is_outgoing: bool,
+        origin: Origin,
         credentials: &Credentials,
         now: Duration,
     ) -> io::Result<Connection> {
         stream.set_nodelay(true)?;
+        let is_outgoing = origin != Origin::Accepted;
         let unusable = |error: snow::Error| io::Error::other(error.to_string());
         let mut noise = credentials.handshake(is_outgoing).map_err(unusable)?;
         let mut encrypted = BytesMut::new();
@@ -112,9 +123,10 @@ impl Connection {
         Ok(Connection {
             stream,
             address,
-            is_outgoing,
+            origin,
             is_readable: false,
             is_writable: false,
+            opened: now,
             heard: now,
             phase: Phase::Handshake(Box::new(noise)),
             received: BytesMut::new(),
@@ -124,6 +136,16 @@ impl Connection {
             encrypted,
             is_idle: true,
         })
+    }
+
+    pub fn is_outgoing(&self) -> bool {
+        self.origin != Origin::Accepted
+    }
+
+    /// An orderly close would wait behind the data that TCP has yet to retransmit.
+    pub fn reset_on_drop(&self) {
+        // Without it, the peer closes the connection after its own timeout.
+        _ = set_socket_linger(&self.stream, Some(Duration::ZERO));
     }
 
     pub fn peer(&self) -> Option<Instance> {
@@ -196,9 +218,10 @@ impl Connection {
             return Ok(());
         }
         let (mut buffer, mut total) = ([0; 16 << 10], 0);
+        let (heard, count) = (self.heard, messages.len());
         while self.is_readable && total < READ_BUDGET {
             match self.stream.read(&mut buffer) {
-                Ok(0) if self.is_outgoing && matches!(self.phase, Phase::Handshake(_)) => {
+                Ok(0) if self.is_outgoing() && matches!(self.phase, Phase::Handshake(_)) => {
                     return Err(WRONG_KEY);
                 }
                 Ok(0) => return Err(Failure::Closed),
@@ -212,6 +235,9 @@ impl Connection {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(_) => return Err(Failure::Closed),
             }
+        }
+        if self.heard != heard && messages.len() == count {
+            messages.extend(self.peer().map(|peer| (peer, Bytes::new())));
         }
         Ok(())
     }
@@ -228,6 +254,9 @@ impl Connection {
             let message = self.received.split_to(2 + length).split_off(2);
             let Phase::Secured { noise, is_proven, .. } = &mut self.phase else {
                 self.complete_handshake(&message, credentials)?;
+                if self.peer().is_some() {
+                    self.heard = now;
+                }
                 continue;
             };
             let start = self.decrypted.len();
@@ -254,13 +283,13 @@ impl Connection {
         if peer.node() == 0 || peer == credentials.me {
             return Err(Failure::Rejected("the peer is this node, or has a copy of its directory"));
         }
-        if self.is_outgoing {
+        if self.is_outgoing() {
             self.queue.push_back(Bytes::new());
         } else {
             credentials.introduce(&mut noise, &mut self.encrypted).map_err(|_| WRONG_KEY)?;
         }
         let noise = noise.into_transport_mode().map_err(|_| WRONG_KEY)?;
-        self.phase = Phase::Secured { noise, peer, is_proven: self.is_outgoing };
+        self.phase = Phase::Secured { noise, peer, is_proven: self.is_outgoing() };
         Ok(())
     }
 
