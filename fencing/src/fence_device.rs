@@ -5,7 +5,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::agent::{Action, HARMLESS_ACTIONS};
+use crate::agent::options::DeviceOptions;
+use crate::agent::{Action, is_harmless, normalised};
 use crate::clock::Seconds;
 use crate::device::DeviceDefinition;
 use crate::driver::Standalone;
@@ -68,7 +69,7 @@ pub enum FenceDeviceError {
     /// The agent lacks this action, or can run it only on the target itself.
     #[error("the fence agent does not support '{0}' for another host")]
     Unsupported(Action),
-    /// This parameter replaces fencing with an action such as `status`.
+    /// This parameter replaces fencing with an action such as `status` or `help`. The agent was not run.
     #[error("{0} names an action that leaves the target running")]
     Ineffective(&'static str),
     /// The agent did not finish in time, and was killed.
@@ -130,6 +131,9 @@ impl FenceDevice {
     }
 
     /// Powers the target off, or cuts its access to storage.
+    ///
+    /// Parameters that select a standard action that fences nothing are [refused](FenceDeviceError::Ineffective). Any
+    /// other `pcmk_off_action`, such as `reboot` or one of the agent's own, is trusted to fence.
     pub fn off(&mut self, target: &str) -> Result<(), FenceDeviceError> {
         self.fence(target, Action::Off)
     }
@@ -153,11 +157,12 @@ impl FenceDevice {
 
     fn fence(&self, target: &str, action: Action) -> Result<(), FenceDeviceError> {
         let target = NodeName::new(target)?;
-        // An agent without `reboot` runs `off`.
-        for name in
-            ["pcmk_off_action", "pcmk_reboot_action"].into_iter().filter(|_| action != Action::On)
-        {
-            if self.parameters.get(name).is_some_and(|other| HARMLESS_ACTIONS.contains(&other)) {
+        if action.is_fencing() {
+            // A heuristic reports success without switching anything.
+            if self.agent.as_str().starts_with("fence_heuristics_") {
+                return Err(FenceDeviceError::Unsupported(action));
+            }
+            if let Some(name) = self.ineffective_parameter() {
                 return Err(FenceDeviceError::Ineffective(name));
             }
         }
@@ -186,6 +191,32 @@ impl FenceDevice {
             (_, None) => {}
         }
         check(report)
+    }
+
+    /// A parameter with which the agent would exit with 0 and leave the target running.
+    fn ineffective_parameter(&self) -> Option<&'static str> {
+        // `option` is the former name of `action`. Agents obey the last line that names an action.
+        const ACTIONS: [&str; 2] = ["action", "option"];
+        const FLAGS: [&str; 2] = ["help", "version"];
+        let find = |names: [&'static str; 2], name: &str| {
+            names.into_iter().find(|known| *known == normalised(name))
+        };
+        self.parameters.iter().find_map(|(name, value)| {
+            let value = value.expose();
+            match name {
+                // An agent without `reboot` runs `off`.
+                "pcmk_off_action" => is_harmless(value).then_some("pcmk_off_action"),
+                "pcmk_reboot_action" => is_harmless(value).then_some("pcmk_reboot_action"),
+                "pcmk_host_argument" => {
+                    find(ACTIONS, value).or(find(FLAGS, value)).and(Some("pcmk_host_argument"))
+                }
+                _ if DeviceOptions::is_hidden(name) => None,
+                _ => find(ACTIONS, name).filter(|_| is_harmless(value)).or_else(|| {
+                    let is_set = matches!(&*normalised(value), "1" | "yes" | "on" | "true");
+                    find(FLAGS, name).filter(|_| is_set)
+                }),
+            }
+        })
     }
 
     /// Each action has its own fencer, so that no agent or retry outlives the call.

@@ -11,10 +11,36 @@ pub use metadata::{
 
 use std::fmt;
 
-/// The standard actions that leave a node running.
+/// The standard actions that leave a node running. Compare with [`is_harmless`].
 #[doc(hidden)]
-pub const HARMLESS_ACTIONS: [&str; 6] =
-    ["list", "metadata", "monitor", "on", "status", "validate-all"];
+pub const HARMLESS_ACTIONS: [&str; 14] = [
+    "enable",
+    "help",
+    "hostlist",
+    "list",
+    "list-status",
+    "manpage",
+    "metadata",
+    "monitor",
+    "on",
+    "poweron",
+    "stat",
+    "status",
+    "validate-all",
+    "version",
+];
+
+/// Whether this is one of [`HARMLESS_ACTIONS`], in any spelling that an agent or plugin accepts.
+#[doc(hidden)]
+pub fn is_harmless(action: &str) -> bool {
+    let action = normalised(action);
+    HARMLESS_ACTIONS.iter().any(|harmless| normalised(harmless) == action)
+}
+
+/// Agents ignore letter case, and strip white space and quotes; some take `_` for `-`.
+pub(crate) fn normalised(word: &str) -> String {
+    word.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
+}
 
 /// A fence device action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
-use crate::agent::Action;
+use crate::agent::{Action, is_harmless};
 use crate::clock::Seconds;
 use crate::interval;
 use crate::name::NodeName;
@@ -202,9 +202,7 @@ impl DeviceOptions {
     /// Gives the parameter `action` its meaning of Pacemaker 2.1: the command for `reboot` and `off`,
     /// unless `pcmk_reboot_action` or `pcmk_off_action` is set. Returns a warning if it is ignored.
     fn apply_action(&mut self, command: &str) -> Option<String> {
-        const HARMLESS: [&str; 8] =
-            ["on", "poweron", "enable", "status", "monitor", "list", "metadata", "validate-all"];
-        if HARMLESS.iter().any(|harmless| command.eq_ignore_ascii_case(harmless)) {
+        if is_harmless(command) {
             // Its success would be taken for proof that the target is down.
             return Some(format!(
                 "action={command} is ignored because it fences nothing; see pcmk_reboot_action and pcmk_off_action"
@@ -342,6 +340,7 @@ mod tests {
             (&[("action", "off"), ("pcmk_reboot_action", "cycle")], ["cycle", "off", "on"]),
             (&[("action", "OFF"), ("pcmk_off_action", "down")], ["OFF", "down", "on"]),
             (&[("action", "status")], ["reboot", "off", "on"]),
+            (&[("action", " List-Status")], ["reboot", "off", "on"]),
         ] {
             let options = options(parameters);
             let actions = [Action::Reboot, Action::Off, Action::On];

@@ -64,13 +64,38 @@ fn a_hanging_agent_times_out() {
 fn a_missing_agent_or_action_and_the_watchdog_are_refused() {
     let (mut device, directory) = scripted("exit 0");
     assert!(matches!(device.on("bert"), Err(FenceDeviceError::Unsupported(_))));
-    assert!(matches!(
-        device.parameter("pcmk_off_action", "status").off("bert"),
-        Err(FenceDeviceError::Ineffective(_))
-    ));
     let off = |agent| FenceDevice::new(agent)?.agent_directory(directory.path()).off("bert");
     assert!(matches!(off("fence_missing"), Err(FenceDeviceError::AgentMissing(_))));
     assert!(matches!(off("fence_watchdog"), Err(FenceDeviceError::Failed { .. })));
+    assert!(matches!(off("fence_heuristics_ping"), Err(FenceDeviceError::Unsupported(_))));
+}
+
+#[test]
+fn parameters_that_leave_the_target_running_are_refused() {
+    let fence = |name, value| {
+        let (device, _directory) = scripted("exit 0");
+        let mut device = device.parameter("pcmk_host_list", "bert").parameter(name, value);
+        [device.off("bert"), device.reboot("bert")]
+    };
+    let spellings = ["status", "Status", " on ", "\"ON\"", "enable", "list-status", "meta-data"];
+    let others = [
+        ("pcmk_reboot_action", "Monitor"),
+        (" action", "status"),
+        ("Action", "on"),
+        ("option", "status"),
+        ("help", "1"),
+        ("version", "True"),
+        ("pcmk_host_argument", "action"),
+    ];
+    for (name, value) in spellings.map(|it| ("pcmk_off_action", it)).into_iter().chain(others) {
+        for result in fence(name, value) {
+            assert!(matches!(result, Err(FenceDeviceError::Ineffective(_))), "{name}={value}");
+        }
+    }
+    // The fencer ignores `action=status`.
+    for (name, value) in [("pcmk_off_action", "poweroff"), ("action", "status"), ("help", "0")] {
+        assert!(fence(name, value).iter().all(Result::is_ok), "{name}={value}");
+    }
 }
 
 #[test]

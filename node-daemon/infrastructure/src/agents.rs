@@ -1,6 +1,6 @@
 //! What fence agents do, as far as the configuration tells.
 
-use fencing::agent::{HARMLESS_ACTIONS, Metadata};
+use fencing::agent::{Metadata, is_harmless};
 use fencing::device::{Device, HostCheck};
 use fencing::executor::AgentRun;
 use fencing::name::NodeName;
@@ -105,7 +105,7 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
 fn has_custom_action(device: &Device) -> bool {
     let names = ["pcmk_reboot_action", "pcmk_off_action"].iter();
     let mut actions = names.filter_map(|name| device.definition.parameters.get(name));
-    actions.any(|action| !matches!(action, "off" | "reboot") && !HARMLESS_ACTIONS.contains(&action))
+    actions.any(|action| !matches!(action, "off" | "reboot") && !is_harmless(action))
 }
 
 /// Only a few agents for several hosts find the target by `nodename`.
@@ -127,7 +127,7 @@ pub(crate) fn timed_out(device: &Device, run: &AgentRun) -> Option<Reach> {
 /// `pcmk_reboot_action` and `pcmk_off_action` can name any action. A heuristic only guards the other devices of its level.
 pub(crate) fn has_effect(device: &Device, run: &AgentRun) -> bool {
     !device.definition.agent.as_str().starts_with("fence_heuristics_")
-        && run.parameters.get("action").is_none_or(|action| !HARMLESS_ACTIONS.contains(&action))
+        && run.parameters.get("action").is_none_or(|action| !is_harmless(action))
 }
 
 fn own_delay(device: &Device) -> Option<u32> {
