@@ -175,7 +175,7 @@ impl ProcessDriver {
         deadlines.filter(|deadline| *deadline < Duration::MAX).min()
     }
 
-    fn ended(&mut self, number: usize, end: End) {
+    fn ended(&mut self, number: usize, end: io::Result<End>) {
         let Some((child, asked)) = self.children.remove(&number) else {
             return;
         };
@@ -216,15 +216,18 @@ pub(super) fn report(
 ) -> AgentReport {
     let Ended { end, timed_out, stdout, stderr } = ended;
     let outcome = match end {
-        End::Exited(code) => Outcome { output: redactor.apply(stdout), ..Outcome::exited(code) },
-        End::Signaled(_) if timed_out => {
+        Ok(End::Exited(code)) => {
+            Outcome { output: redactor.apply(stdout), ..Outcome::exited(code) }
+        }
+        Ok(End::Signaled(_)) if timed_out => {
             let limit = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
             Outcome::timeout(format!("Fence agent did not complete within {}", readable(limit)))
         }
-        End::Signaled(signal) => {
+        Ok(End::Signaled(signal)) => {
             let reason = format!("Fence agent interrupted by {} signal", signal_name(signal));
             Outcome::failed(ExecutionStatus::Error, exit::ERROR, reason)
         }
+        Err(lost) => Outcome::failed(ExecutionStatus::Error, exit::ERROR, lost.to_string()),
     };
     let error_output = bounded(redactor.apply(stderr), MAX_ERROR_OUTPUT);
     AgentReport { outcome, pid: Some(pid), error_output }
@@ -256,7 +259,7 @@ fn signal_name(signal: i32) -> String {
 }
 
 fn metadata(ended: Ended) -> Result<Metadata, String> {
-    match ended.end {
+    match ended.end.map_err(|lost| lost.to_string())? {
         End::Exited(0) => Metadata::parse(&ended.stdout).map_err(|error| error.to_string()),
         End::Exited(code) => Err(format!("exit status {code}")),
         End::Signaled(_) if ended.timed_out => {

@@ -30,8 +30,8 @@ pub struct RunningAgent {
 /// The exit status and output of a fence agent process that has terminated.
 #[derive(Debug)]
 pub struct Ended {
-    /// Exit status, or the signal that ended it.
-    pub end: End,
+    /// The exit status or signal; an error if the process was reaped elsewhere.
+    pub end: io::Result<End>,
     /// Whether the agent was killed because it timed out.
     pub timed_out: bool,
     /// The agent's standard output.
@@ -79,11 +79,11 @@ impl RunningAgent {
 
     /// Handles a readiness event for the agent's output or exit. Returns the exit status or signal once the agent has
     /// terminated; processes left in its process group are then killed.
-    pub fn ready(&mut self, token: usize) -> Option<End> {
+    pub fn ready(&mut self, token: usize) -> Option<io::Result<End>> {
         let stream = match token - self.first_token {
             0 => Stream::Output,
             1 => Stream::Error,
-            _ => return self.process.reap(LeftBehind::Ends),
+            _ => return self.process.try_reap(LeftBehind::Ends).transpose(),
         };
         self.read(&[stream]);
         None
@@ -120,16 +120,46 @@ impl RunningAgent {
 
     /// Collects the output written until the agent [exited](RunningAgent::ready). Does not wait for daemons that keep
     /// the pipes open.
-    pub fn finish(self, end: End) -> Ended {
-        let timed_out = self.timed_out && matches!(end, End::Signaled(_));
+    pub fn finish(self, end: io::Result<End>) -> Ended {
+        let timed_out = self.timed_out && matches!(end, Ok(End::Signaled(_)));
         let (stdout, stderr) = self.process.into_output(&mut [0; 16 * 1024]);
         let [stdout, stderr] =
             [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        Ended { end: (self.exit_convention)(end), timed_out, stdout, stderr }
+        Ended { end: end.map(self.exit_convention), timed_out, stdout, stderr }
     }
 
     /// Kills the process and its group, without producing a result.
     pub fn abandon(self) {
         self.process.end();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::process::{Pid, WaitOptions, waitpid};
+
+    use super::*;
+    use crate::name::AgentName;
+    use crate::outcome::ExecutionStatus;
+    use crate::secret::{Parameters, Redactor};
+
+    #[test]
+    fn an_exit_status_that_was_taken_is_named_as_lost() {
+        let poll = mio::Poll::new().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        std::os::unix::fs::symlink("/bin/true", directory.path().join("fence_true")).unwrap();
+        let agent = AgentName::new("fence_true").unwrap();
+        let program = Program::new(directory.path(), &agent, &Parameters::new()).unwrap();
+        let mut child = RunningAgent::start(poll.registry(), &program, 0, Duration::MAX).unwrap();
+        waitpid(Pid::from_raw(child.pid() as i32), WaitOptions::empty()).unwrap();
+        let end = child.ready(TOKENS_PER_CHILD - 1).unwrap();
+        let report = crate::process::agents::report(
+            1,
+            child.finish(end),
+            &Redactor::default(),
+            Duration::MAX,
+        );
+        assert_eq!(report.outcome.status, ExecutionStatus::Error);
+        assert!(report.outcome.summary().contains("SIGCHLD"), "{report:?}");
     }
 }

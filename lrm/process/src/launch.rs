@@ -403,7 +403,7 @@ mod tests {
 
     /// What a process prints that ends by itself.
     fn output(process: Process) -> String {
-        while process.reap(LeftBehind::RunsOn).is_none() {
+        while process.try_reap(LeftBehind::RunsOn).unwrap().is_none() {
             std::thread::sleep(Duration::from_millis(1));
         }
         String::from_utf8(process.into_output(&mut [0; 4096]).0).unwrap()

@@ -19,7 +19,7 @@
 //! process.watch_end(poll.registry(), Token(0))?;
 //! let end = loop {
 //!     poll.poll(&mut Events::with_capacity(1), Some(Duration::from_secs(60)))?;
-//!     if let Some(end) = process.reap(LeftBehind::Ends) {
+//!     if let Some(end) = process.try_reap(LeftBehind::Ends)? {
 //!         break end;
 //!     }
 //! };

@@ -21,7 +21,7 @@ const REAPED_ELSEWHERE: &str = "the agent's exit status is lost: this program re
 
 /// A child process that leads its own process group.
 ///
-/// It must be [reaped](Process::reap) or [killed](Process::end); otherwise it is leaked.
+/// It must be [reaped](Process::try_reap) or [killed](Process::end); otherwise it is leaked.
 #[derive(Debug)]
 pub struct Process {
     pid: Pid,
@@ -79,7 +79,7 @@ impl Process {
     }
 
     /// Registers for a readiness event with `token` when the process exits. Events can also come earlier: call
-    /// [`reap`](Process::reap) after each.
+    /// [`try_reap`](Process::try_reap) after each.
     ///
     /// # Errors
     /// Fails if the descriptor cannot be registered.
@@ -126,8 +126,8 @@ impl Process {
         Ok(kill_process(self.pid, signal)?)
     }
 
-    /// Sends a signal to the whole process group. Do not call it after [`reap`](Process::reap) has returned an exit
-    /// status, because the group id may have been reused.
+    /// Sends a signal to the whole process group. Do not call it after [`try_reap`](Process::try_reap) has returned an
+    /// exit status or an error, because the group id may have been reused.
     ///
     /// # Errors
     /// Fails if the group has no processes left.
@@ -137,11 +137,12 @@ impl Process {
 
     /// Reaps the process and returns how it terminated, or `None` if it is still running. If it was reaped elsewhere,
     /// its status is lost and exit status 1 is returned.
+    #[deprecated = "use `try_reap`, which reports a lost exit status as an error"]
     pub fn reap(&self, left: LeftBehind) -> Option<End> {
         self.try_reap(left).unwrap_or(Some(End::Exited(1)))
     }
 
-    /// Like [`reap`](Process::reap), but invents no exit status.
+    /// Reaps the process and returns how it terminated, or `None` if it is still running.
     ///
     /// # Errors
     /// Fails if the process was reaped elsewhere.
@@ -169,6 +170,10 @@ impl Process {
     /// Kills the process and its process group, and waits for it to exit.
     #[doc(alias = "kill")]
     pub fn end(self) {
+        // Once the process is reaped, its group id may be reused.
+        if waitid(self.wait_id(), PEEK).is_err() {
+            return;
+        }
         let _ = self.signal_group(Signal::KILL);
         if let Err(error) = waitid(self.wait_id(), WaitIdOptions::EXITED) {
             log::warn!(
@@ -212,7 +217,7 @@ mod tests {
             };
             let process = Launcher::new().unwrap().launch(&command, 64).unwrap();
             let group = process.pid;
-            while process.reap(left).is_none() {
+            while process.try_reap(left).unwrap().is_none() {
                 std::thread::sleep(Duration::from_millis(1));
             }
             let printed = String::from_utf8(process.into_output(&mut [0; 64]).0).unwrap();

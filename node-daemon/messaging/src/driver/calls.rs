@@ -151,7 +151,7 @@ fn wait(process: &mut Process, deadline: Instant, scratch: &mut [u8]) -> io::Res
     }
     loop {
         let has_more = STREAMS.map(|stream| process.read(stream, scratch)).contains(&Turn::More);
-        if let Some(end) = process.reap(LeftBehind::RunsOn) {
+        if let Some(end) = process.try_reap(LeftBehind::RunsOn)? {
             return Ok(Some(end));
         }
         let Some(left) = deadline.checked_duration_since(Instant::now()) else { return Ok(None) };

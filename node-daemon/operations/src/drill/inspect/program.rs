@@ -49,7 +49,7 @@ fn wait(process: &mut Process, scratch: &mut [u8], deadline: Instant) -> io::Res
     STREAMS.iter().try_for_each(|stream| process.watch(*stream, poll.registry(), Token(0)))?;
     while let Some(left) = deadline.checked_duration_since(Instant::now()) {
         let turns = STREAMS.map(|stream| process.read(stream, scratch));
-        if let Some(end) = process.reap(LeftBehind::Ends) {
+        if let Some(end) = process.try_reap(LeftBehind::Ends)? {
             return Ok(Some(end));
         }
         let has_more = turns.iter().any(|turn| matches!(turn, Turn::More));
