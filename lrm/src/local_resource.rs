@@ -5,13 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use cib_text::secret::mask;
+use agent_process::secrets;
+use cib_text::secret::{MASK, find, mask};
 
 use crate::agent::{AgentSpec, AgentSpecError};
 use crate::driver::{Driver, DriverConfig};
 use crate::executor::EventKind;
 use crate::operation::{Action, ClientId, Parameters, Request, RequestError, Resource, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
+
+/// Bytes of an agent's output that an error keeps.
+const MAX_OUTPUT: usize = 16 * 1024;
+/// A shorter secret would also match unrelated text.
+const SHORTEST_SECRET: usize = 3;
 
 /// A resource on this host: an OCF agent, a systemd unit or an init script.
 ///
@@ -54,7 +60,7 @@ pub enum ResourceError {
     #[error("cannot set parameter `{0}`: agents of this standard take no parameters")]
     UnusedParameter(String),
     /// The action failed or timed out, or the agent is not installed. The resource may be active.
-    #[error("{action} of {resource} failed: {}", describe(.outcome))]
+    #[error("{action} of {resource} failed: {}", describe(.outcome, .output))]
     #[non_exhaustive]
     Failed {
         /// The id of the resource.
@@ -63,18 +69,23 @@ pub enum ResourceError {
         action: Action,
         /// The execution status, and the agent's exit code and exit reason.
         outcome: Outcome,
+        /// The first 16 KiB of the agent's standard error, or of its standard output if that is empty, without the exit
+        /// reason. Stored secrets, and parameters whose names suggest a secret, are masked.
+        output: String,
     },
     /// A system call failed, or the [`DriverConfig`] is invalid.
     #[error("failed to run the executor: {0}")]
     System(#[from] io::Error),
 }
 
-fn describe(outcome: &Outcome) -> String {
+fn describe(outcome: &Outcome, output: &str) -> String {
     let cause = match outcome.status {
         ExecStatus::Done => outcome.exit.text(),
         status => status.text(),
     };
-    outcome.reason.as_ref().map_or_else(|| cause.to_owned(), |reason| format!("{cause} ({reason})"))
+    let reason = outcome.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+    let separator = if output.is_empty() { "" } else { ": " };
+    format!("{cause}{reason}{separator}{output}")
 }
 
 impl LocalResource {
@@ -176,7 +187,7 @@ impl LocalResource {
     /// [`ResourceError::Failed`] if the resource has failed or its state is unknown. A missing agent or unit is an error.
     pub fn monitor(&mut self) -> Result<ResourceState, ResourceError> {
         let action = Action::new("monitor")?;
-        let outcome = self.run(&action)?;
+        let (outcome, output) = self.run(&action)?;
         match (outcome.status, outcome.exit.healthy()) {
             (ExecStatus::Done, OcfExit::Ok) => Ok(ResourceState::Running),
             (ExecStatus::Done, OcfExit::Promoted) => Ok(ResourceState::Promoted),
@@ -185,21 +196,21 @@ impl LocalResource {
                 self.require_unit(action)?;
                 Ok(ResourceState::Stopped)
             }
-            _ => Err(self.failure(action, outcome)),
+            _ => Err(self.failure(action, outcome, &output)),
         }
     }
 
     fn change(&self, action: &str) -> Result<(), ResourceError> {
         let action = Action::new(action)?;
-        let outcome = self.run(&action)?;
+        let (outcome, output) = self.run(&action)?;
         match (outcome.status, outcome.exit.healthy()) {
             (ExecStatus::Done, OcfExit::Ok) => Ok(()),
-            _ => Err(self.failure(action, outcome)),
+            _ => Err(self.failure(action, outcome, &output)),
         }
     }
 
     /// Each action has its own driver, because nothing would read a driver's D-Bus connection between calls.
-    fn run(&self, action: &Action) -> Result<Outcome, ResourceError> {
+    fn run(&self, action: &Action) -> Result<(Outcome, String), ResourceError> {
         let mut config = self.config.clone();
         config.paths.ocf.splice(0..0, self.ocf_directories.iter().cloned());
         let mut driver = Driver::new(config)?;
@@ -213,7 +224,7 @@ impl LocalResource {
         loop {
             while let Some(event) = driver.poll_event() {
                 if let EventKind::Completed(result) = event.kind {
-                    return Ok(result.outcome);
+                    return Ok((result.outcome, result.output.unwrap_or_default()));
                 }
             }
             driver.turn(None)?;
@@ -238,12 +249,41 @@ impl LocalResource {
             Err(_) => Outcome::new(OcfExit::Error, ExecStatus::Timeout, "systemd did not reply"),
             Ok(Err(error)) => Outcome::new(OcfExit::Error, ExecStatus::Error, error.to_string()),
         };
-        Err(self.failure(action, outcome))
+        Err(self.failure(action, outcome, ""))
     }
 
-    fn failure(&self, action: Action, mut outcome: Outcome) -> ResourceError {
-        outcome.reason = outcome.reason.map(|reason| mask(&reason).to_string());
-        ResourceError::Failed { resource: self.resource.id.clone(), action, outcome }
+    fn failure(&self, action: Action, mut outcome: Outcome, output: &str) -> ResourceError {
+        let secrets = self.secrets();
+        let redact = |text: &str| {
+            mask(&secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, MASK)))
+        };
+        outcome.reason = outcome.reason.as_deref().map(redact);
+        let is_reason = |line: &str| {
+            let text = line.strip_prefix("ocf-exit-reason:");
+            text.is_some() && text == outcome.reason.as_deref()
+        };
+        // Redacted first, so that the cut leaves no part of a secret.
+        let output = redact(output);
+        let output = Vec::from_iter(output.lines().filter(|line| !is_reason(line))).join("\n");
+        let end = (0..=MAX_OUTPUT).rfind(|end| output.is_char_boundary(*end)).unwrap_or(0);
+        let output = output[..end].trim().to_owned();
+        ResourceError::Failed { resource: self.resource.id.clone(), action, outcome, output }
+    }
+
+    /// Each line of each secret, longest first, since one may contain another.
+    fn secrets(&self) -> Vec<String> {
+        let mut values = Vec::new();
+        for (name, value) in self.parameters.iter() {
+            if let (Some(directory), secrets::PLACEHOLDER) = (&self.config.secrets, value) {
+                values.extend(secrets::read(directory, self.resource.id.as_str(), name));
+            }
+            values.extend(find(name, value, &|_| false).into_iter().map(|at| value[at].to_owned()));
+        }
+        let lines = values.iter().flat_map(|value| value.lines()).map(str::trim);
+        let mut lines =
+            Vec::from_iter(lines.filter(|line| line.len() >= SHORTEST_SECRET).map(str::to_owned));
+        lines.sort_by_key(|line| std::cmp::Reverse(line.len()));
+        lines
     }
 }
 

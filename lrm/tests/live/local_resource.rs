@@ -49,6 +49,23 @@ fn a_resource_goes_through_all_roles() {
 }
 
 #[test]
+fn a_failure_has_bounded_error_output_without_secrets() {
+    let secrets = tempfile::tempdir().unwrap();
+    std::fs::create_dir(secrets.path().join("r")).unwrap();
+    std::fs::write(secrets.path().join("r/pin"), "4711").unwrap();
+    std::fs::write(secrets.path().join("r/pin.sign"), cib_text::digest::md5_hex("4711")).unwrap();
+    let config =
+        lrm::driver::DriverConfig { secrets: Some(secrets.path().into()), ..Default::default() };
+    let parameters = [("how", "loud"), ("password", "hunter2"), ("pin", "lrm://")];
+    let mut loud = resource("ocf:test:Misbehave", &parameters).driver_config(config);
+    for error in [loud.start().unwrap_err(), loud.monitor().unwrap_err()] {
+        let text = error.to_string();
+        assert!(text.contains("(rejected ****): line 3: cannot log in with **** or ****\n"));
+        assert!(text.len() < 17_000 && !format!("{error:?}").contains("hunter2"));
+    }
+}
+
+#[test]
 fn a_missing_agent_is_not_stopped() {
     for agent in ["ocf:test:Missing", "lsb:understudy-missing"] {
         assert_eq!(failure(resource(agent, &[]).monitor()).status, ExecStatus::NotInstalled);
