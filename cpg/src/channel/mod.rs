@@ -12,11 +12,11 @@ use crate::security::{Cipher, Key, KeyError, Keyring};
 use bytes::Bytes;
 use mio::{Token, Waker};
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
+use std::{fmt, io};
 
 /// Messages that wait for space in the ring's own send queue.
 const OUTBOX_MESSAGES: usize = 64;
@@ -29,12 +29,12 @@ const OUTBOX_MESSAGES: usize = 64;
 ///   as a group of its own, and members that join later get no earlier messages.
 /// - **Every member must receive, even one that only sends.** With more than 16 MiB of unread events it leaves the group,
 ///   and gets [`ChannelError::Overrun`] after the queued events. It never sees a gap.
-/// - A silent node is removed after the token timeout: 3 s, plus 650 ms for each node beyond two.
-/// - Dropping the channel waits until the remaining members have all its messages, and leaves the group. After four
-///   token timeouts it logs a warning and leaves regardless.
+/// - A silent node is removed after the token timeout: 3 s, plus 650 ms for each node beyond two, or that of
+///   [`Channel::join_hosts`].
+/// - Dropping the channel [closes](Channel::close) it.
 /// - Nothing is stored on disk. A restarted process joins again with the same id.
 ///
-/// For other timeouts, redundant links or several groups on one port, use a [`Driver`].
+/// For redundant links or several groups on one port, use a [`Driver`].
 ///
 /// ```
 /// # let address = || std::net::SocketAddr::from(([127, 0, 0, 1], cluster_lab::reserve_port()));
@@ -56,7 +56,7 @@ pub struct Channel {
     node: NodeId,
     shared: Arc<Shared>,
     waker: Waker,
-    worker: Option<JoinHandle<()>>,
+    worker: Mutex<Option<JoinHandle<()>>>,
 }
 
 /// Why a call of [`Channel`] failed.
@@ -98,6 +98,18 @@ pub enum ChannelError {
     /// The ring could not start or has stopped, for example because the port is in use.
     #[error(transparent)]
     Driver(Arc<DriverError>),
+    /// A peer's address is malformed, or its host name does not resolve.
+    #[error("failed to resolve the address of node {node}: {cause}")]
+    #[non_exhaustive]
+    Resolve {
+        /// The id of that peer.
+        node: u32,
+        /// The resolver's error.
+        cause: Arc<io::Error>,
+    },
+    /// [`Channel::close`] was called.
+    #[error("the channel is closed")]
+    Closed,
 }
 
 fn failed(error: impl Into<DriverError>) -> ChannelError {
@@ -119,7 +131,6 @@ struct State {
     views: u64,
     /// For each size of the group, the value of `views` when it last had that size.
     last_view_of_size: BTreeMap<usize, u64>,
-    is_dropped: bool,
     failure: Option<ChannelError>,
 }
 
@@ -163,18 +174,43 @@ impl Channel {
         peers: &[(u32, SocketAddr)],
         key: impl AsRef<[u8]>,
     ) -> Result<Channel, ChannelError> {
+        Channel::start(group, me, peers, key.as_ref(), Timing::for_nodes(peers.len()).token)
+    }
+
+    /// As [`Channel::join`], with addresses such as `"anna.example:7401"`, and the token timeout after which a silent
+    /// node is removed. The timeout is at least 100 ms and at most an hour, and must be the same on all nodes.
+    ///
+    /// Names are resolved once, by this call. Of several addresses the lowest is used, and IPv4 if every node has it.
+    pub fn join_hosts(
+        group: &str,
+        me: u32,
+        peers: &[(u32, impl ToSocketAddrs)],
+        key: impl AsRef<[u8]>,
+        timeout: Duration,
+    ) -> Result<Channel, ChannelError> {
+        let token = timeout.clamp(Duration::from_millis(100), Duration::from_secs(3600));
+        Channel::start(group, me, &resolved(peers)?, key.as_ref(), token)
+    }
+
+    fn start(
+        group: &str,
+        me: u32,
+        peers: &[(u32, SocketAddr)],
+        key: &[u8],
+        token: Duration,
+    ) -> Result<Channel, ChannelError> {
         let (group, peers) = (GroupName::new(group)?, checked(peers)?);
         let node = peers.iter().map(|peer| peer.node).find(|node| node.get() == me);
         let node = node.ok_or(ChannelError::Peers { node: me, reason: "is not listed" })?;
-        let keyring = Keyring::new(Key::new(key.as_ref(), Cipher::default())?);
-        let token = Timing::for_nodes(peers.len()).token;
+        let keyring = Keyring::new(Key::new(key, Cipher::default())?);
         let endpoint = EndpointConfiguration::new(node, peers, token, Some(keyring));
         let driver = Driver::start_without_store(endpoint).map_err(failed)?;
         let waker = Waker::new(driver.registry(), Token(FIRST_FREE_TOKEN)).map_err(failed)?;
         let shared = Arc::<Shared>::default();
         let worker = worker::Worker::new(driver, group.clone(), shared.clone())?;
         let worker = thread::Builder::new().name("cpg-channel".to_owned()).spawn(|| worker.run());
-        Ok(Channel { group, node, shared, waker, worker: Some(worker.map_err(failed)?) })
+        let worker = Mutex::new(Some(worker.map_err(failed)?));
+        Ok(Channel { group, node, shared, waker, worker })
     }
 
     /// Waits until the group has at least `count` members, including this one. Consumes no events.
@@ -225,16 +261,28 @@ impl Channel {
             event => Ok(event),
         }
     }
+
+    /// Waits until the remaining members have all messages of this one, leaves the group, and frees the port. After four
+    /// token timeouts it logs a warning and leaves regardless.
+    ///
+    /// Blocked and later calls in all threads fail at once with [`ChannelError::Closed`], or with an earlier failure.
+    /// Events that were already queued can still be received.
+    pub fn close(&self) {
+        self.shared.lock().failure.get_or_insert(ChannelError::Closed);
+        self.shared.changed.notify_all();
+        // If this fails, the ring's next timer wakes the thread.
+        let _ = self.waker.wake();
+        // Held during the join, so that a concurrent call also waits for the port.
+        let mut worker = self.worker.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(worker) = worker.take() {
+            let _ = worker.join();
+        }
+    }
 }
 
 impl Drop for Channel {
     fn drop(&mut self) {
-        self.shared.lock().is_dropped = true;
-        // If this fails, the ring's next timer wakes the thread.
-        let _ = self.waker.wake();
-        if let Some(worker) = self.worker.take() {
-            let _ = worker.join();
-        }
+        self.close();
     }
 }
 
@@ -245,6 +293,30 @@ impl fmt::Debug for Channel {
             .field("node", &self.node)
             .finish_non_exhaustive()
     }
+}
+
+/// The choice must not depend on the resolver's order, which differs between hosts.
+fn resolved(peers: &[(u32, impl ToSocketAddrs)]) -> Result<Vec<(u32, SocketAddr)>, ChannelError> {
+    let mut candidates = Vec::new();
+    for &(node, ref host) in peers {
+        let found = host.to_socket_addrs();
+        let found = found.map_err(|cause| ChannelError::Resolve { node, cause: cause.into() })?;
+        candidates.push((node, Vec::from_iter(found)));
+    }
+    let is_ipv4 = candidates.iter().all(|(_, all)| all.iter().any(SocketAddr::is_ipv4));
+    let is_local = candidates.iter().all(|(_, all)| all.iter().any(|it| it.ip().is_loopback()));
+    let choose = |(node, all): (u32, Vec<SocketAddr>)| {
+        let rank =
+            |it: &SocketAddr| (it.is_ipv4() != is_ipv4, it.ip().is_loopback() != is_local, *it);
+        let reason = match all.into_iter().min_by_key(rank) {
+            // Debian's /etc/hosts maps a host's own name to 127.0.1.1.
+            Some(address) if is_local || !address.ip().is_loopback() => return Ok((node, address)),
+            Some(_) => "resolves to a loopback address, which the other hosts cannot reach",
+            None => "has no address",
+        };
+        Err(ChannelError::Peers { node, reason })
+    };
+    candidates.into_iter().map(choose).collect()
 }
 
 fn checked(peers: &[(u32, SocketAddr)]) -> Result<Vec<Peer>, ChannelError> {

@@ -79,8 +79,7 @@ impl Worker {
     }
 
     fn is_closing(&self) -> bool {
-        let state = self.shared.lock();
-        state.is_dropped || state.failure.is_some()
+        self.shared.lock().failure.is_some()
     }
 
     fn submit(&mut self, is_closing: bool) -> Result<(), ChannelError> {
@@ -128,6 +127,10 @@ impl Worker {
                     continue;
                 }
                 Event::Ring(_) => continue,
+            }
+            // No event may follow the error that a reader has already seen.
+            if matches!(state.failure, Some(ChannelError::Closed)) {
+                continue;
             }
             if let Err(overrun) = state.inbox.push(event) {
                 state.failure = Some(overrun.into());

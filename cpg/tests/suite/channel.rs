@@ -111,3 +111,47 @@ fn invalid_arguments_are_refused() {
     channel.send("still usable").unwrap();
     assert_eq!(message(&channel), "still usable");
 }
+
+#[test]
+fn closing_wakes_other_threads_flushes_and_frees_the_port() {
+    let peers = peers::<2>();
+    let [closing, staying] = peers.map(|(node, _)| join(node, &peers));
+    closing.wait_for_members(2, TIMEOUT).unwrap();
+    let sent = std::thread::scope(|scope| {
+        let reader =
+            scope.spawn(|| std::iter::repeat_with(|| closing.recv()).find_map(Result::err));
+        let waiter = scope.spawn(|| closing.wait_for_members(3, Duration::MAX));
+        let sender = scope.spawn(|| (0..10_000).take_while(|_| closing.send("x").is_ok()).count());
+        message(&staying);
+        closing.close();
+        assert!(matches!(reader.join().unwrap(), Some(ChannelError::Closed)));
+        assert!(matches!(waiter.join().unwrap(), Err(ChannelError::Closed)));
+        sender.join().unwrap()
+    });
+    drop(join(1, &peers[..1]));
+    closing.close();
+    assert!(matches!(closing.send("late"), Err(ChannelError::Closed)));
+    assert!(matches!(closing.recv(), Err(ChannelError::Closed)));
+    (1..sent).for_each(|_| assert_eq!(message(&staying), "x"));
+    assert!(matches!(next(&staying), Event::View(view) if view.members.len() == 1));
+}
+
+#[test]
+fn peers_may_be_host_names() {
+    let hosts = peers::<2>().map(|(node, address)| (node, format!("localhost:{}", address.port())));
+    let join =
+        |me, hosts: &[(u32, String)], timeout| Channel::join_hosts("test", me, hosts, KEY, timeout);
+    let channels = [1, 2].map(|me| join(me, &hosts, Duration::from_secs(2)).unwrap());
+    channels[0].wait_for_members(2, TIMEOUT).unwrap();
+    channels[0].send("by name").unwrap();
+    assert_eq!(message(&channels[1]), "by name");
+    drop(channels);
+    for timeout in [Duration::ZERO, Duration::MAX] {
+        join(1, &hosts[..1], timeout).unwrap().wait_for_members(1, TIMEOUT).unwrap();
+    }
+    let without_port = join(1, &[(1, "localhost".to_owned())], TIMEOUT);
+    assert!(matches!(without_port, Err(ChannelError::Resolve { node: 1, .. })));
+    // Node 3 is not listed, so no socket is opened even if the check is broken.
+    let unreachable = join(3, &[hosts[0].clone(), (2, "192.0.2.1:7401".to_owned())], TIMEOUT);
+    assert!(matches!(unreachable, Err(ChannelError::Peers { node: 1, .. })));
+}
