@@ -15,6 +15,7 @@
 //!   attributes. Both are state machines without I/O.
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod document;
 

@@ -64,6 +64,7 @@
 //!   part of the token timeout stalls the ring, and belongs on another thread.
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod identity;
 #[doc(hidden)]

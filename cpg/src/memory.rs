@@ -47,6 +47,16 @@ pub struct Cluster {
     inbox_bytes: usize,
 }
 
+impl std::fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Cluster")
+            .field("now", &self.now)
+            .field("everyone", &self.everyone)
+            .field("cut", &self.cut)
+            .finish_non_exhaustive()
+    }
+}
+
 /// Decides for each packet (sender, receiver, bytes) whether it arrives.
 type Filter = dyn FnMut(NodeId, NodeId, &Bytes) -> bool;
 

@@ -43,6 +43,12 @@ pub struct Driver {
     agent_failure: Option<AgentReport>,
 }
 
+impl std::fmt::Debug for Driver {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Driver").finish_non_exhaustive()
+    }
+}
+
 impl Driver {
     /// A driver for a fencer.
     pub fn new(fencer: Fencer, processes: ProcessDriver) -> Self {
@@ -157,6 +163,12 @@ pub struct Embedded<H> {
     host: H,
 }
 
+impl<H> std::fmt::Debug for Embedded<H> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Embedded").finish_non_exhaustive()
+    }
+}
+
 impl<H: Host> Embedded<H> {
     /// Creates an embedded fencer that sends its messages and replies through `host`. `processes` may use any `mio`
     /// tokens.
@@ -223,6 +235,12 @@ impl<H> AsRawFd for Embedded<H> {
 ///
 /// To fence a node with one call, use [`FenceDevice`](crate::FenceDevice).
 pub struct Standalone(Embedded<Alone>);
+
+impl std::fmt::Debug for Standalone {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Standalone").finish_non_exhaustive()
+    }
+}
 
 /// Takes what a lone fencer says: messages go back to it, answers are kept.
 #[derive(Default)]

@@ -12,6 +12,7 @@
 
 #![cfg_attr(not(any(feature = "driver", feature = "remote")), forbid(unsafe_code))]
 #![deny(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod agent;
 pub mod operation;

@@ -27,6 +27,8 @@
 //!
 //! [`report`] and [`explain`] read these results. `model` has the types that all stages share.
 
+#![warn(missing_debug_implementations)]
+
 mod actions;
 mod cluster;
 mod estimate;
@@ -35,6 +37,7 @@ pub mod explain;
 pub mod fence_devices;
 pub mod forecast;
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod healing;
 pub mod lint;
 mod model;

@@ -18,6 +18,7 @@
 //! - Requests are validated again when they are delivered in the total order, and answered only then.
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod id;
 pub mod memory;

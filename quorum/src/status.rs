@@ -201,6 +201,18 @@ pub struct Report<'a> {
     pub device_column: bool,
 }
 
+impl fmt::Debug for Report<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Report")
+            .field("status", &self.status)
+            .field("date", &self.date)
+            .field("hex", &self.hex)
+            .field("members_only", &self.members_only)
+            .field("device_column", &self.device_column)
+            .finish_non_exhaustive()
+    }
+}
+
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.members_only {

@@ -17,8 +17,18 @@ use crate::{Element, ElementId};
 pub(super) const OPTION_SET: &str = "cluster_property_set";
 
 /// Name/value pairs, written either as one table or as a list of sets that may have rules and scores.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub struct Settings(pub Vec<Set>);
+
+/// Only the names, because values may be passwords.
+impl std::fmt::Debug for Settings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let names = self.0.iter().flat_map(|set| {
+            set.values.keys().chain(set.pairs.iter().filter_map(|pair| pair.name.as_ref()))
+        });
+        f.debug_set().entries(names).finish()
+    }
+}
 
 record! {
     /// A set of name/value pairs with an optional id, rule and score.

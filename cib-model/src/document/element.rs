@@ -95,7 +95,7 @@ impl Eq for Node<'_> {}
 
 impl std::fmt::Debug for Node<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.to_xml_compact())
+        f.write_str(&cib_text::secret::mask(&self.to_xml_compact()))
     }
 }
 
@@ -245,6 +245,12 @@ pub struct Slot<'d> {
     data: &'d AttributeData,
 }
 
+impl std::fmt::Debug for Slot<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Slot").finish_non_exhaustive()
+    }
+}
+
 impl<'d> Slot<'d> {
     /// Returns the attribute's value.
     #[inline]
@@ -258,6 +264,12 @@ impl<'d> Slot<'d> {
 pub struct Attributes<'d> {
     document: &'d Document,
     slots: std::slice::Iter<'d, AttributeData>,
+}
+
+impl std::fmt::Debug for Attributes<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Attributes").finish_non_exhaustive()
+    }
 }
 
 impl<'d> Iterator for Attributes<'d> {
@@ -281,6 +293,12 @@ impl ExactSizeIterator for Attributes<'_> {}
 pub struct ChildNodes<'d> {
     front: Option<Node<'d>>,
     back: Option<Node<'d>>,
+}
+
+impl std::fmt::Debug for ChildNodes<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ChildNodes").finish_non_exhaustive()
+    }
 }
 
 impl<'d> ChildNodes<'d> {
@@ -321,6 +339,12 @@ impl DoubleEndedIterator for ChildNodes<'_> {
 #[derive(Clone)]
 pub struct Children<'d>(ChildNodes<'d>);
 
+impl std::fmt::Debug for Children<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Children").finish_non_exhaustive()
+    }
+}
+
 impl<'d> Iterator for Children<'d> {
     type Item = Element<'d>;
 
@@ -340,6 +364,12 @@ impl DoubleEndedIterator for Children<'_> {
 #[derive(Clone)]
 pub struct Ancestors<'d>(Option<Element<'d>>);
 
+impl std::fmt::Debug for Ancestors<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Ancestors").finish_non_exhaustive()
+    }
+}
+
 impl<'d> Iterator for Ancestors<'d> {
     type Item = Element<'d>;
 
@@ -356,6 +386,12 @@ impl<'d> Iterator for Ancestors<'d> {
 pub struct Descendants<'d> {
     next: Option<Node<'d>>,
     top: u32,
+}
+
+impl std::fmt::Debug for Descendants<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Descendants").finish_non_exhaustive()
+    }
 }
 
 impl<'d> Iterator for Descendants<'d> {

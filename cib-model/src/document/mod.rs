@@ -244,7 +244,7 @@ impl Clone for Document {
 
 impl std::fmt::Debug for Document {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.to_xml())
+        f.write_str(&cib_text::secret::mask(&self.to_xml()))
     }
 }
 

@@ -13,6 +13,12 @@ pub struct IdIndex<'d> {
     entries: Vec<(&'d str, NodeId)>,
 }
 
+impl std::fmt::Debug for IdIndex<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("IdIndex").finish_non_exhaustive()
+    }
+}
+
 impl<'d> IdIndex<'d> {
     /// Indexes the whole document.
     pub fn build(document: &'d Document) -> IdIndex<'d> {
@@ -70,6 +76,12 @@ pub enum ReferenceError {
 pub struct References<'d> {
     document: &'d Document,
     index: OnceCell<IdIndex<'d>>,
+}
+
+impl std::fmt::Debug for References<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("References").finish_non_exhaustive()
+    }
 }
 
 impl<'d> References<'d> {

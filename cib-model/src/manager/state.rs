@@ -84,6 +84,12 @@ pub struct Manager<H: Host> {
     pub(super) outputs: VecDeque<Output<H::Client>>,
 }
 
+impl<H: Host> std::fmt::Debug for Manager<H> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Manager").finish_non_exhaustive()
+    }
+}
+
 impl<H: Host> Manager<H> {
     /// Creates a manager from a stored CIB, discarding its status section. If no CIB is stored, pass
     /// [`empty_cib`](crate::operation::empty_cib) and the default [`Certificate`].

@@ -23,6 +23,16 @@ pub struct Settings {
     pub groups_of: GroupLookup,
 }
 
+impl std::fmt::Debug for Settings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Settings")
+            .field("local", &self.local)
+            .field("stand_alone", &self.stand_alone)
+            .field("feature_set", &self.feature_set)
+            .finish_non_exhaustive()
+    }
+}
+
 /// Looks up the groups of a user.
 pub type GroupLookup = Box<dyn Fn(&str) -> Vec<String> + Send>;
 
@@ -222,6 +232,15 @@ pub struct Replica {
     pub(super) exit_at: Option<Duration>,
     pub(super) outputs: VecDeque<Output>,
     pub(super) now: Now,
+}
+
+impl std::fmt::Debug for Replica {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Replica")
+            .field("settings", &self.settings)
+            .field("role", &self.role)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Replica {

@@ -54,6 +54,12 @@ pub struct RuleInput<'a> {
     pub submatches: Option<Submatches<'a>>,
 }
 
+impl std::fmt::Debug for RuleInput<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RuleInput").field("now", &self.now).finish_non_exhaustive()
+    }
+}
+
 impl RuleInput<'_> {
     /// Creates a context with only the current time; all other fields are `None`.
     pub fn at(now: DateTime) -> RuleInput<'static> {

@@ -56,6 +56,12 @@ pub struct Settings<'d> {
     now: Option<DateTime>,
 }
 
+impl std::fmt::Debug for Settings<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Settings").field("now", &self.now).finish_non_exhaustive()
+    }
+}
+
 impl<'d> Settings<'d> {
     /// The settings that are in force at this time.
     pub fn at(cib: &'d Document, now: DateTime) -> Settings<'d> {

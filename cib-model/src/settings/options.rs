@@ -129,6 +129,12 @@ pub struct Resolved<'n, 'd> {
     pub value: Option<&'d str>,
 }
 
+impl std::fmt::Debug for Resolved<'_, '_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Resolved").finish_non_exhaustive()
+    }
+}
+
 /// Looks an option up by any of its names. The current name has precedence.
 pub fn resolve<'n, 'd>(table: &NameValues<'d>, name: &'n str) -> Resolved<'n, 'd> {
     let under = |name: &'n str| Some(name).filter(|name| !name.is_empty()).zip(table.get(name));

@@ -58,6 +58,12 @@ pub struct ProcessDriver {
     done: Vec<Finished>,
 }
 
+impl std::fmt::Debug for ProcessDriver {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ProcessDriver").field("directory", &self.directory).finish_non_exhaustive()
+    }
+}
+
 impl ProcessDriver {
     /// Creates a process driver that runs the fence agents installed in `directory`.
     pub fn new(directory: impl Into<PathBuf>, secrets: SecretStore, first_token: usize) -> Self {

@@ -40,6 +40,7 @@
 //! - The claims of remote nodes are known only while some replica [is current](Replica::is_current).
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 mod claim;
 #[doc(hidden)]

@@ -162,6 +162,12 @@ pub struct Driver {
     orphans: Vec<Orphan>,
 }
 
+impl std::fmt::Debug for Driver {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Driver").finish_non_exhaustive()
+    }
+}
+
 impl Driver {
     /// Creates a driver. If a journal is configured, kills the agents that a previous executor left running.
     ///

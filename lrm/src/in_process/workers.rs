@@ -28,6 +28,12 @@ type Finished = (RunId, Outcome, Context);
 #[derive(Clone, Default)]
 pub struct Factories(BTreeMap<String, Factory>);
 
+impl std::fmt::Debug for Factories {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Factories").finish_non_exhaustive()
+    }
+}
+
 impl Factories {
     /// Registers `ocf:rust:NAME`. `new` runs on the resource's thread, before its first operation.
     pub fn register<R: Resource>(&mut self, name: &str, new: impl Fn() -> R + Send + 'static) {
@@ -68,6 +74,12 @@ pub struct Workers {
     running: BTreeMap<RunId, (Option<Instant>, Duration)>,
     attributes: VecDeque<(String, Option<String>)>,
     is_stopping: Arc<AtomicBool>,
+}
+
+impl std::fmt::Debug for Workers {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Workers").field("node", &self.node).finish_non_exhaustive()
+    }
 }
 
 impl Workers {

@@ -72,6 +72,12 @@ pub struct Connection {
     last: u64,
 }
 
+impl std::fmt::Debug for Connection {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connection").field("socket", &self.socket).finish_non_exhaustive()
+    }
+}
+
 impl Connection {
     /// Starts connecting to a remote executor.
     ///

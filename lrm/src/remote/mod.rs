@@ -58,6 +58,14 @@ pub struct RemoteExecutor {
     last: u32,
 }
 
+impl std::fmt::Debug for RemoteExecutor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RemoteExecutor")
+            .field("connection", &self.connection)
+            .finish_non_exhaustive()
+    }
+}
+
 impl RemoteExecutor {
     /// Starts connecting to the executor on a remote node. Messages can be sent immediately; they are queued until the
     /// TLS handshake completes.

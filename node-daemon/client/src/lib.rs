@@ -8,6 +8,7 @@
 //! transport that this crate lacks.
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod attributes;
 pub mod cib;

@@ -25,6 +25,7 @@
 //! ```
 
 #![deny(unsafe_code)] // except in `memory`, and for `SO_PEERGROUPS`
+#![warn(missing_debug_implementations)]
 
 // The layout of the handshake and of the rings is that of 64-bit systems.
 #[cfg(not(target_pointer_width = "64"))]

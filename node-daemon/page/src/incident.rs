@@ -51,6 +51,12 @@ pub struct Incident {
     kept: Mutex<VecDeque<(usize, Arc<Seen>)>>,
 }
 
+impl std::fmt::Debug for Incident {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Incident").finish_non_exhaustive()
+    }
+}
+
 impl Incident {
     /// Creates an incident from scheduler `inputs` in chronological order. `load` returns the CIB of the input at an
     /// index, upgraded to the current schema, or an error message.

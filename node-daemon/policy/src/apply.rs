@@ -29,6 +29,16 @@ pub struct ApplyOptions<'o> {
     pub resume: Option<(String, String)>,
 }
 
+impl std::fmt::Debug for ApplyOptions<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ApplyOptions")
+            .field("trial", &self.trial)
+            .field("utc_offset", &self.utc_offset)
+            .field("stop_timeout", &self.stop_timeout)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Default for ApplyOptions<'_> {
     fn default() -> Self {
         ApplyOptions {

@@ -23,6 +23,15 @@ pub struct Context<'c> {
     pub(crate) clears_failures: bool,
 }
 
+impl std::fmt::Debug for Context<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Context")
+            .field("now", &self.now)
+            .field("directory", &self.directory)
+            .finish_non_exhaustive()
+    }
+}
+
 impl<'c> Context<'c> {
     /// Creates a context that evaluates date-based rules at `now`, has no agent metadata, and reads no secrets.
     pub fn at(now: DateTime) -> Context<'c> {

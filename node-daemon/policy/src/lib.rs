@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 mod apply;
 mod assume;
@@ -18,6 +19,7 @@ mod outcome;
 mod plan;
 mod policy;
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod post_mortem;
 mod proposal;
 mod retry;

@@ -22,11 +22,18 @@ pub struct Policy {
     pub(crate) is_rollback: bool,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(crate) enum Source {
     Built,
     Toml(String),
     Xml(Box<Document>),
+}
+
+/// Without the text, which has secrets.
+impl std::fmt::Debug for Source {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Source").finish_non_exhaustive()
+    }
 }
 
 /// Whether a file in UTF-8 or UTF-16 starts like XML, which no TOML does.

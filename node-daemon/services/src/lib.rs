@@ -34,6 +34,7 @@
 //! [`configuration`] (cfg), `groups` (cpg), [`quorum`] and `votes` (votequorum); results have a [`Code`].
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod access;
 

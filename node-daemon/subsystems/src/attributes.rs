@@ -62,6 +62,15 @@ pub struct Attributes {
     restarting: BTreeSet<NodeId>,
 }
 
+impl std::fmt::Debug for Attributes {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Attributes")
+            .field("name", &self.name)
+            .field("members", &self.members)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Attributes {
     /// Creates the attribute manager of node `me`.
     pub fn new(me: NodeId, name: &str) -> Attributes {

@@ -30,8 +30,10 @@
 //! ```
 
 #![deny(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod clients;
 
 pub mod cib;
@@ -45,6 +47,7 @@ pub mod executor;
 pub mod fencer;
 
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod remote_node;
 
 mod ownership;

@@ -17,6 +17,7 @@
 
 #![deny(unsafe_code)]
 #![expect(clippy::disallowed_methods, reason = "commands are processes of their own")]
+#![warn(missing_debug_implementations)]
 
 mod access_view;
 #[doc(hidden)]
@@ -57,13 +58,16 @@ pub mod demo;
 pub mod drill;
 mod exit;
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod host;
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod init;
 #[doc(hidden)]
 pub mod install;
 mod iso8601;
 #[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
 pub mod join;
 #[doc(hidden)]
 pub mod keygen;
@@ -132,6 +136,12 @@ pub struct Tool {
     run: fn(&[OsString]) -> u8,
     /// Builds the tool's option definitions, for manual pages and shell completion.
     pub command: fn() -> Command,
+}
+
+impl std::fmt::Debug for Tool {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Tool").field("name", &self.name).finish_non_exhaustive()
+    }
 }
 
 const fn tool(name: &'static str, run: fn(&[OsString]) -> u8, command: fn() -> Command) -> Tool {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 /// assert_eq!(attributes.get("CRM_meta_timeout"), Some("20000"));
 /// assert_eq!(attributes.iter().next(), Some(("CRM_meta_interval", "0")));
 /// ```
-#[derive(Debug, Clone, Default)]
+#[derive(Clone, Default)]
 pub struct Attributes {
     shared: Arc<Values>,
     /// They hide shared ones of the same name.
@@ -141,6 +141,17 @@ impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Attributes {
         let all: BTreeMap<String, String> =
             pairs.into_iter().map(|(n, v)| (n.into(), v.into())).collect();
         all.into()
+    }
+}
+
+/// Hides the values of resource parameters.
+impl std::fmt::Debug for Attributes {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let shown = self.iter().map(|(name, value)| match name.starts_with("CRM_meta_") {
+            true => (name, cib_text::secret::mask_value(name, value)),
+            false => (name, cib_text::secret::HIDDEN.to_owned()),
+        });
+        f.debug_map().entries(shown).finish()
     }
 }
 

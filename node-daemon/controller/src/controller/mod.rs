@@ -65,6 +65,12 @@ pub struct Controller {
     starts_in_standby: Option<bool>,
 }
 
+impl std::fmt::Debug for Controller {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Controller").finish_non_exhaustive()
+    }
+}
+
 impl Controller {
     /// Creates the controller of node `me`. `seed` must differ on each start.
     pub fn new(me: NodeId, name: &str, seed: u64) -> Controller {

@@ -105,6 +105,12 @@ pub struct Transport {
     now: Duration,
 }
 
+impl std::fmt::Debug for Transport {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Transport").finish_non_exhaustive()
+    }
+}
+
 impl Transport {
     /// Listens on the named endpoints, using `mio` tokens from `first_token` upwards.
     ///

@@ -17,8 +17,31 @@ pub fn cluster(lines: &str) -> Simulation {
     Simulation::parse(format!("{BASE}{lines}")).unwrap().at(DateTime::from_epoch(1_789_905_600, 0))
 }
 
+/// A CIB without a history of `power`, so that a transition has its parameters.
+pub fn unprobed(cluster: &Simulation) -> cib_model::Document {
+    let xml = cluster.settle().unwrap().then().cib().to_xml();
+    cib_model::Document::parse(
+        &xml.replace("<lrm_resource id=\"power\"", "<lrm_resource id=\"old\""),
+    )
+    .unwrap()
+}
+
 pub fn changes(prediction: &Prediction) -> Vec<String> {
     prediction.changes().iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn debug_output_has_no_passwords() {
+    let (cluster, policy) = (cluster(""), cluster_policy::Policy::parse(BASE.as_bytes()).unwrap());
+    let cib = &unprobed(&cluster);
+    let scheduled = policy_engine::plan(cib, cluster.now(), &Default::default());
+    assert!(scheduled.transition.to_xml().contains("hunter2"));
+    let plan = cluster.plan(&policy).unwrap();
+    let values: [&dyn std::fmt::Debug; 6] =
+        [&policy, cib, &cib.root(), &cluster.settings(), &scheduled, &plan];
+    for text in values.map(|value| format!("{value:?}")) {
+        assert!(!text.contains("hunter2"), "{text}");
+    }
 }
 
 #[test]

@@ -47,6 +47,12 @@ pub struct CibManager {
     write_deadline: Option<Duration>,
 }
 
+impl std::fmt::Debug for CibManager {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CibManager").field("me", &self.me).finish_non_exhaustive()
+    }
+}
+
 impl CibManager {
     /// Creates the CIB manager of node `me`, and loads the CIB from `store`.
     pub fn new(me: NodeId, name: &str, mut store: Box<dyn Store>, schema: &str) -> CibManager {

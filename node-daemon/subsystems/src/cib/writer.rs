@@ -45,6 +45,12 @@ pub struct BackgroundStore {
     thread: Option<JoinHandle<()>>,
 }
 
+impl std::fmt::Debug for BackgroundStore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("BackgroundStore").finish_non_exhaustive()
+    }
+}
+
 #[derive(Default)]
 struct Shared {
     state: Mutex<State>,

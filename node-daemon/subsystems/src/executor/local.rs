@@ -159,6 +159,12 @@ pub struct RealExecutor {
     refused_alerts: VecDeque<Event>,
 }
 
+impl std::fmt::Debug for RealExecutor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RealExecutor").finish_non_exhaustive()
+    }
+}
+
 impl RealExecutor {
     /// Starts the process driver. `began` is the origin of [`Now::elapsed`].
     ///

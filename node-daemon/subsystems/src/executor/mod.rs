@@ -75,6 +75,12 @@ pub struct ExecutorRoom<E> {
     stopping: bool,
 }
 
+impl<E> std::fmt::Debug for ExecutorRoom<E> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ExecutorRoom").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
 impl<E: LocalExecutor> ExecutorRoom<E> {
     /// Creates the executor subsystem of the named node. `local` is the backend that runs agents.
     pub fn new(name: &str, local: E) -> ExecutorRoom<E> {

@@ -51,6 +51,12 @@ pub struct NetworkLinks {
     now: Duration,
 }
 
+impl std::fmt::Debug for NetworkLinks {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NetworkLinks").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
 impl NetworkLinks {
     /// Creates the connection table of a node. The `key` file is reread for each connection. `priorities` is the GnuTLS
     /// priority string that selects the ciphers.

@@ -35,6 +35,12 @@ pub struct RealAgents {
     first_token: usize,
 }
 
+impl std::fmt::Debug for RealAgents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RealAgents").finish_non_exhaustive()
+    }
+}
+
 impl RealAgents {
     /// Creates a driver that registers its descriptors with the caller's `mio` loop, using tokens from `first_token`
     /// upwards.

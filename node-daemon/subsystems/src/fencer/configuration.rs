@@ -16,6 +16,12 @@ pub struct Reading {
     pub recheck_by: Option<i64>,
 }
 
+impl std::fmt::Debug for Reading {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Reading").field("recheck_by", &self.recheck_by).finish_non_exhaustive()
+    }
+}
+
 /// Reads the fencing configuration for the named node from a CIB or its `configuration` element. `own_watchdog` is the
 /// timeout of the node's watchdog, if it has one.
 pub fn read(

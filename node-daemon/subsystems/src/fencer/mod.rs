@@ -101,6 +101,15 @@ pub struct FencerRoom<A> {
     is_announced: bool,
 }
 
+impl<A> std::fmt::Debug for FencerRoom<A> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("FencerRoom")
+            .field("name", &self.name)
+            .field("members", &self.members)
+            .finish_non_exhaustive()
+    }
+}
+
 /// How the configuration here stands to that of the CIB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reading {

@@ -84,6 +84,12 @@ pub struct InputFiles {
     last: Option<Last>,
 }
 
+impl std::fmt::Debug for InputFiles {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("InputFiles").field("directory", &self.directory).finish_non_exhaustive()
+    }
+}
+
 /// The last input that was kept.
 struct Last {
     version: CibVersion,

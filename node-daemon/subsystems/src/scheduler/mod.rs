@@ -32,6 +32,12 @@ pub struct Scheduler {
     decisions: Decisions,
 }
 
+impl std::fmt::Debug for Scheduler {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Scheduler").field("transitions", &self.transitions).finish_non_exhaustive()
+    }
+}
+
 impl Scheduler {
     /// Creates a scheduler that evaluates dates in the time zone `utc_offset`, in seconds east of UTC.
     pub fn new(utc_offset: i32) -> Scheduler {

@@ -55,6 +55,12 @@ pub struct NetDevice {
     checks: Option<Run>,
 }
 
+impl std::fmt::Debug for NetDevice {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NetDevice").finish_non_exhaustive()
+    }
+}
+
 enum Connection {
     None,
     Resolving(Receiver<io::Result<Vec<SocketAddr>>>),

@@ -23,6 +23,12 @@ pub struct EmbeddedDevice {
     started: Instant,
 }
 
+impl std::fmt::Debug for EmbeddedDevice {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("EmbeddedDevice").finish_non_exhaustive()
+    }
+}
+
 impl EmbeddedDevice {
     /// Creates the quorum device. It connects to qnetd when the first ring is reported.
     ///

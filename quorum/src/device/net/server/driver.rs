@@ -34,6 +34,12 @@ pub struct Listener {
     log: Box<dyn FnMut(Notice) + Send>,
 }
 
+impl std::fmt::Debug for Listener {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Listener").field("socket", &self.socket).finish_non_exhaustive()
+    }
+}
+
 impl Listener {
     /// Serves on a listening socket. It uses `token` and all higher ones.
     ///

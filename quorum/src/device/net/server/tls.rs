@@ -15,6 +15,12 @@ use super::{NATIVE_PROTOCOLS, sni};
 #[derive(Clone)]
 pub struct Identity(Arc<ServerConfig>);
 
+impl std::fmt::Debug for Identity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Identity").finish_non_exhaustive()
+    }
+}
+
 impl Identity {
     /// Reads the key, the server's certificate and then the authority's.
     ///
