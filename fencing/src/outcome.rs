@@ -33,6 +33,7 @@ pub mod exit {
 /// The execution status of an action: whether it could be run to completion. The values are those of Pacemaker's
 /// protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "snake_case"))]
 #[repr(i8)]
 pub enum ExecutionStatus {
     /// No result was set yet.
@@ -121,6 +122,7 @@ impl fmt::Display for ExecutionStatus {
 /// Only a result for which [`Outcome::is_ok`] is true counts as success. Ambiguous results (a timeout, a lost
 /// connection, an agent killed by a signal) count as failures.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Outcome {
     /// Exit status of the agent, or one of [`exit`].
     pub exit: i32,

@@ -36,7 +36,8 @@ pub struct LocalResource {
 }
 
 /// The state that [`LocalResource::monitor`] found. A degraded resource counts as running or promoted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum ResourceState {
     /// Active, and not promoted.
     Running,

@@ -104,6 +104,12 @@ keywords! {
     }
 }
 
+impl serde::Serialize for Role {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
 keywords! {
     /// What to do when an operation fails.
     OnFail {

@@ -9,7 +9,8 @@ use policy_engine::status::State;
 use crate::{Failure, Node, NodeState, Role, Status};
 
 /// One difference between two [`Status`] values.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "change", content = "detail", rename_all = "snake_case")]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the variants document their fields")]
 pub enum Change {

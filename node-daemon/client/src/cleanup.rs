@@ -24,7 +24,7 @@ pub struct Cleanup {
 }
 
 /// One resource on one node that a [`Cleanup`] request was applied to.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Cleaned {
     /// The id of the primitive.

@@ -11,6 +11,7 @@ use policy_engine::report::monitor::{self, Monitored, failed_resource};
 use policy_engine::report::snapshot::{PrimitiveStatus, leaves};
 use policy_engine::report::tables::{execution_text, result_text};
 use policy_engine::status::{self as typed, Action, Instance, NodeKind, State, without_number};
+use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 use crate::{Error, ErrorKind, Result};
 
@@ -37,7 +38,7 @@ struct View {
 }
 
 /// A cluster node, or a Pacemaker Remote or guest node.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Node {
     /// The name of the node.
@@ -58,7 +59,8 @@ pub struct Node {
 }
 
 /// The membership of a [`Node`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NodeState {
     /// The node has joined the cluster.
@@ -74,7 +76,7 @@ pub enum NodeState {
 }
 
 /// A primitive resource, or one instance of a cloned one.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Resource {
     /// The resource id. Instances of a globally unique clone have a number, as in `ip:1`; instances of other clones
@@ -96,11 +98,13 @@ pub struct Resource {
     pub managed: bool,
     /// Whether `target-role` keeps the resource stopped or unpromoted.
     pub disabled: bool,
+    #[serde(skip)]
     instance: String,
 }
 
 /// The role of a [`Resource`], or the operation in flight that changes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Role {
     /// The resource is not active.
@@ -126,7 +130,7 @@ pub enum Role {
 }
 
 /// A failed operation. It stays in the status until it is cleaned up or expires.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Failure {
     /// The id of the primitive.
@@ -136,15 +140,33 @@ pub struct Failure {
     /// The name of the failed operation, such as `start` or `monitor`.
     pub operation: String,
     /// The failed operation's interval; zero for a non-recurring operation.
+    #[serde(rename = "interval_ms", serialize_with = "milliseconds")]
     pub interval: Duration,
     /// The agent's OCF exit code.
     pub exit_code: i32,
     /// The agent's exit reason, or else a description of the result, such as `Timed out`.
     pub reason: String,
-    /// When the operation failed, with a precision of one second.
+    /// When the operation failed, with a precision of one second. It is serialized as seconds since 1970.
+    #[serde(serialize_with = "epoch")]
     pub time: Option<SystemTime>,
     /// Distinguishes two failures within a second.
+    #[serde(skip)]
     call: String,
+}
+
+fn milliseconds<S: Serializer>(
+    time: &Duration,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX).serialize(serializer)
+}
+
+fn epoch<S: Serializer>(
+    time: &Option<SystemTime>,
+    serializer: S,
+) -> std::result::Result<S::Ok, S::Error> {
+    let since = time.and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok());
+    since.map(|since| since.as_secs()).serialize(serializer)
 }
 
 impl Status {
@@ -283,6 +305,21 @@ impl Status {
         all.filter(|(id, within)| *id == resource || within.iter().any(|outer| outer == resource))
             .map(|(id, _)| without_number(id))
             .collect()
+    }
+}
+
+/// Without the CIB, which may contain passwords.
+impl Serialize for Status {
+    fn serialize<S: Serializer>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error> {
+        let mut out = serializer.serialize_struct("Status", 7)?;
+        out.serialize_field("version", &self.version().to_string())?;
+        out.serialize_field("dc", &self.dc())?;
+        out.serialize_field("quorum", &self.has_quorum())?;
+        out.serialize_field("maintenance", &self.in_maintenance())?;
+        out.serialize_field("nodes", self.nodes())?;
+        out.serialize_field("resources", self.resources())?;
+        out.serialize_field("failures", self.failures())?;
+        out.end()
     }
 }
 

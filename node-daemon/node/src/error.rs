@@ -1,7 +1,8 @@
 //! The errors of an embedded node.
 
 /// Why a node has not started, has ended, or has not carried out a request. Each text names the cause.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize)]
+#[serde(tag = "error", content = "cause", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Error {
     /// The settings are invalid, or do not suit this host.

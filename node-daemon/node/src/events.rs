@@ -15,7 +15,8 @@ use crate::Error;
 const KEPT: usize = 1024;
 
 /// Something that has happened to the cluster or to this node. Its `Display` form masks secrets with the usual names.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "event", content = "detail", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Event {
     /// The cluster has changed: a resource has started, a node is lost, an operation has failed.

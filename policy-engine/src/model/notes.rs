@@ -8,7 +8,8 @@ pub(crate) const NO_FENCE_DEVICE: &str = "Resource start-up disabled since no fe
 
 /// The severity of a scheduler message. A live cluster saves scheduler inputs in separate file series for runs with
 /// errors, with warnings, and with neither.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Level {
     /// Detail that helps to follow a decision.
     Info,
@@ -21,7 +22,7 @@ pub enum Level {
 }
 
 /// A message for the log, or for the output of a check.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, serde::Serialize)]
 pub struct Message {
     /// The severity of the message.
     pub level: Level,

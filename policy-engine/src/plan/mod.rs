@@ -41,7 +41,10 @@ impl Default for Options {
 }
 
 /// The result of one scheduler run: the transition, its summary, and optional diagnostics.
-#[derive(Debug, Clone)]
+///
+/// It serializes `transition`, `summary` and `scores` as `simulate --output-as json` does. The transition has the
+/// resources' parameters, including passwords.
+#[derive(Debug, Clone, serde::Serialize)]
 pub struct Plan {
     /// The transition graph: the actions to execute and their ordering.
     pub transition: Transition,

@@ -23,6 +23,7 @@ pub use cib_model::elements::Role;
 pub use crate::cluster::history::matching::without_number;
 
 use cib_model::Score;
+use serde::ser::{Serialize, SerializeStruct, Serializer};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -40,7 +41,7 @@ pub struct Status {
 }
 
 /// A node of any kind.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Node {
     /// Its `uname`.
@@ -60,7 +61,8 @@ pub struct Node {
 }
 
 /// How a [`Node`] takes part in the cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NodeKind {
     /// It runs the whole stack.
@@ -72,7 +74,8 @@ pub enum NodeKind {
 }
 
 /// The membership of a [`Node`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NodeState {
     /// It has joined.
@@ -101,7 +104,7 @@ pub struct Resource {
 }
 
 /// A primitive, or one instance of a cloned one.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct Instance {
     /// The id in a transition, such as `db:1`.
@@ -143,7 +146,8 @@ pub struct Instance {
 }
 
 /// What an [`Instance`] is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum InstanceKind {
     /// None of the others.
@@ -159,7 +163,8 @@ pub enum InstanceKind {
 }
 
 /// An action that changes an instance's role or node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the names of the agent's actions")]
 #[non_exhaustive]
 pub enum Action {
@@ -171,7 +176,8 @@ pub enum Action {
 }
 
 /// Whether a resource runs. Of interchangeable instances, the one with the first of these states counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum State {
     /// Active on an online, clean node and not failed; also while it is being promoted, demoted or migrated.
@@ -240,6 +246,43 @@ impl Status {
     /// The fail counts above zero on online nodes, by [`Instance::name`] and node.
     pub fn fail_counts(&self) -> &BTreeMap<(String, String), Score> {
         &self.fail_counts
+    }
+}
+
+impl Serialize for Status {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(serde::Serialize)]
+        struct FailCount<'s> {
+            resource: &'s str,
+            node: &'s str,
+            count: i32,
+        }
+        let fail_counts = self.fail_counts.iter().map(|((resource, node), count)| FailCount {
+            resource,
+            node,
+            count: count.value(),
+        });
+        let mut out = serializer.serialize_struct("Status", 7)?;
+        out.serialize_field("known", &self.is_known)?;
+        out.serialize_field("dc", &self.dc)?;
+        out.serialize_field("quorum", &self.has_quorum())?;
+        out.serialize_field("maintenance", &self.maintenance)?;
+        out.serialize_field("nodes", &self.nodes)?;
+        out.serialize_field("resources", &Vec::from_iter(self.resources()))?;
+        out.serialize_field("fail_counts", &Vec::from_iter(fail_counts))?;
+        out.end()
+    }
+}
+
+impl Serialize for Resource {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut out = serializer.serialize_struct("Resource", 5)?;
+        out.serialize_field("id", &self.id)?;
+        out.serialize_field("state", &self.state())?;
+        out.serialize_field("target_role", &self.target_role)?;
+        out.serialize_field("managed", &self.managed)?;
+        out.serialize_field("instances", &self.instances)?;
+        out.end()
     }
 }
 

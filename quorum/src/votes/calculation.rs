@@ -108,6 +108,7 @@ pub enum Mandate {
 /// The quorum state of a partition, with its vote counts.
 #[doc(alias = "QuorumState")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Verdict {
     /// The expected votes: the total when all nodes are present.
     pub expected: u32,

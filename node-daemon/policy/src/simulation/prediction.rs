@@ -20,7 +20,8 @@ pub struct Prediction {
 }
 
 /// Whether the services are available at the end of a [`Prediction`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "verdict", content = "cause", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Verdict {
     /// They are, under the [`assumptions`](Prediction::assumptions).
@@ -34,7 +35,8 @@ pub enum Verdict {
 }
 
 /// The first of these that applies to a [`Verdict::Fails`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Cause {
     /// A resource may run twice, or fencing may switch a healthy node off.
@@ -260,6 +262,31 @@ impl fmt::Display for Prediction {
         };
         f.write_str(verdict)?;
         detail.map_or(Ok(()), |detail| write!(f, ": {detail}"))
+    }
+}
+
+/// `forecast` has the form that `plan --json` prints.
+impl serde::Serialize for Prediction {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(serde::Serialize)]
+        struct Fields<'p> {
+            #[serde(flatten)]
+            verdict: Verdict,
+            quorum: bool,
+            lost: &'p [String],
+            unpromoted: &'p [String],
+            basis: &'p Basis,
+            forecast: &'p Forecast,
+        }
+        let fields = Fields {
+            verdict: self.verdict(),
+            quorum: self.has_quorum(),
+            lost: self.lost(),
+            unpromoted: self.unpromoted(),
+            basis: self.basis(),
+            forecast: self.forecast(),
+        };
+        fields.serialize(serializer)
     }
 }
 

@@ -6,6 +6,7 @@ mod attributes;
 mod cluster;
 mod history;
 mod installed;
+mod json;
 mod recorded;
 mod secrets;
 mod simulation;
