@@ -107,6 +107,9 @@ pub enum ChannelError {
         /// The resolver's error.
         cause: Arc<io::Error>,
     },
+    /// This token timeout is out of range.
+    #[error("invalid token timeout {0:?}: expected 100 ms to one hour")]
+    TokenTimeout(Duration),
     /// [`Channel::close`] was called.
     #[error("the channel is closed")]
     Closed,
@@ -188,8 +191,10 @@ impl Channel {
         key: impl AsRef<[u8]>,
         timeout: Duration,
     ) -> Result<Channel, ChannelError> {
-        let token = timeout.clamp(Duration::from_millis(100), Duration::from_secs(3600));
-        Channel::start(group, me, &resolved(peers)?, key.as_ref(), token)
+        if !(Duration::from_millis(100)..=Duration::from_secs(3600)).contains(&timeout) {
+            return Err(ChannelError::TokenTimeout(timeout));
+        }
+        Channel::start(group, me, &resolved(peers)?, key.as_ref(), timeout)
     }
 
     fn start(

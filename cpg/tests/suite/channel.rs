@@ -147,7 +147,7 @@ fn peers_may_be_host_names() {
     assert_eq!(message(&channels[1]), "by name");
     drop(channels);
     for timeout in [Duration::ZERO, Duration::MAX] {
-        join(1, &hosts[..1], timeout).unwrap().wait_for_members(1, TIMEOUT).unwrap();
+        assert!(matches!(join(1, &hosts, timeout), Err(ChannelError::TokenTimeout(_))));
     }
     let without_port = join(1, &[(1, "localhost".to_owned())], TIMEOUT);
     assert!(matches!(without_port, Err(ChannelError::Resolve { node: 1, .. })));
