@@ -47,6 +47,20 @@ pub struct Standing {
     pub(crate) lists: BTreeSet<List>,
 }
 
+impl Serialize for Standing {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        use serde::ser::SerializeStruct;
+
+        let mut fields = serializer.serialize_struct("Standing", 4)?;
+        fields.serialize_field("ring", &self.ring)?;
+        fields
+            .serialize_field("members", &Vec::from_iter(self.members.iter().map(|id| id.get())))?;
+        fields.serialize_field("quorate", &self.quorate)?;
+        fields.serialize_field("leader", &self.leader.map(NodeId::get))?;
+        fields.end()
+    }
+}
+
 /// An event that all members receive in the same order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -47,6 +47,7 @@
 //! | [`member`], [`replica`] | the two on sockets and a clock | no |
 
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 pub mod assembly;
 pub mod cluster;

@@ -60,6 +60,15 @@ pub struct Member {
     pub(crate) is_behind: bool,
 }
 
+impl std::fmt::Debug for Member {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Member")
+            .field("id", &self.me)
+            .field("standing", self.standing())
+            .finish_non_exhaustive()
+    }
+}
+
 impl Member {
     /// Starts node `me`. `state` is its private directory, created if missing, which stores the last ring sequence
     /// number and the node lists under which the member had quorum.

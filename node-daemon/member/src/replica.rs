@@ -52,6 +52,12 @@ pub struct Replica<S> {
     progress: Option<ProgressFile>,
 }
 
+impl<S> std::fmt::Debug for Replica<S> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Replica").field("member", &self.member).finish_non_exhaustive()
+    }
+}
+
 impl<S: State> Replica<S> {
     /// Starts node `me`, with `state` as the initial state of a new cluster; see [`Member::start`].
     ///

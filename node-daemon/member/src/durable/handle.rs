@@ -1,27 +1,26 @@
 //! Runs a node on its own thread, and provides an async API for it.
 
+use std::fmt;
+use std::mem::take;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
-use std::task::{Context, Poll};
+use std::sync::{Arc, RwLock};
+use std::thread;
 
-use tokio::sync::mpsc::error::{TryRecvError, TrySendError};
+use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::core::Lease;
 use super::machine::encode_command;
-use super::node::now;
 use super::request::{Reply, Request};
 use super::roster::Change;
+use super::singleton::Monitor;
 use super::{
-    Error, Event, FencingToken, Node, Pending, RequestError, StateMachine, Status, replicated,
+    Error, Events, FencingToken, Node, Pending, RequestError, StateMachine, Status, replicated,
 };
 
 /// Calls that wait for the node's thread; further callers wait for room.
 const QUEUED_CALLS: usize = 256;
-const QUEUED_EVENTS: usize = 1024;
 
 enum Call<T> {
     Request(Request<T>),
@@ -33,67 +32,20 @@ enum Call<T> {
 }
 
 /// What the node's thread publishes after each turn.
-#[derive(Default)]
 struct Published {
     status: Status,
-    lease: Option<Lease>,
     /// How the node has ended.
     exit: Option<Result<(), Error>>,
-}
-
-struct Subscriber {
-    sender: mpsc::Sender<Event>,
-    missed: u64,
-}
-
-impl Subscriber {
-    /// Sends an event, after the count of those that did not fit. False if the stream was dropped.
-    fn send(&mut self, event: Option<&Event>) -> bool {
-        if self.missed > 0 && self.sender.try_send(Event::Missed(self.missed)).is_ok() {
-            self.missed = 0;
-        }
-        if let Some(event) = event
-            && (self.missed > 0
-                || matches!(self.sender.try_send(event.clone()), Err(TrySendError::Full(_))))
-        {
-            self.missed += 1;
-        }
-        !self.sender.is_closed()
-    }
-}
-
-struct Subscriptions {
-    subscribers: Vec<Subscriber>,
-    /// The stream for the first caller of [`Handle::events`], which so misses nothing.
-    first: Option<Events>,
-    is_closed: bool,
-}
-
-impl Subscriptions {
-    fn add(&mut self) -> Events {
-        let (sender, receiver) = mpsc::channel(QUEUED_EVENTS);
-        if !self.is_closed {
-            self.subscribers.push(Subscriber { sender, missed: 0 });
-        }
-        Events(receiver)
-    }
 }
 
 struct Shared<S> {
     id: u32,
     state: Arc<RwLock<S>>,
-    waker: Arc<mio::Waker>,
-    subscriptions: Mutex<Subscriptions>,
+    monitor: Arc<Monitor>,
 }
 
-impl<S> Shared<S> {
-    fn subscriptions(&self) -> MutexGuard<'_, Subscriptions> {
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// An async handle to a [`Node`] that runs on its own thread. Clones share the node, which shuts down when the last
-/// clone is dropped.
+/// A handle to a [`Node`] that runs on its own thread. Its async calls work on any runtime. Clones share the node, which
+/// shuts down when the last clone is dropped.
 ///
 /// Dropping a call's future does not cancel a request that the node already has.
 pub struct Handle<S: StateMachine> {
@@ -109,22 +61,12 @@ impl<S: StateMachine> Clone for Handle<S> {
     }
 }
 
-/// A stream of a node's events. It ends when the node has stopped.
-#[derive(Debug)]
-pub struct Events(mpsc::Receiver<Event>);
-
-impl Events {
-    /// Waits for the node's next event; `None` once the node has stopped.
-    pub async fn next(&mut self) -> Option<Event> {
-        self.0.recv().await
-    }
-}
-
-impl futures_core::Stream for Events {
-    type Item = Event;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Event>> {
-        self.0.poll_recv(context)
+impl<S: StateMachine> fmt::Debug for Handle<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Handle")
+            .field("id", &self.id())
+            .field("status", &self.status())
+            .finish_non_exhaustive()
     }
 }
 
@@ -138,40 +80,43 @@ where
     /// When the thread cannot be started.
     pub fn spawn(mut self) -> Result<Handle<S>, Error> {
         self.serialize_in_background();
-        let mut subscriptions =
-            Subscriptions { subscribers: vec![], first: None, is_closed: false };
-        subscriptions.first = Some(subscriptions.add());
-        let shared = Arc::new(Shared {
-            id: self.id(),
-            state: self.core.replicated.state.clone(),
-            waker: self.transport.waker.clone(),
-            subscriptions: Mutex::new(subscriptions),
-        });
+        let monitor = Arc::new(Monitor::new(self.transport.waker.clone()));
+        let state = self.core.replicated.state.clone();
+        let shared = Arc::new(Shared { id: self.id(), state, monitor: monitor.clone() });
         let (calls, mut receiver) = mpsc::channel(QUEUED_CALLS);
         let (publisher, published) =
-            watch::channel(Published { status: self.status().clone(), ..Published::default() });
-        let handle = Handle { shared: shared.clone(), calls, published };
+            watch::channel(Published { status: self.status().clone(), exit: None });
+        let (timer, timeout) = (monitor.clone(), self.failure_timeout());
         let run = move || {
-            let serve = AssertUnwindSafe(|| self.serve(&mut receiver, &publisher, &shared));
+            let serve = AssertUnwindSafe(|| self.serve(&mut receiver, &publisher, &monitor));
             let exit = catch_unwind(serve).unwrap_or(Err(Error::Panicked));
-            publisher.send_modify(|last| (last.lease, last.exit) = (None, Some(exit)));
-            let mut subscriptions = shared.subscriptions();
-            subscriptions.subscribers.clear();
-            subscriptions.is_closed = true;
+            monitor.publish(&mut monitor.state(), None, std::iter::empty());
+            publisher.send_modify(|last| {
+                last.status.stop(exit.as_ref().err());
+                last.exit = Some(exit);
+            });
+            monitor.close();
         };
-        let thread = std::thread::Builder::new().name("cluster-member".to_owned());
-        thread.spawn(run).map_err(Error::system)?;
-        Ok(handle)
+        let named = |name: &str| thread::Builder::new().name(name.to_owned());
+        named("member-lease").spawn(move || timer.run_timer(timeout)).map_err(Error::system)?;
+        if let Err(error) = named("cluster-member").spawn(run) {
+            shared.monitor.close();
+            return Err(Error::system(error));
+        }
+        Ok(Handle { shared, calls, published })
     }
 
     fn serve(
         mut self,
         calls: &mut mpsc::Receiver<Call<S::Output>>,
         publisher: &watch::Sender<Published>,
-        shared: &Shared<S>,
+        monitor: &Monitor,
     ) -> Result<(), Error> {
         loop {
-            self.publish(publisher, shared);
+            let is_stopping = self.publish(publisher, monitor);
+            if is_stopping && !self.core.is_resigning() {
+                return self.shutdown();
+            }
             self.wait_for_input(None)?;
             // Later calls wake the poll again.
             for _ in 0..=QUEUED_CALLS {
@@ -180,13 +125,12 @@ where
                     Ok(Call::Backup(path, reply)) => self.start_backup(path, reply),
                     Ok(Call::StepDown) => {
                         self.step_down();
-                        self.publish(publisher, shared);
+                        self.publish(publisher, monitor);
                     }
                     Ok(Call::Sync(done)) => drop(done),
                     Ok(Call::Shutdown) | Err(TryRecvError::Disconnected) => {
-                        self.step_down();
-                        self.publish(publisher, shared);
-                        return self.shutdown();
+                        monitor.state().wants_shutdown = true;
+                        break;
                     }
                     Err(TryRecvError::Empty) => break,
                 }
@@ -195,24 +139,23 @@ where
         }
     }
 
-    fn publish(&mut self, publisher: &watch::Sender<Published>, shared: &Shared<S>) {
+    /// Publishes the status, the lease and the events, and returns whether the node is to shut down.
+    fn publish(&mut self, publisher: &watch::Sender<Published>, monitor: &Monitor) -> bool {
         publisher.send_if_modified(|last| {
-            let lease = self.core.lease();
-            let is_modified = last.lease != lease || last.status != *self.status();
+            let is_modified = last.status != *self.status();
             if is_modified {
-                last.lease = lease;
                 last.status.clone_from(self.status());
             }
             is_modified
         });
-        let subscribers = &mut shared.subscriptions().subscribers;
-        loop {
-            let event = self.next_event();
-            subscribers.retain_mut(|subscriber| subscriber.send(event.as_ref()));
-            if event.is_none() {
-                break;
-            }
+        let mut state = monitor.state();
+        if take(&mut state.wants_step_down) || state.wants_shutdown {
+            self.step_down();
         }
+        monitor.publish(&mut state, self.core.lease(), std::iter::from_fn(|| self.next_event()));
+        // Without a published lease no further task begins, so a resigning node can rely on this.
+        self.core.has_task = state.tasks > 0;
+        state.wants_shutdown
     }
 }
 
@@ -222,12 +165,19 @@ impl<S: StateMachine> Handle<S> {
         self.shared.id
     }
 
+    pub(super) fn monitor(&self) -> &Arc<Monitor> {
+        &self.shared.monitor
+    }
+
+    /// How the node has ended. Call it only after that.
+    pub(super) fn exit(&self) -> Result<(), Error> {
+        self.published.borrow().exit.clone().unwrap_or(Err(Error::Panicked))
+    }
+
     async fn call(&self, call: Call<S::Output>) {
         // If the node has stopped, the request is dropped here and so reports a shutdown.
-        if self.calls.send(call).await.is_ok()
-            && let Err(error) = self.shared.waker.wake()
-        {
-            log::debug!("member: failed to wake the node before its next heartbeat: {error}");
+        if self.calls.send(call).await.is_ok() {
+            self.monitor().wake();
         }
     }
 
@@ -330,7 +280,7 @@ impl<S: StateMachine> Handle<S> {
 
     /// The fencing token of the current leadership period, if this node is the leader now; see [`Node::leadership`].
     pub fn leadership(&self) -> Option<FencingToken> {
-        self.published.borrow().lease?.token_at(now())
+        self.monitor().state().leadership.current().map(|period| period.token)
     }
 
     /// Gives up leadership. Once this returns, [`Handle::leadership`] no longer returns the previous fencing token.
@@ -339,7 +289,7 @@ impl<S: StateMachine> Handle<S> {
         self.sync().await;
     }
 
-    /// The cluster as this node sees it.
+    /// The cluster as this node sees it. Once the node has stopped, [`Status::stall`] says so.
     pub fn status(&self) -> Status {
         self.published.borrow().status.clone()
     }
@@ -356,8 +306,7 @@ impl<S: StateMachine> Handle<S> {
     /// Returns a stream of the node's events. The first caller gets all events since the node started; later callers
     /// get only future events.
     pub fn events(&self) -> Events {
-        let mut subscriptions = self.shared.subscriptions();
-        subscriptions.first.take().unwrap_or_else(|| subscriptions.add())
+        self.monitor().state().subscriptions.subscribe()
     }
 
     /// Stops the node; see [`Node::shutdown`]. Once this returns, the node's address and state directory are free for
@@ -370,13 +319,24 @@ impl<S: StateMachine> Handle<S> {
         self.stopped().await
     }
 
+    /// [`Handle::shutdown`] for a thread without an async runtime.
+    ///
+    /// # Errors
+    /// As [`Handle::stopped`].
+    pub fn shutdown_blocking(&self) -> Result<(), Error> {
+        self.monitor().state().wants_shutdown = true;
+        self.monitor().wake();
+        self.monitor().wait_until_closed();
+        self.exit()
+    }
+
     /// Waits until the node has stopped.
     ///
     /// # Errors
     /// The error that stopped it, such as a full disk.
     pub async fn stopped(&self) -> Result<(), Error> {
         self.until(|_| false).await;
-        self.published.borrow().exit.clone().unwrap_or(Err(Error::Panicked))
+        self.exit()
     }
 
     /// Waits for a condition or the end of the node.

@@ -35,6 +35,14 @@ pub trait StateMachine: Serialize + DeserializeOwned {
     fn apply(&mut self, command: Self::Command) -> Self::Output;
 }
 
+/// No state, for a cluster that only elects a leader.
+impl StateMachine for () {
+    type Command = ();
+    type Output = ();
+
+    fn apply(&mut self, (): ()) {}
+}
+
 struct Counted<W>(W, usize);
 
 impl<W: Write> Write for Counted<W> {

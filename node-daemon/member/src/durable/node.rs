@@ -1,5 +1,6 @@
 //! A Raft node that uses real sockets, the system clock and a disk, and runs on the caller's thread.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -238,6 +239,7 @@ impl<S: StateMachine> Node<S> {
             && let Err(error) = action(self)
         {
             log::error!("member: {error}; the node has stopped");
+            self.core.report_failure(&error);
             self.core.fail_requests(&RequestError::Failed(error.clone()));
             if let Some(backup) = self.backup.take() {
                 backup.reply.send(Err(RequestError::Failed(error.clone())));
@@ -382,6 +384,15 @@ impl<S: StateMachine> Node<S> {
         }
         let _busy = self.busy();
         self.unless_failed(|node| node.core.store_commit())
+    }
+}
+
+impl<S: StateMachine> fmt::Debug for Node<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Node")
+            .field("id", &self.id())
+            .field("status", self.status())
+            .finish_non_exhaustive()
     }
 }
 

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::Error;
+
 /// Identifies one period of leadership. Every later leader of the cluster has a higher token.
 ///
 /// Send it with each write to an external system, and have that system reject tokens below the highest it has seen.
@@ -25,7 +27,7 @@ impl fmt::Display for FencingToken {
 }
 
 /// The cluster as one node sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[non_exhaustive]
 pub struct Status {
     /// The id of the leader, if this node is in contact with one. Before acting as the leader, check the node's
@@ -39,8 +41,15 @@ pub struct Status {
     pub stall: Option<Stall>,
 }
 
+impl Status {
+    pub(super) fn stop(&mut self, error: Option<&Error>) {
+        let cause = error.map_or("it was shut down".to_owned(), Error::to_string);
+        (self.leader, self.stall) = (None, Some(Stall::Stopped(cause)));
+    }
+}
+
 /// One node of a [`Status`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct NodeStatus {
     /// The node's id.
@@ -55,7 +64,8 @@ pub struct NodeStatus {
 }
 
 /// A node's membership state: voter, joining or leaving.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Role {
     /// The node is a full member, and votes.
@@ -67,13 +77,15 @@ pub enum Role {
 }
 
 /// A change in leadership, membership or availability that a node reports to the application.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Event {
     /// This node has become the leader, and its state is current. If its leader lease only lapsed briefly and no other
     /// node led in between, the fencing token is the same as before.
     Elected(FencingToken),
-    /// This node is no longer the leader. The event may be late: check `leadership` before each action.
+    /// This node is no longer the leader. A [`Handle`](super::Handle) sends it before another node can be elected,
+    /// unless the whole process is paused. A bare [`Node`](super::Node) has it only after its next turn.
     Deposed,
     /// The leader that this node is in contact with has changed; this is the new value of [`Status::leader`].
     LeaderChanged(Option<u32>),
@@ -120,7 +132,8 @@ impl fmt::Display for NodeStatus {
 }
 
 /// Why a node cannot serve requests. Its `Display` text also suggests a remedy.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Stall {
     /// A new cluster is created only when all its nodes are running, and the nodes with these ids are unreachable.
@@ -150,6 +163,8 @@ pub enum Stall {
     Slow,
     /// A node was opened with a backup that this node, whose state the new cluster would start with, does not have.
     BackupMismatch(u32),
+    /// This node has stopped, for this cause. The rest of its status is no longer updated.
+    Stopped(String),
 }
 
 impl fmt::Display for Stall {
@@ -204,6 +219,7 @@ impl fmt::Display for Stall {
                 f,
                 "a new cluster starts with the state of node {node}; restore the same backup there"
             ),
+            Stall::Stopped(cause) => write!(f, "this node has stopped: {cause}"),
             Stall::Slow => write!(f, "the cluster is slow; check the load, disks and network"),
         }
     }

@@ -6,6 +6,7 @@ mod processes;
 mod registers;
 mod scenarios;
 mod simulation;
+mod singleton;
 mod sockets;
 
 /// A number from the environment, for longer runs.

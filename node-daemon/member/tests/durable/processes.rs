@@ -277,6 +277,72 @@ fn a_stale_read_and_a_lost_write_are_caught_on_real_processes() {
     }
 }
 
+impl Harness {
+    /// The lines `WHAT NODE NUMBER` of the mutation `singleton`.
+    fn journal(&self) -> Vec<(String, u32, u64)> {
+        let text = std::fs::read_to_string(self.lab.folder().join("journal")).unwrap_or_default();
+        let parse = |line: &str| {
+            let [what, node, number] = Vec::from_iter(line.split(' '))[..] else { return None };
+            Some((what.to_owned(), node.parse().ok()?, number.parse().ok()?))
+        };
+        text.lines().filter_map(parse).collect()
+    }
+
+    /// The node whose task runs.
+    fn worker(&self) -> Option<u32> {
+        let (what, node, _) = self.journal().into_iter().rfind(|(what, ..)| what != "lost")?;
+        (what == "begin").then_some(node)
+    }
+}
+
+#[test]
+#[ignore = "needs root for network namespaces"]
+fn singleton_tasks_never_overlap_on_real_processes() {
+    let mut harness = Harness::new("singleton", &[]);
+    for fault in 0..setting("DURABLE_FAULTS", 3) {
+        harness.await_recovery();
+        harness.load_until(|harness| harness.worker().is_some());
+        let Some(node) = harness.worker() else { continue };
+        // Dropping the input of the leader or of the others cuts one direction.
+        let deaf =
+            NODES.into_iter().filter(|it| [false, *it == node, *it != node][fault as usize % 3]);
+        let deaf = Vec::from_iter(deaf.map(|it| harness.machine(it)));
+        let leader = harness.machine(node).address();
+        for machine in &deaf {
+            let source = if machine.address() == leader { "0.0.0.0/0" } else { &leader };
+            machine.filter(&format!("ip saddr {source} drop"));
+        }
+        if deaf.is_empty() {
+            harness.send(node, &format!("{} block 4000", usize::MAX));
+        }
+        harness.load_until(|harness| harness.worker().is_some_and(|new| new != node));
+        deaf.iter().for_each(|machine| machine.filter(""));
+    }
+    let tasks = Vec::from_iter(harness.journal().into_iter().filter(|(what, ..)| what != "lost"));
+    println!("{} tasks", tasks.len().div_ceil(2));
+    for pair in tasks.windows(2) {
+        let is_in_order = match (&*pair[0].0, &*pair[1].0) {
+            ("begin", "end") => (pair[0].1, pair[0].2) == (pair[1].1, pair[1].2),
+            ("end", "begin") => pair[0].2 <= pair[1].2,
+            _ => false,
+        };
+        assert!(is_in_order, "{tasks:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs root for network namespaces"]
+fn the_backoff_of_tcp_does_not_prolong_an_outage() {
+    let mut harness = Harness::new("singleton", &[]);
+    harness.await_recovery();
+    let (earlier, machine) = (harness.journal().len(), harness.machine(3));
+    // TCP retransmits after about 1.7 s and 3.4 s, and the failure timeout is 2.4 s.
+    let script = "ip link set $0 nomaster; sleep 1.9; ip link set $0 master br0; sleep 2";
+    let mut command = harness.lab.switch().command("sh");
+    assert!(command.args(["-ec", script, &machine.port(0)]).status().unwrap().success());
+    assert!(harness.journal()[earlier..].iter().all(|(what, ..)| what != "lost"));
+}
+
 /// Runs `script` with a node of its own as `$NODE`, and `$DISK` as a file system of 600 kB.
 fn on_small_disk(directory: &Path, script: &str) -> Child {
     Command::new("unshare")

@@ -15,20 +15,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::registers::{Registers, Swap};
 
-const TIMEOUT: Duration = Duration::from_millis(300);
+pub const TIMEOUT: Duration = Duration::from_millis(300);
 /// Longest time for anything that is waited for, on a busy host.
-const DEADLINE: Duration = Duration::from_secs(60);
+pub const DEADLINE: Duration = Duration::from_secs(60);
 
-fn addresses<const N: usize>() -> [SocketAddr; N] {
+pub fn addresses<const N: usize>() -> [SocketAddr; N] {
     [(); N].map(|()| ([127, 0, 0, 1], cluster_lab::reserve_port()).into())
 }
 
-fn cluster(key: u8, addresses: &[SocketAddr]) -> Cluster {
+pub fn cluster(key: u8, addresses: &[SocketAddr]) -> Cluster {
     let empty = Cluster::new(&[key; 128]).token(TIMEOUT);
     (1..).zip(addresses).fold(empty, |cluster, (id, address)| cluster.node(id, *address))
 }
 
-fn spawn<S>(cluster: &Cluster, id: u32, directory: &Path) -> Handle<S>
+pub fn spawn<S>(cluster: &Cluster, id: u32, directory: &Path) -> Handle<S>
 where
     S: StateMachine<Output: Send> + Default + Send + Sync + 'static,
 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Core;
 use crate::durable::roster::Change;
-use crate::durable::{Event, FencingToken, NodeStatus, Role, Stall, StateMachine, Status};
+use crate::durable::{Error, Event, FencingToken, NodeStatus, Role, Stall, StateMachine, Status};
 
 const MAX_EVENTS: usize = 1024;
 const MAX_WARNINGS: usize = 64;
@@ -157,6 +157,14 @@ impl<S: StateMachine> Core<S> {
             self.report_other_lists(&status.nodes);
         }
         self.reported.status = status;
+    }
+
+    /// The last report of a node that has failed.
+    pub fn report_failure(&mut self, error: &Error) {
+        if self.reported.token.take().is_some() {
+            self.emit(Event::Deposed);
+        }
+        self.reported.status.stop(Some(error));
     }
 
     fn report_stall(&mut self, stall: Option<&Stall>) {

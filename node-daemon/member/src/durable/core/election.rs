@@ -26,6 +26,10 @@ impl Lease {
     pub fn token_at(self, now: Duration) -> Option<FencingToken> {
         (now < self.until).then_some(self.token)
     }
+
+    pub fn remaining_at(self, now: Duration) -> Duration {
+        self.until.saturating_sub(now)
+    }
 }
 
 pub(super) struct Election {
@@ -46,10 +50,11 @@ struct LeaderTerm {
     resignation: Option<Resignation>,
 }
 
-/// The lease ends with the first phase, so that its end is published before a successor is asked to campaign.
+/// The lease ends with the first phase, so that its end is published before a successor is asked to campaign. That phase
+/// lasts while a singleton task runs, and the grants are renewed meanwhile.
 #[derive(Clone, Copy)]
 enum Resignation {
-    Announced,
+    Announced { at: Duration },
     Transferring { until: Duration },
 }
 
@@ -59,9 +64,9 @@ impl Election {
     }
 }
 
-/// Allows for clocks whose rates differ by a tenth.
+/// Allows for clocks whose rates differ by a tenth, and leaves another tenth for a singleton task to stop.
 fn usable(duration: Duration) -> Duration {
-    duration - duration / 10
+    duration - duration / 5
 }
 
 impl<S: StateMachine> Core<S> {
@@ -133,7 +138,10 @@ impl<S: StateMachine> Core<S> {
     pub(super) fn election_deadline(&self) -> Option<Duration> {
         if self.is_leader() {
             return match self.own_term()?.resignation? {
-                Resignation::Announced => Some(self.now),
+                Resignation::Announced { at } if self.has_task => {
+                    Some(at.saturating_add(self.request_timeout))
+                }
+                Resignation::Announced { .. } => Some(self.now),
                 Resignation::Transferring { until } => Some(until),
             };
         }
@@ -156,7 +164,7 @@ impl<S: StateMachine> Core<S> {
         let last_majority = self.granted_until().unwrap_or_default().max(term.confirmed_until);
         self.election.term.iter_mut().for_each(|term| term.confirmed_until = last_majority);
         match resignation {
-            Some(Resignation::Announced) => self.transfer(),
+            Some(Resignation::Announced { .. }) if is_due => self.transfer(),
             Some(Resignation::Transferring { .. }) if is_due => self.abdicate(),
             _ if self.now > last_majority + timeout => self.abdicate(),
             _ if is_heartbeat => {
@@ -230,7 +238,7 @@ impl<S: StateMachine> Core<S> {
     /// Gives up leadership, if this node has it.
     pub fn resign(&mut self) {
         if let Some(term) = &mut self.election.term {
-            term.resignation.get_or_insert(Resignation::Announced);
+            term.resignation.get_or_insert(Resignation::Announced { at: self.now });
         }
     }
 
@@ -248,6 +256,10 @@ impl<S: StateMachine> Core<S> {
     }
 
     fn transfer(&mut self) {
+        if self.has_task {
+            let text = "the singleton task has not stopped within the request timeout; handing over anyway";
+            self.warn(text.to_owned());
+        }
         let Some(successor) = self.successor() else { return self.abdicate() };
         self.raft.transfer_leader(successor.0);
         if let Some(term) = &mut self.election.term {

@@ -26,7 +26,6 @@ use self::compaction::Compaction;
 pub(super) use self::compaction::{SnapshotJob, UncheckedSnapshot};
 use self::diagnosis::Reported;
 use self::election::Election;
-#[cfg(feature = "tokio")]
 pub(super) use self::election::Lease;
 use self::peers::Peer;
 use self::proposals::Proposals;
@@ -77,6 +76,8 @@ pub(super) struct Core<S: StateMachine> {
     me: Instance,
     settings: Settings,
     pub request_timeout: Duration,
+    /// A singleton task has yet to stop. Set it after each publication of the lease, and before the next `process`.
+    pub has_task: bool,
     random: fastrand::Rng,
     raft: RawNode<Log>,
     pub replicated: Replicated<S>,
@@ -130,6 +131,7 @@ impl<S: StateMachine> Core<S> {
             me: log.instance(),
             settings,
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
+            has_task: false,
             random,
             raft: start_raft(log)?,
             replicated,

@@ -230,19 +230,9 @@ mod tests {
     use super::*;
     use crate::durable::testing::TestCluster;
 
-    #[derive(serde::Serialize, serde::Deserialize)]
-    struct Empty;
-
-    impl StateMachine for Empty {
-        type Command = ();
-        type Output = ();
-
-        fn apply(&mut self, (): ()) {}
-    }
-
     #[test]
     fn a_late_rejection_does_not_move_the_probe_below_the_matched_index() {
-        let mut core = TestCluster::new(3, 1, || Empty).into_leader().unwrap();
+        let mut core = TestCluster::new(3, 1, || ()).into_leader().unwrap();
         let from = core.roster().members.keys().find(|it| **it != core.me).unwrap().0;
         let progress = core.raft.raft.mut_prs().get_mut(from).unwrap();
         progress.become_probe();

@@ -4,9 +4,11 @@ mod disk;
 mod faults;
 mod host;
 mod network;
+#[cfg(test)]
+mod singletons;
 
 use std::collections::BTreeMap;
-
+use std::fmt;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -40,6 +42,15 @@ pub struct TestCluster<S: StateMachine> {
     /// The highest token so far, and who had it.
     latest_leader: Option<(FencingToken, u32)>,
     has_damage: bool,
+}
+
+impl<S: StateMachine> fmt::Debug for TestCluster<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TestCluster")
+            .field("seed", &self.seed)
+            .field("now", &self.now)
+            .finish_non_exhaustive()
+    }
 }
 
 impl<S: StateMachine> TestCluster<S> {
