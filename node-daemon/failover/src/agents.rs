@@ -47,6 +47,8 @@ pub struct Agents {
     recurring: BTreeSet<OpKey>,
     /// The agent and parameters with which each resource was started or found running.
     started: BTreeMap<ResourceId, (Arc<AgentSpec>, Arc<Parameters>)>,
+    /// Probes with changed parameters, which run unless the resource is found active with the former ones.
+    next_probes: BTreeMap<ResourceId, lrm::operation::Request>,
     endings: VecDeque<Ending>,
 }
 
@@ -119,6 +121,7 @@ impl Agents {
             last_call: 0,
             recurring,
             started: BTreeMap::new(),
+            next_probes: BTreeMap::new(),
             endings,
         };
         agents.configure(cib)?;
@@ -166,17 +169,27 @@ impl Agents {
         let Order { key, work, .. } = order;
         match work {
             Work::Run { mut resource, mut request, .. } => {
-                if let Some((agent, parameters)) = self.started.get(&resource.id)
-                    && (request.action.is("stop")
-                        || *agent != resource.agent && !request.action.is("start"))
-                {
+                if let Some((agent, parameters)) = self.started.get(&resource.id) {
                     let is_meta = |(name, _): &(&str, &str)| name.starts_with("CRM_meta_");
-                    let former = parameters.iter().filter(|pair| !is_meta(pair));
-                    let merged = Parameters::from_pairs(
-                        former.chain(request.parameters.iter().filter(is_meta)),
-                    );
-                    request.parameters = merged.map_or_else(|_| parameters.clone(), Arc::new);
-                    resource.agent = agent.clone();
+                    let former = || parameters.iter().filter(|pair| !is_meta(pair));
+                    // The new parameters in the history would hide that a restart is due.
+                    let probes_former = request.action.is("monitor")
+                        && !request.interval.recurs()
+                        && *agent == resource.agent
+                        && former().ne(request.parameters.iter().filter(|pair| !is_meta(pair)));
+                    if probes_former {
+                        self.next_probes.insert(resource.id.clone(), request.clone());
+                    }
+                    if probes_former
+                        || request.action.is("stop")
+                        || *agent != resource.agent && !request.action.is("start")
+                    {
+                        let merged = Parameters::from_pairs(
+                            former().chain(request.parameters.iter().filter(is_meta)),
+                        );
+                        request.parameters = merged.map_or_else(|_| parameters.clone(), Arc::new);
+                        resource.agent = agent.clone();
+                    }
                 }
                 if request.interval.recurs() {
                     self.cancel(|running| *running == request.key());
@@ -268,7 +281,13 @@ impl Agents {
         }
         while let Some(event) = self.executor.poll_event() {
             let EventKind::Completed(mut result) = event.kind else { continue };
-            if result.outcome.status == ExecStatus::Cancelled {
+            let is_probe = result.action.is("monitor") && !result.interval.recurs();
+            let next_probe = is_probe.then(|| self.next_probes.remove(&result.resource)).flatten();
+            let is_active =
+                matches!(result.outcome.exit.healthy(), OcfExit::Ok | OcfExit::Promoted);
+            if let Some(probe) = next_probe.filter(|_| !is_active) {
+                self.executor.execute(ClientId(0), probe)?;
+            } else if result.outcome.status == ExecStatus::Cancelled {
                 // A monitor can be cancelled before its first run, while its order is open.
                 self.endings.push_back(Ending::Done { key: result.user_data.to_string() });
             } else {
@@ -328,6 +347,12 @@ impl Agents {
 
 fn seconds(time: Duration) -> Seconds {
     Seconds::from_millis_at_least_one(time.as_millis().try_into().unwrap_or(u64::MAX))
+}
+
+impl std::fmt::Debug for Agents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Agents").field("node", &self.node).finish_non_exhaustive()
+    }
 }
 
 impl AsFd for Agents {

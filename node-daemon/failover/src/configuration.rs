@@ -101,6 +101,16 @@ pub(crate) fn set_option(cib: &mut Document, name: &str, value: &str) {
     }
 }
 
+pub(crate) fn has_fencing(cib: &Document) -> bool {
+    Settings::at(cib, now()).options().is_true("fencing-enabled")
+}
+
+/// The warning for a cluster of `count` nodes that cannot fail over, although it looks as if it could.
+pub(crate) fn size_warning(count: usize) -> Option<String> {
+    let text = "two nodes cannot fail over, because one is not a majority; add a third, or use cluster-node";
+    (count == 2).then(|| text.to_owned())
+}
+
 fn no_quorum_policy(cib: &Document) -> Option<String> {
     let (_, policy) = Settings::at(cib, now()).options().configured("no-quorum-policy")?;
     Some(policy.to_lowercase())
@@ -128,7 +138,14 @@ pub(crate) fn warnings(cib: &Document) -> Vec<String> {
         it.severity == Severity::Error || matches!(it.code, Code::UnknownOption | Code::UnknownNode)
     });
     let ignored = ignored.map(|name| format!("{name} is ignored; it needs node-daemon"));
-    ignored.chain(policies).chain(mistakes.map(|it| it.message)).collect()
+    let nodes = all().filter(|it| it.name() == "node").count();
+    let may_run_twice = (nodes > 2 && !has_fencing(cib) && !acts_without_quorum(cib)).then(|| {
+        "without fencing, a node that is cut off keeps its resources running beside their new copies; \
+         set no-quorum-policy=stop"
+            .to_owned()
+    });
+    let risks = size_warning(nodes).into_iter().chain(may_run_twice);
+    ignored.chain(policies).chain(risks).chain(mistakes.map(|it| it.message)).collect()
 }
 
 fn unsupported(element: Element<'_>) -> Option<&'static str> {
@@ -152,11 +169,14 @@ mod tests {
     fn a_missing_fence_device_and_a_misspelt_option_are_reported() {
         let warnings = |it: &Configuration| super::warnings(&it.to_cib().unwrap()).join("; ");
         let unfenced = Configuration::default()
-            .nodes(["a", "b"])
+            .nodes(["a", "b", "c"])
             .resource("r", Resource::primitive("ocf:rust:R"));
         let fenced = unfenced.clone().resource("power", Resource::primitive("stonith:fence_x"));
         assert!(warnings(&unfenced).contains("fenc"), "{}", warnings(&unfenced));
         assert_eq!(warnings(&fenced), "");
+        let disabled = unfenced.clone().options("fencing-enabled", "false");
+        assert!(warnings(&disabled).contains("set no-quorum-policy=stop"));
+        assert_eq!(warnings(&disabled.options("no-quorum-policy", "stop")), "");
         let watchdog =
             unfenced.options("have-watchdog", "true").options("stonith-watchdog-timeout", "10s");
         assert_eq!(warnings(&watchdog), "");

@@ -16,11 +16,13 @@ use policy_engine::transition::Transition;
 use crate::isolation::Isolation;
 use crate::ledger::{Basis, Change, Command, Ledger};
 use crate::location::is_drained;
+use crate::maintenance::{self, is_detached};
+use crate::removals::Removals;
 use crate::report::{Ending, UNNUMBERED};
 use crate::run::Run;
 use crate::shutdown::{self, Leaving};
 use crate::watchdog::OwnWatchdog;
-use crate::{Error, Order, Report, claims, now};
+use crate::{Error, Order, Report, attributes, claims, now};
 
 /// Least time between two plans while fencing fails or orders are refused.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -68,7 +70,13 @@ pub(crate) struct Coordinator<L> {
     /// Until then, absent nodes are waited for unless they have `reconnected` since this node lacked a majority.
     grace_until: Duration,
     reconnected: BTreeSet<u32>,
+    last_reachable: BTreeMap<u32, Duration>,
     stalled_since: Option<Duration>,
+    /// The version that the next two were derived from.
+    derived_from: Option<u64>,
+    /// The nodes that are up in the ledger, although their daemons have exited or are about to.
+    detached: BTreeSet<u32>,
+    removals: Removals,
     isolation: Option<Isolation>,
     leaving: Option<Leaving>,
     pub watchdog: Option<OwnWatchdog>,
@@ -100,7 +108,11 @@ impl<L: Log> Coordinator<L> {
             attributes: BTreeMap::new(),
             grace_until: Duration::ZERO,
             reconnected: BTreeSet::new(),
+            last_reachable: BTreeMap::new(),
             stalled_since: None,
+            derived_from: None,
+            detached: BTreeSet::new(),
+            removals: Removals::default(),
             isolation: None,
             leaving: None,
             watchdog: None,
@@ -122,6 +134,7 @@ impl<L: Log> Coordinator<L> {
         if !self.log.leads() {
             (self.run, self.planned) = (None, None);
         }
+        self.follow_ledger();
         self.check_shutdown()?;
         if self.has_left() || !self.log.ledger().names.contains_key(&self.me) {
             return Ok(());
@@ -140,7 +153,40 @@ impl<L: Log> Coordinator<L> {
         }
     }
 
+    fn follow_ledger(&mut self) {
+        let ledger = self.log.ledger();
+        // Before the join, the ledger may be old, or hold the CIB that was given at the start.
+        if !self.has_joined() || self.derived_from.replace(ledger.version) == Some(ledger.version) {
+            return;
+        }
+        self.detached = ledger.up().filter(|node| is_detached(&ledger, *node)).collect();
+        self.removals.update(&ledger);
+    }
+
+    /// Has all nodes probe the resources whose maintenance `change` would end. Propose that change next.
+    pub fn probe_before(&mut self, change: impl FnOnce(&mut Ledger)) -> Result<(), Error> {
+        let ledger = self.log.ledger();
+        let resumed = maintenance::resumed(&ledger.cib, || {
+            let mut copy = Ledger::new(ledger.cib.clone(), ledger.names.clone());
+            change(&mut copy);
+            copy.cib
+        });
+        drop(ledger);
+        resumed.into_iter().try_for_each(|resource| self.propose(Change::CleanUp(resource)))
+    }
+
+    /// Call it before this node's transient `maintenance` becomes what `attributes` has.
+    fn probe_before_own_maintenance_ends(&mut self) -> Result<(), Error> {
+        let (me, name) = (self.me, maintenance::ATTRIBUTE);
+        if attributes::get(&self.log.ledger().cib, me, name).is_none() {
+            return Ok(());
+        }
+        let value = self.attributes.get(name).cloned();
+        self.probe_before(|copy| attributes::set(&mut copy.cib, me, name, value.as_deref()))
+    }
+
     fn join(&mut self) -> Result<(), Error> {
+        self.probe_before_own_maintenance_ends()?;
         self.propose(Change::Join { start: self.start })?;
         self.has_proposed_join = true;
         self.attributes.clone().into_iter().try_for_each(|(name, value)| {
@@ -151,8 +197,10 @@ impl<L: Log> Coordinator<L> {
     /// The leader's record of a node that has become unreachable.
     fn departure(&self) -> Option<Change> {
         let (members, ledger) = (self.members(), self.log.ledger());
-        let absent = ledger.up().find(|node| !members.contains(node) && !self.is_awaited(*node));
-        let node = absent.filter(|_| self.log.leads())?;
+        let mut absent = ledger.up().filter(|node| !members.contains(node) && self.log.leads());
+        let node = absent.find(|node| {
+            !self.detached.contains(node) && !self.is_awaited(*node) && !self.may_be_stopping(*node)
+        })?;
         Some(if is_drained(&ledger, node) {
             shutdown::exit(&ledger, self.me, node)
         } else {
@@ -227,6 +275,9 @@ impl<L: Log> Coordinator<L> {
                 if !(self.has_proposed_join && is_news) {
                     return Ok(());
                 }
+                if name == maintenance::ATTRIBUTE {
+                    self.probe_before_own_maintenance_ends()?;
+                }
             }
             _ if self.isolation.is_some() => return Ok(()),
             Ending::Ran(result) if claims::is_inconclusive(&self.log.ledger(), self.me, result) => {
@@ -248,7 +299,6 @@ impl<L: Log> Coordinator<L> {
     }
 
     pub fn wants_plan(&self) -> bool {
-        let members = self.members();
         let ledger = self.log.ledger();
         let is_due = |last: &Planned| {
             let is_old = last.version != ledger.version
@@ -260,7 +310,7 @@ impl<L: Log> Coordinator<L> {
             && self.is_settled()
             && self.run.is_none()
             && !ledger.is_busy()
-            && ledger.up().eq(members)
+            && self.is_membership_recorded()
             && !ledger.names.keys().any(|node| self.is_awaited(*node) && !ledger.is_down(*node))
             && self.planned.as_ref().is_none_or(is_due)
     }
@@ -272,6 +322,7 @@ impl<L: Log> Coordinator<L> {
         let version = self.log.ledger().version;
         let recheck_by = transition.attribute("recheck-by").and_then(|at| at.parse().ok());
         self.planned = Some(Planned { version, at: self.now, recheck_by });
+        self.follow_ledger();
         self.run = Some(Run::new(Basis { leader: self.me, version }, transition));
         self.advance()
     }
@@ -281,7 +332,7 @@ impl<L: Log> Coordinator<L> {
         let Some(mut run) = self.run.take().filter(|run| ledger.accepts(run.basis)) else {
             return Ok(());
         };
-        let orders = run.advance(&ledger, now());
+        let orders = run.advance(&ledger, &self.detached, &self.removals, now());
         drop(ledger);
         self.run = (!run.is_complete()).then_some(run);
         orders.into_iter().try_for_each(|order| self.propose(order))
@@ -291,6 +342,16 @@ impl<L: Log> Coordinator<L> {
     pub fn members(&self) -> Vec<u32> {
         let ledger = self.log.ledger();
         self.log.reachable().filter(|node| ledger.names.contains_key(node)).collect()
+    }
+
+    /// Whether the nodes that are up in the ledger are the reachable ones.
+    fn is_membership_recorded(&self) -> bool {
+        let is_attached = |node: &u32| !self.detached.contains(node);
+        self.log
+            .ledger()
+            .up()
+            .filter(is_attached)
+            .eq(self.members().into_iter().filter(is_attached))
     }
 
     pub fn has_joined(&self) -> bool {

@@ -52,6 +52,7 @@ pub enum Event {
 ///     Ok(())
 /// }
 /// ```
+#[derive(Debug)]
 pub struct Daemon {
     cib: DurableCib,
     agents: Agents,
@@ -94,6 +95,8 @@ impl Daemon {
     pub fn turn(&mut self, longest: Option<Duration>) -> Result<Vec<Event>, Error> {
         let Daemon { cib, agents, epoch } = self;
         wait_for(cib, agents, longest.into_iter().chain([cib.timeout()]).min())?;
+        // Starting an agent, its journal and the logger can all wait for a disk.
+        let _busy = cib.busy();
         cib.turn()?;
         if std::mem::replace(epoch, cib.epoch()) != *epoch {
             agents.configure(&cib.document())?;
@@ -116,7 +119,7 @@ impl Daemon {
         Ok(events)
     }
 
-    /// Moves or stops this node's resources, records its exit so that it is not fenced, and hands over leadership.
+    /// Moves or stops this node's managed resources, records its exit so that it is not fenced, and hands over leadership.
     /// Blocks for at most `timeout` and one failure timeout. For up to half of `timeout` it also waits for actions
     /// and shutdowns on other nodes, which may need its vote.
     ///

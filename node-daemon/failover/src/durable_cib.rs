@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cluster_member::Cluster;
 use cluster_member::durable::{
-    Event, FencingToken, Node, Pending, RequestError, Role, Stall, Status,
+    Busy, Event, FencingToken, Node, Pending, RequestError, Role, Stall, Status,
 };
 use fencing::watchdog::{Watchdog, WatchdogError};
 use policy_engine::transition::Transition;
@@ -133,7 +133,8 @@ fn configuration_text(cib: &Document) -> String {
 impl DurableCib {
     /// Opens node `me`; see [`Node::open`]. A new cluster starts with the `cib` passed on the node with the lowest id.
     ///
-    /// From then on the stored CIB is used, and passing a different `cib` only causes an [`Event::Warning`].
+    /// From then on the stored CIB is used, and passing a different `cib` only causes an [`Event::Warning`]. So does a
+    /// cluster of two nodes, which cannot fail over.
     ///
     /// # Errors
     /// When the CIB is invalid or lists other nodes than the cluster, or the log cannot be opened.
@@ -147,13 +148,19 @@ impl DurableCib {
         configuration::check_nodes(&names, cluster).map_err(Error::Cib)?;
         let name = names.get(&me).cloned().unwrap_or_default();
         let given = Some(configuration_text(&cib));
+        let warnings = VecDeque::from_iter(configuration::size_warning(names.len()));
+        warnings.iter().for_each(|text| log::warn!("failover: {text}"));
         let mut node = Node::open(cluster, me, directory, Ledger::new(cib, names))?;
         node.set_request_timeout(Duration::MAX);
         let timeout = Some(node.failure_timeout());
         let coordinator =
             Coordinator::new(DiskLog { node, proposed: VecDeque::new() }, me, timeout);
-        let (warnings, opened) = (VecDeque::new(), Instant::now());
+        let opened = Instant::now();
         Ok(DurableCib { coordinator, name, given, warnings, checked: None, opened })
+    }
+
+    pub(crate) fn busy(&self) -> Busy {
+        self.coordinator.log.node.busy()
     }
 
     fn node(&mut self) -> &mut Node<Ledger> {
@@ -362,6 +369,9 @@ impl DurableCib {
 
     /// Replaces the configuration with that of `cib`, which may have up to 1 MiB without its status.
     ///
+    /// Removed resources stop, in no particular order, before new ones start. Resources that leave maintenance are probed
+    /// first, and their failures are forgotten.
+    ///
     /// # Errors
     /// When `cib` is invalid.
     pub fn configure(&mut self, cib: Document) -> Result<PendingChange, ConfigureError> {
@@ -388,9 +398,11 @@ impl DurableCib {
         epoch: Option<u64>,
     ) -> Result<PendingChange, ConfigureError> {
         let names = prepare(&mut cib).map_err(ConfigureError::Invalid)?;
-
         watchdog::check_change(&self.coordinator.log.ledger(), &cib)
             .map_err(ConfigureError::Invalid)?;
+        self.coordinator
+            .probe_before(|copy| drop(copy.configure(cib.clone(), names.clone(), None)))
+            .map_err(|error| ConfigureError::Invalid(error.to_string()))?;
         let command = Command::new(self.coordinator.me, Change::Configure { cib, names, epoch });
         Ok(self.node().propose(&command))
     }
@@ -437,6 +449,15 @@ impl DurableCib {
             Some(name) => Err(ConfigureError::NodeInUse(name.clone())),
             None => Ok(()),
         }
+    }
+}
+
+impl std::fmt::Debug for DurableCib {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DurableCib")
+            .field("name", &self.name)
+            .field("status", self.status())
+            .finish_non_exhaustive()
     }
 }
 

@@ -10,6 +10,7 @@ use lrm::outcome::OcfExit;
 use policy_engine::{Options, plan};
 
 use crate::ledger::{Basis, Change, Ledger};
+use crate::removals::Removals;
 use crate::report::Ending;
 use crate::run::Run;
 use crate::{Order, OrderKind, attributes, configuration, location, now};
@@ -107,7 +108,7 @@ impl Isolation {
             return;
         };
         let mut refused = Vec::new();
-        for change in run.advance(&self.ledger, now()) {
+        for change in run.advance(&self.ledger, &BTreeSet::new(), &Removals::default(), now()) {
             use OrderKind::{Action, Demote, Probe, Stop};
             let Change::Order(_, order, _) = &change else { continue };
             if matches!(order.kind(), Probe | Demote | Stop | Action("notify")) {

@@ -211,7 +211,7 @@ impl Ledger {
         attributes::get(&self.cib, node, name) != value.as_deref()
     }
 
-    fn configure(
+    pub fn configure(
         &mut self,
         mut cib: Document,
         names: BTreeMap<u32, String>,

@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 #![forbid(unsafe_code)]
+#![warn(missing_debug_implementations)]
 
 mod agents;
 mod attributes;
@@ -12,7 +13,9 @@ mod error;
 mod isolation;
 mod ledger;
 mod location;
+mod maintenance;
 mod order;
+mod removals;
 mod report;
 mod run;
 mod shared_cib;

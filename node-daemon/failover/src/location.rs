@@ -3,12 +3,13 @@
 use cib_model::Document;
 use policy_engine::status::{Instance, Node, NodeState, Role, Status};
 use policy_engine::{Options, plan};
+use serde::Serialize;
 
 use crate::ledger::Ledger;
 use crate::{OrderKind, now};
 
 /// Where a resource is active, by ascending node id; see [`DurableCib::locate`](crate::DurableCib::locate).
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Location {
     /// The nodes on which any part of the resource runs, promoted or not.
@@ -27,7 +28,7 @@ impl Location {
     }
 }
 
-fn online(status: &Status, node: u32) -> Option<&Node> {
+pub(crate) fn online(status: &Status, node: u32) -> Option<&Node> {
     let id = node.to_string();
     status.nodes().iter().find(|it| it.id == id && it.state == NodeState::Online)
 }

@@ -14,7 +14,8 @@ use policy_engine::{StartRules, start_rules};
 
 use crate::claims;
 use crate::ledger::{Basis, Change, Ledger};
-use crate::order::{Order, Work};
+use crate::order::{Order, OrderKind, Work};
+use crate::removals::Removals;
 
 /// Orders under way at a time, unless `batch-limit` is lower; well below the changes that a replica queues.
 const MOST_ORDERS: usize = 64;
@@ -52,7 +53,13 @@ impl Run {
     /// Returns the transition's actions that are ready to be issued. `ledger`, the replicated state, must already
     /// include all actions issued earlier and must still accept this transition; an action that is no longer pending
     /// there has then succeeded or been refused.
-    pub fn advance(&mut self, ledger: &Ledger, now: DateTime) -> Vec<Change> {
+    pub fn advance(
+        &mut self,
+        ledger: &Ledger,
+        detached: &BTreeSet<u32>,
+        removals: &Removals,
+        now: DateTime,
+    ) -> Vec<Change> {
         self.awaited.retain(|key, action| {
             let is_open = ledger.orders.values().any(|pending| pending.order.key == *key);
             // A refusal blocks only the actions that depend on it, so the fencing that resolves it still runs.
@@ -64,6 +71,8 @@ impl Run {
         let option = |name| self.executor.transition().attribute(name).unwrap_or_default();
         let mut steps = Steps {
             ledger,
+            detached,
+            removals,
             transition: (self.basis.version % (1 << 31)) as i32,
             fencing_timeout: Duration::from_millis(
                 parse_interval_ms(option("fencing-timeout")).unwrap_or(60_000),
@@ -87,6 +96,8 @@ impl Run {
 
 struct Steps<'s> {
     ledger: &'s Ledger,
+    detached: &'s BTreeSet<u32>,
+    removals: &'s Removals,
     transition: i32,
     fencing_timeout: Duration,
     failed_start_bans: bool,
@@ -96,11 +107,21 @@ struct Steps<'s> {
 }
 
 impl Driver for Steps<'_> {
+    fn allowed(&mut self, action: &GraphAction) -> bool {
+        let is_held_back =
+            action.resource.as_ref().is_some_and(|it| self.removals.holds_back(&it.id));
+        !(is_held_back && &*action.head.operation == "start")
+    }
+
     fn fire(&mut self, action: &GraphAction) -> Outcome {
         if action.head.kind == ActionKind::Pseudo {
             return Outcome::Confirmed;
         }
         match self.order(action) {
+            // Any other order ends the node's detachment, so that it is recorded as lost.
+            Ok(order) if self.detached.contains(&order.node) && changes_no_role(order.kind()) => {
+                Outcome::Confirmed
+            }
             Ok(order) => {
                 match &order.work {
                     // The deletion for one instance of an anonymous clone does not wait for the stops of the others.
@@ -153,7 +174,8 @@ impl Steps<'_> {
 
     /// Each failure passes the task to the next node, which may have other devices.
     fn fencer_of(&self, target: u32) -> Result<u32, Refusal> {
-        let others: Vec<u32> = self.ledger.up().filter(|node| *node != target).collect();
+        let can_fence = |node: &u32| *node != target && !self.detached.contains(node);
+        let others: Vec<u32> = self.ledger.up().filter(can_fence).collect();
         let turn = self.ledger.failed_fencings.checked_rem(others.len());
         Ok(others[turn.ok_or("no other node is up")?])
     }
@@ -182,6 +204,14 @@ impl Steps<'_> {
             }
         })
     }
+}
+
+fn changes_no_role(kind: OrderKind<'_>) -> bool {
+    use OrderKind::{Action, Cancel, ClearFailures, DeleteHistory, Monitor, Probe};
+    matches!(
+        kind,
+        Probe | Monitor(_) | Cancel(_) | ClearFailures | DeleteHistory | Action("notify")
+    )
 }
 
 fn resource(action: &GraphAction) -> Result<Resource, Refusal> {

@@ -142,6 +142,12 @@ impl SharedCib {
     }
 }
 
+impl std::fmt::Debug for SharedCib {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SharedCib").field("member", self.member()).finish_non_exhaustive()
+    }
+}
+
 impl AsFd for SharedCib {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.0.log.replica.as_fd()

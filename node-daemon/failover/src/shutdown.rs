@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use policy_engine::transition::FenceTask;
+use serde::Serialize;
 
 use crate::ledger::{Basis, Change, Ledger};
 use crate::order::{Order, Work};
@@ -14,7 +15,8 @@ pub(crate) const ATTRIBUTE: &str = "failover-shutdown";
 const EXIT_KEY: &str = "exit:";
 
 /// The result of [`Daemon::shutdown`](crate::Daemon::shutdown).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 #[must_use]
 pub enum Shutdown {
@@ -23,8 +25,11 @@ pub enum Shutdown {
     /// The node has stopped its resources, but had no quorum to record that. A majority that forms without this node
     /// may fence it.
     Unrecorded,
-    /// The timeout has passed. Resources may still be active, such as unmanaged ones, so the node may be fenced.
+    /// The timeout has passed. Resources may still be active, so the node may be fenced.
     TimedOut,
+    /// The node has left unmanaged resources running, as in maintenance. It is not fenced while they stay unmanaged, so
+    /// start it again before you end that.
+    LeftRunning,
 }
 
 impl fmt::Display for Shutdown {
@@ -33,6 +38,9 @@ impl fmt::Display for Shutdown {
             Shutdown::Clean => "shut down cleanly",
             Shutdown::Unrecorded => {
                 "stopped all resources without quorum; start this node first to avoid its fencing"
+            }
+            Shutdown::LeftRunning => {
+                "left unmanaged resources running; start this node before they are managed again, or it is fenced"
             }
             Shutdown::TimedOut => {
                 "shutdown timed out; resources may be active, and this node may be fenced"
@@ -49,6 +57,8 @@ pub(crate) struct Leaving {
     pub deadline: Duration,
     /// Distinguishes the exit from an earlier fencing, which looks the same in the ledger.
     pub was_drained: bool,
+    /// The node is about to leave unmanaged resources running.
+    pub is_detaching: bool,
     pub is_recorded: bool,
     pub result: Option<Shutdown>,
 }

@@ -23,7 +23,7 @@ impl<L: Log> Coordinator<L> {
         } else {
             own.release(self.now)?;
         }
-        let is_armed = is_enabled && own.is_armed;
+        let is_armed = is_enabled && own.is_armed && !self.is_detaching();
         self.set_flag(watchdog::ARMED, is_armed)
     }
 

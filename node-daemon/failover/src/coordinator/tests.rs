@@ -100,6 +100,9 @@ struct Host {
     watchdog: Countdown,
     /// An order, and the exit code with which it fails.
     fault: Option<(&'static str, OcfExit)>,
+    /// An order that does not complete while it is named here.
+    delayed: Option<&'static str>,
+    orders: Vec<Order>,
 }
 
 struct Simulation {
@@ -185,6 +188,18 @@ impl Simulation {
         self.log.push(format!("{node}: reset"));
     }
 
+    /// Changes the text of the configuration through node 2, as `DurableCib::configure` does.
+    fn configure(&mut self, old: &str, new: &str) {
+        let daemon = self.daemon(2);
+        let text = daemon.log.ledger.cib.root().to_xml_compact();
+        assert!(text.contains(old), "{text}");
+        let mut cib = Document::parse(&text.replace(old, new)).unwrap();
+        let names = configuration::prepare(&mut cib).unwrap();
+        daemon.probe_before(|copy| drop(copy.configure(cib.clone(), names.clone(), None))).unwrap();
+        daemon.propose(Change::Configure { cib, names, epoch: None }).unwrap();
+        self.run(1);
+    }
+
     fn shut_down(&mut self, node: u32) {
         let now = self.now;
         self.daemon(node).begin_shutdown(now, SECOND * 8);
@@ -223,7 +238,10 @@ impl Simulation {
             let Some(mut daemon) = self.host(node).daemon.take() else { continue };
             daemon.log.refresh();
             daemon.turn(self.now).unwrap();
-            while let Some(order) = daemon.next_order() {
+            let host = self.host(node);
+            host.orders.extend(std::iter::from_fn(|| daemon.next_order()));
+            let is_ready = |order: &mut Order| host.delayed != Some(&order.to_string());
+            for order in Vec::from_iter(host.orders.extract_if(.., is_ready)) {
                 daemon.report(self.execute(node, &order)).unwrap();
             }
             if daemon.wants_plan() {
@@ -273,6 +291,8 @@ impl Simulation {
 }
 
 const NOTHING: [&str; 0] = [];
+
+mod changes;
 
 #[test]
 #[ignore = "slow"]
@@ -346,12 +366,6 @@ fn the_last_node_to_shut_down_stops_its_resources_without_quorum() {
 
 #[test]
 fn a_shutdown_that_leaves_resources_running_times_out() {
-    let mut it = Simulation::new(1, &[]);
-    it.daemon(1).set_flag("maintenance", true).unwrap();
-    it.shut_down(1);
-    it.run(9);
-    assert_eq!(it.log[0], "1: exit TimedOut");
-
     let mut it = Simulation::new(1, &[]);
     it.host(1).fault = Some(("monitor web", OcfExit::NotInstalled));
     it.cut(&NODES);

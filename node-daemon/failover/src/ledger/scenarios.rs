@@ -10,6 +10,7 @@ use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use policy_engine::{Options, plan};
 
 use super::*;
+use crate::removals::Removals;
 use crate::run::Run;
 
 const PLAIN: &str = "<primitive id='r' class='ocf' provider='p' type='T'/>";
@@ -76,7 +77,7 @@ impl Harness {
         let basis = Basis { leader: 3, version: self.ledger.version };
         let mut run = Run::new(basis, plan(&cib, now, &Options::default()).transition);
         while self.ledger.accepts(basis) {
-            for order in run.advance(&self.ledger, now) {
+            for order in run.advance(&self.ledger, &BTreeSet::new(), &Removals::default(), now) {
                 self.ledger.change(3, 1, order).unwrap();
             }
             if run.is_complete() {

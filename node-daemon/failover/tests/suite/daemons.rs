@@ -298,6 +298,34 @@ fn a_resource_is_stopped_by_the_agent_that_started_it() {
 }
 
 #[test]
+fn a_parameter_that_was_changed_in_maintenance_takes_effect_after_the_probe() {
+    let with = |managed: bool, value: &str| {
+        let sets = format!(
+            "<meta_attributes id='m'><nvpair id='is' name='is-managed' value='{managed}'/></meta_attributes>\
+             <instance_attributes id='i'><nvpair id='v' name='value' value='{value}'/></instance_attributes>"
+        );
+        PLAIN.replace("<operations>", &format!("{sets}<operations>"))
+    };
+    let mut hosts = Hosts::running(1, &with(true, "old"));
+    hosts.until(|hosts| hosts.cib(1).locate("r").filter(|at| at.running == [1]));
+    for managed in [false, true] {
+        hosts.log.clear();
+        let cib = hosts.document(&with(managed, "new"));
+        let pending = hosts.cib(1).configure(cib).unwrap();
+        hosts.wait(pending).unwrap();
+    }
+    let start = hosts.until(|hosts| hosts.position("start r"));
+    let stop = hosts.position("stop r").unwrap();
+    assert!(hosts.position("monitor r").unwrap() < stop && stop < start, "{:#?}", hosts.log);
+}
+
+#[test]
+fn a_pair_is_told_at_once_that_it_cannot_fail_over() {
+    let event = Hosts::new(2).open(1, PLAIN).next_event().unwrap();
+    assert!(event.to_string().starts_with("warning: two nodes cannot fail over"));
+}
+
+#[test]
 fn unsafe_and_stale_changes_are_refused() {
     let mut hosts = Hosts::running(2, PLAIN);
     hosts.place("r", Activity::Running, 0);
