@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
 const ALLOWED: &str = "
-    benches: cib-model incident lab member cpg lrm node-daemon policy-engine
+    benches: cib-model failover incident lab member cpg lrm node-daemon policy-engine
     census: cib-model policy-engine
     client: cib-model census control incident ipc policy-engine
     configuration: cib-model control files ipc mailbox cpg lrm quorum

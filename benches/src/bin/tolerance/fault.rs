@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use benches::process::pause;
-use cluster_lab::{Cluster, Machine, Outcome};
+use cluster_lab::{Lab, Machine, Outcome};
 
 #[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
 pub enum Fault {
@@ -33,21 +33,20 @@ impl Fault {
         }
     }
 
-    /// Returns when the disturbance is over.
-    pub fn apply(self, cluster: &Cluster, nodes: &[Machine], time: Duration) {
+    /// Returns when the disturbance is over. `write` makes the cluster write to a stalled disk.
+    pub fn apply(self, lab: &Lab, nodes: &[Machine], time: Duration, write: impl FnOnce()) {
         thread::scope(|scope| {
             for node in nodes {
-                scope.spawn(move || self.apply_to(cluster, node, time));
+                scope.spawn(move || self.apply_to(lab, node, time));
             }
             if self == Fault::Disk {
-                // An idle cluster writes nothing.
                 thread::sleep(Duration::from_millis(200));
-                nodes[0].spawn("change", "crm_attribute --name change --update $$");
+                write();
             }
         });
     }
 
-    fn apply_to(self, cluster: &Cluster, node: &Machine, time: Duration) {
+    fn apply_to(self, lab: &Lab, node: &Machine, time: Duration) {
         let mut command = node.network_command("chrt");
         let (begin, end) = match self {
             Fault::Pause => {
@@ -55,7 +54,7 @@ impl Fault {
                 return pause(node, time);
             }
             Fault::Drop => {
-                command = cluster.switch().command("chrt");
+                command = lab.switch().command("chrt");
                 command.env("port", node.port(0));
                 ("ip link set $port nomaster", "ip link set $port master br0")
             }

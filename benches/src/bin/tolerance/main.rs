@@ -1,6 +1,7 @@
-//! The longest harmless disturbance, under Understudy and under corosync with Pacemaker.
+//! The longest harmless disturbance, under Understudy, corosync with Pacemaker, and the two Raft libraries.
 
 mod fault;
+mod library;
 mod trial;
 
 use std::panic::catch_unwind;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use benches::live::Failure;
 use clap::{Parser, ValueEnum, value_parser};
-use cluster_lab::Stack;
+use cluster_lab::{Cluster, Lab, Stack};
 
 use crate::fault::Fault;
 use crate::trial::Target;
@@ -19,7 +20,7 @@ use crate::trial::Target;
 /// Finds the longest harmless disturbance under Understudy and Pacemaker, with the same corosync.conf
 ///
 /// A disturbance is harmless if none of the three nodes is fenced, no resource stops or starts, and all nodes are
-/// online afterwards. Its duration is doubled until it does harm, and then bisected with one trial per step. Needs
+/// online afterwards. For cluster-member, no node may count as unreachable. Its duration is doubled until it does harm, and then bisected with one trial per step. Needs
 /// root, iptables and loop devices. Exits with 1 if a measurement failed, or if Understudy's result is shorter by more
 /// than the resolution.
 #[derive(Parser)]
@@ -29,7 +30,11 @@ struct Arguments {
     #[arg(long, value_name = "FILE", default_value = "target/release/node-daemon")]
     binary: PathBuf,
     /// Stacks to measure
-    #[arg(long, value_delimiter = ',', default_value = "understudy,pacemaker")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "understudy,pacemaker,cluster-member,cluster-failover"
+    )]
     stacks: Vec<Column>,
     /// Disturbances to measure
     #[arg(long, value_delimiter = ',', default_value = "pause,drop,reject,link,disk")]
@@ -49,18 +54,32 @@ struct Arguments {
     /// Clusters that run at once
     #[arg(long, default_value_t = 4, value_parser = value_parser!(u8).range(1..))]
     jobs: u8,
+    /// Runs this node of the library in `--stacks`
+    #[arg(long, hide = true)]
+    node: Option<u32>,
+    /// The addresses of that library's nodes
+    #[arg(long, hide = true, value_delimiter = ',')]
+    peers: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
 enum Column {
     Understudy,
     Pacemaker,
+    ClusterMember,
+    ClusterFailover,
+}
+
+impl Column {
+    fn name(self) -> String {
+        self.to_possible_value().expect("no column is hidden").get_name().to_owned()
+    }
 }
 
 struct Row {
     case: (Fault, Target),
     /// Milliseconds by [`Column`]. Unset if not selected, `None` if the measurement failed.
-    cells: [OnceLock<Option<u64>>; 2],
+    cells: [OnceLock<Option<u64>>; 4],
 }
 
 impl Row {
@@ -71,6 +90,10 @@ impl Row {
 
 fn main() -> Result<ExitCode, Failure> {
     let mut arguments = Arguments::parse();
+    if let Some(node) = arguments.node {
+        let token = Duration::from_millis(arguments.token);
+        library::run(arguments.stacks[0], node, &arguments.peers, token)?;
+    }
     if arguments.stacks.contains(&Column::Understudy) {
         let binary = arguments.binary.canonicalize();
         arguments.binary = binary.map_err(|error| format!("--binary: {error}"))?;
@@ -83,8 +106,8 @@ fn main() -> Result<ExitCode, Failure> {
         for _ in 0..arguments.jobs {
             scope.spawn(|| {
                 for (row, column) in std::iter::from_fn(|| queue.lock().unwrap().next()) {
-                    let measure = || catch_unwind(|| search(&arguments, row, column)).ok();
-                    row.cells[column as usize].get_or_init(measure);
+                    let result = || catch_unwind(|| measure(&arguments, row, column)).ok();
+                    row.cells[column as usize].get_or_init(result);
                 }
             });
         }
@@ -92,13 +115,32 @@ fn main() -> Result<ExitCode, Failure> {
     Ok(if print(&arguments, &rows) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The longest harmless disturbance in milliseconds. A cluster is reused until it is harmed.
-fn search(arguments: &Arguments, row: &Row, column: Column) -> u64 {
+fn measure(arguments: &Arguments, row: &Row, column: Column) -> u64 {
+    let (token, case) = (Duration::from_millis(arguments.token), row.case);
+    let report = |lab: &Lab, time: Duration, harm: Option<String>| {
+        let (result, lab) = (harm.as_deref().unwrap_or("harmless"), lab.folder().display());
+        eprintln!("{}: {}, {} ms: {result} [{lab}]", column.name(), row.name(), time.as_millis());
+        harm.is_some()
+    };
     let stack = match column {
         Column::Understudy => Stack::Understudy(arguments.binary.clone()),
         Column::Pacemaker => Stack::Pacemaker,
+        Column::ClusterMember | Column::ClusterFailover => {
+            let harms = |lab: &Lab, time| report(lab, time, library::harm(lab, token, case, time));
+            return search(arguments, || library::start(column, token, case.0), harms);
+        }
     };
-    let token = Duration::from_millis(arguments.token);
+    let harms =
+        |cluster: &Cluster, time| report(cluster, time, trial::harm(cluster, token, case, time));
+    search(arguments, || trial::start(&stack, token, case.0), harms)
+}
+
+/// The longest harmless disturbance in milliseconds. A cluster is reused until it is harmed.
+fn search<C>(
+    arguments: &Arguments,
+    start: impl Fn() -> C,
+    harms: impl Fn(&C, Duration) -> bool,
+) -> u64 {
     let (mut harmless, mut harmful, mut healthy) = (0, None::<u64>, None);
     loop {
         let time = match harmful {
@@ -110,11 +152,8 @@ fn search(arguments: &Arguments, row: &Row, column: Column) -> u64 {
             }
             _ => return harmless,
         };
-        let cluster = healthy.take().unwrap_or_else(|| trial::start(&stack, token, row.case.0));
-        let harm = trial::harm(&cluster, token, row.case, Duration::from_millis(time));
-        let (result, lab) = (harm.as_deref().unwrap_or("harmless"), cluster.folder().display());
-        eprintln!("{column:?}: {}, {time} ms: {result} [{lab}]", row.name());
-        if harm.is_some() {
+        let cluster = healthy.take().unwrap_or_else(&start);
+        if harms(&cluster, Duration::from_millis(time)) {
             harmful = Some(time);
         } else {
             (harmless, healthy) = (time, Some(cluster));
@@ -125,20 +164,23 @@ fn search(arguments: &Arguments, row: &Row, column: Column) -> u64 {
 /// Prints the table, and returns whether all rows have passed.
 fn print(Arguments { token, resolution, limit, .. }: &Arguments, rows: &[Row]) -> bool {
     println!("token {token} ms, consensus {} ms, resolution {resolution} ms\n", token * 6 / 5);
-    println!("| longest harmless disturbance, seconds | Understudy | Pacemaker |\n|---|--:|--:|");
+    println!(
+        "| longest harmless disturbance, seconds | Understudy | Pacemaker | cluster-member | cluster-failover |"
+    );
+    println!("|---|--:|--:|--:|--:|");
     let mut passed = true;
     for row in rows {
         let cells = row.cells.each_ref().map(|cell| cell.get().copied());
-        let [ours, theirs] = cells.map(|cell| match cell {
+        let [ours, theirs, member, failover] = cells.map(|cell| match cell {
             None => String::new(),
             Some(None) => "FAILED".into(),
             Some(Some(time)) => {
                 format!("{}{:.2}", if time == *limit { "at least " } else { "" }, time as f64 / 1e3)
             }
         });
-        let shorter =
-            matches!(cells, [Some(Some(ours)), Some(Some(theirs))] if ours + resolution < theirs);
-        println!("| {} | {ours}{} | {theirs} |", row.name(), if shorter { " SHORTER" } else { "" });
+        let shorter = matches!(cells, [Some(Some(ours)), Some(Some(theirs)), ..] if ours + resolution < theirs);
+        let mark = if shorter { " SHORTER" } else { "" };
+        println!("| {} | {ours}{mark} | {theirs} | {member} | {failover} |", row.name());
         passed &= !shorter && !cells.contains(&Some(None));
     }
     passed

@@ -3,12 +3,12 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use cluster_lab::{Cluster, Setup, Stack, cib, node_name, poll, wait_until};
+use cluster_lab::{Cluster, Lab, Machine, Setup, Stack, cib, node_name, poll, wait_until};
 
 use crate::fault::{Fault, add_disk};
 
-const NODES: usize = 3;
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
+pub const NODES: usize = 3;
+pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Target {
@@ -66,28 +66,43 @@ pub fn start(stack: &Stack, token: Duration, fault: Fault) -> Cluster {
     cluster
 }
 
+/// Applies the fault for `time`. A library's leader counts as its DC.
+pub fn disturb(
+    lab: &Lab,
+    (dc, all): (&Machine, Vec<Machine>),
+    token: Duration,
+    (fault, target): (Fault, Target),
+    time: Duration,
+    write: impl FnOnce(),
+) {
+    let nodes = match target {
+        Target::Dc => vec![dc.clone()],
+        Target::Other => vec![all[dc.number() % NODES].clone()],
+        Target::All => all,
+    };
+    // Varies the phase against the cluster's timers.
+    sleep(token.mul_f64(0.5 + fastrand::f64() / 2.0));
+    fault.apply(lab, &nodes, time, write);
+}
+
 /// Disturbs the cluster for `time`, and describes the first harm that follows.
 pub fn harm(
     cluster: &Cluster,
     token: Duration,
-    (fault, target): (Fault, Target),
+    case: (Fault, Target),
     time: Duration,
 ) -> Option<String> {
-    let (dc, all) = (cluster.settle(), cluster.nodes());
-    let nodes = match target {
-        Target::Dc => vec![cluster.machine(&dc)],
-        Target::Other => vec![all[cluster.machine(&dc).number() % NODES].clone()],
-        Target::All => all,
-    };
+    let dc = cluster.settle();
     // The journal has every start and stop, and every node that was fenced or has reset itself.
     let earlier = cluster.agents().events().len();
     let recorded = || {
         let event = cluster.agents().events().into_iter().nth(earlier)?;
         Some(format!("{} {} (DC {dc})", event.node, event.action))
     };
-    // Varies the phase against the ring's timers.
-    sleep(token.mul_f64(0.5 + fastrand::f64() / 2.0));
-    fault.apply(cluster, &nodes, time);
+    let machine = cluster.machine(&dc);
+    // An idle cluster writes nothing.
+    let write = || drop(machine.spawn("change", "crm_attribute --name change --update $$"));
+    disturb(cluster, (&machine, cluster.nodes()), token, case, time, write);
     // Longer than a token timeout and a consensus timeout that begin only now.
     poll(3 * token, recorded).or_else(|| {
         let recovered = poll(RECOVERY_TIMEOUT, || recorded().or_else(|| cluster.idle_dc()));
