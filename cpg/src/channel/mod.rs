@@ -268,7 +268,8 @@ impl Channel {
     }
 
     /// Waits until the remaining members have all messages of this one, leaves the group, and frees the port. After four
-    /// token timeouts it logs a warning and leaves regardless.
+    /// token timeouts it logs a warning and leaves regardless. On a node that is cut off no other member remains, so its
+    /// last messages may reach nobody.
     ///
     /// Blocked and later calls in all threads fail at once with [`ChannelError::Closed`], or with an earlier failure.
     /// Events that were already queued can still be received.

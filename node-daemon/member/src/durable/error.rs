@@ -45,6 +45,9 @@ pub enum Error {
     /// A backup cannot be restored.
     #[error("failed to restore: {0}")]
     Restore(String),
+    /// A singleton task was refused, because another call on this node has not ended. The node keeps running.
+    #[error("this node already has a singleton task; do all of the leader's work in that one")]
+    SecondSingleton,
 }
 
 impl Error {

@@ -154,7 +154,8 @@ where
         }
         monitor.publish(&mut state, self.core.lease(), std::iter::from_fn(|| self.next_event()));
         // Without a published lease no further task begins, so a resigning node can rely on this.
-        self.core.has_task = state.tasks > 0;
+        self.core.task = state.call.filter(|_| state.has_task).map(|call| call.kind);
+        self.core.offers_task = state.call.is_some() && !state.wants_shutdown;
         state.wants_shutdown
     }
 }
@@ -319,13 +320,17 @@ impl<S: StateMachine> Handle<S> {
         self.stopped().await
     }
 
-    /// [`Handle::shutdown`] for a thread without an async runtime.
+    /// [`Handle::shutdown`] for a thread without an async runtime. Inside the task of [`Handle::singleton_blocking`] it
+    /// returns at once, and the node stops when the task has returned.
     ///
     /// # Errors
     /// As [`Handle::stopped`].
     pub fn shutdown_blocking(&self) -> Result<(), Error> {
         self.monitor().state().wants_shutdown = true;
         self.monitor().wake();
+        if self.monitor().state().is_task_thread() {
+            return Ok(());
+        }
         self.monitor().wait_until_closed();
         self.exit()
     }

@@ -96,7 +96,8 @@ pub(super) enum Part {
     Entries(Vec<Entry>),
 }
 
-/// Follows a [`Hello`] in its message, where protocol 1 ignores it.
+/// Follows a [`Hello`] in its message, where protocol 1 ignores it. After it comes a `bool`, which 0.4.0 ignores: whether
+/// the sender is ready to run a singleton task.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Details {
     /// As configured, with host names.

@@ -5,11 +5,12 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use super::core::{self, CONNECTION_CHECKS};
+use super::core::{self, CONNECTION_CHECKS, Task};
 use super::events::Subscriptions;
 use super::leadership::{Leadership, Period};
 use super::node::now;
@@ -18,11 +19,31 @@ use super::{Error, Event, FencingToken, Handle, StateMachine, lock};
 pub(super) struct State {
     pub leadership: Leadership,
     pub subscriptions: Subscriptions,
-    /// Singleton tasks that have begun and not ended.
-    pub tasks: usize,
+    /// The call of `singleton` or `singleton_blocking` that has not ended.
+    pub call: Option<Call>,
+    /// Whether its task has begun and not ended.
+    pub has_task: bool,
     pub wants_step_down: bool,
     pub wants_shutdown: bool,
     is_closed: bool,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Call {
+    pub kind: Task,
+    thread: ThreadId,
+}
+
+impl State {
+    pub fn is_task_thread(&self) -> bool {
+        self.call
+            .is_some_and(|call| call.kind == Task::Thread && call.thread == thread::current().id())
+    }
+
+    /// The period in which a task may begin. A new call does not get the token that the last one has given up.
+    fn open_period(&self) -> Option<Period> {
+        self.leadership.current().filter(|_| !self.wants_step_down && !self.wants_shutdown)
+    }
 }
 
 /// What the node's thread shares with its handles. No thread does I/O, logs or runs a task while it holds the lock.
@@ -39,7 +60,8 @@ impl Monitor {
         let state = State {
             leadership: Leadership::default(),
             subscriptions: Subscriptions::new(),
-            tasks: 0,
+            call: None,
+            has_task: false,
             wants_step_down: false,
             wants_shutdown: false,
             is_closed: false,
@@ -143,8 +165,8 @@ impl Monitor {
 
     /// `None` while this node does not lead.
     fn begin_task(self: &Arc<Self>, state: &mut State) -> Option<Lease> {
-        let period = state.leadership.current()?;
-        state.tasks += 1;
+        let period = state.open_period()?;
+        state.has_task = true;
         Some(Lease { monitor: self.clone(), period })
     }
 }
@@ -185,7 +207,7 @@ impl Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.monitor.state().tasks -= 1;
+        self.monitor.state().has_task = false;
         self.monitor.wake();
     }
 }
@@ -196,12 +218,27 @@ impl fmt::Debug for Lease {
     }
 }
 
-/// Hands over when a call ends in any way, since a leader without its task would keep the other nodes from running it.
-struct StepDownOnDrop<'m>(&'m Monitor);
+/// The node's one call. When it ends in any way the node hands over, so that another can run the task.
+struct CallGuard<'m>(&'m Monitor);
 
-impl Drop for StepDownOnDrop<'_> {
+impl CallGuard<'_> {
+    fn new(monitor: &Monitor, kind: Task) -> Result<CallGuard<'_>, Error> {
+        let mut state = monitor.state();
+        if state.call.is_some() {
+            return Err(Error::SecondSingleton);
+        }
+        state.call = Some(Call { kind, thread: thread::current().id() });
+        drop(state);
+        monitor.wake();
+        Ok(CallGuard(monitor))
+    }
+}
+
+impl Drop for CallGuard<'_> {
     fn drop(&mut self) {
-        self.0.state().wants_step_down = true;
+        let mut state = self.0.state();
+        (state.call, state.wants_step_down) = (None, true);
+        drop(state);
         self.0.wake();
     }
 }
@@ -217,21 +254,24 @@ impl<S: StateMachine> Handle<S> {
     /// middle of its work after another node has taken over. Send the token with each external write, and have the
     /// receiver reject tokens below the highest that it has seen.
     ///
-    /// A shutdown or step-down first cancels the task, and hands over as soon as it has ended. After the
-    /// [request timeout](super::Node::set_request_timeout) it hands over anyway.
+    /// The token belongs to the leadership, not to one run: a task that is restarted after a short loss of contact can
+    /// get the same one.
+    ///
+    /// A shutdown or step-down first cancels the task, and hands over as soon as it has ended. If nothing polls this
+    /// call, the task cannot run either, and the handover follows after the
+    /// [request timeout](super::Node::set_request_timeout).
     ///
     /// The call returns the task's result if that completes by itself, and `None` once the node was shut down. When it
-    /// returns or is dropped, the node steps down, and another runs the task. Call it again or shut the node down then,
-    /// because the node can still be elected.
+    /// returns, panics or is dropped, the node steps down. A leader without such a call hands over to a node that has one.
     ///
     /// # Errors
-    /// The error that has stopped the node, such as a full disk.
+    /// The error that has stopped the node, such as a full disk; or [`Error::SecondSingleton`].
     pub async fn singleton<F: Future>(
         &self,
         mut task: impl FnMut(FencingToken) -> F,
     ) -> Result<Option<F::Output>, Error> {
         let monitor = self.monitor();
-        let _step_down = StepDownOnDrop(monitor);
+        let _call = CallGuard::new(monitor, Task::Future)?;
         let next = |state: &mut State| {
             if state.is_closed { Some(None) } else { monitor.begin_task(state).map(Some) }
         };
@@ -258,17 +298,19 @@ impl<S: StateMachine> Handle<S> {
     /// Another node may begin a fifth of the failure timeout later, so keep each step of the work shorter than that. The
     /// result of a task whose lease has ended is dropped, and the task is called again after the next election.
     ///
-    /// **Only the token protects against a paused process.**
+    /// A shutdown or step-down waits for the task to return, however long that takes.
+    ///
+    /// **Only the token protects against a paused process**, or a task that returns late after a loss of contact.
     ///
     /// # Errors
-    /// The error that has stopped the node, such as a full disk.
+    /// As [`Handle::singleton`].
     pub fn singleton_blocking<T>(
         &self,
         mut task: impl FnMut(&Lease) -> T,
     ) -> Result<Option<T>, Error> {
         let monitor = self.monitor();
-        let _step_down = StepDownOnDrop(monitor);
-        let is_due = |state: &State| state.is_closed || state.leadership.current().is_some();
+        let _call = CallGuard::new(monitor, Task::Thread)?;
+        let is_due = |state: &State| state.is_closed || state.open_period().is_some();
         loop {
             let lease = monitor.begin_task(&mut monitor.wait_until(is_due));
             let Some(lease) = lease else { return self.exit().map(|()| None) };

@@ -85,9 +85,37 @@ fn a_shutdown_hands_over_when_a_slow_thread_has_returned() {
 async fn a_task_that_completes_gives_its_result_and_the_leadership() {
     let directory = tempfile::tempdir().unwrap();
     let node: Handle<()> = spawn(&cluster(1, &addresses::<1>()), 1, directory.path());
-    let (mut events, token) = (node.events(), node.singleton(async |token| token).await.unwrap());
-    while events.next().await.unwrap() != Event::Deposed {}
+    let token = node.singleton(async |token| token).await.unwrap();
     assert!(node.singleton(async |token| token).await.unwrap() > token);
+}
+
+#[test]
+fn a_leader_without_a_call_hands_over_to_the_node_that_has_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = cluster(1, &addresses::<3>()).token(TIMEOUT * 5);
+    let nodes = [1, 2, 3].map(|id| spawn::<()>(&cluster, id, directory.path()));
+    for node in nodes.iter().chain(&nodes) {
+        let (node, (done, is_done)) = (node.clone(), mpsc::channel());
+        thread::spawn(move || done.send(node.singleton_blocking(|_| ()).unwrap()));
+        assert_eq!(is_done.recv_timeout(DEADLINE), Ok(Some(())));
+    }
+}
+
+#[test]
+fn a_thread_keeps_the_leadership_until_it_returns_and_is_the_only_task() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = cluster(1, &addresses::<2>()).token(TIMEOUT * 5);
+    let mut node = Node::open(&cluster, 1, directory.path().join("first"), ()).unwrap();
+    node.set_request_timeout(TIMEOUT);
+    let (node, other) = (node.spawn().unwrap(), spawn::<()>(&cluster, 2, directory.path()));
+    let result = node.singleton_blocking(|lease| {
+        assert!(matches!(node.singleton_blocking(|_| ()), Err(Error::SecondSingleton)));
+        node.shutdown_blocking().unwrap();
+        assert!(!lease.sleep(DEADLINE));
+        thread::sleep(TIMEOUT * 4);
+        assert_eq!(other.leadership(), None);
+    });
+    assert_eq!(result.unwrap(), None);
 }
 
 #[derive(Default, Serialize, Deserialize)]

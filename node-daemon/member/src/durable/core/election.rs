@@ -32,6 +32,15 @@ impl Lease {
     }
 }
 
+/// The kind of a singleton task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Task {
+    /// It is not polled again once its lease has ended, although its owner may be late to drop it.
+    Future,
+    /// It works until it returns.
+    Thread,
+}
+
 pub(super) struct Election {
     /// This node votes for nobody before then.
     promised: Duration,
@@ -138,10 +147,11 @@ impl<S: StateMachine> Core<S> {
     pub(super) fn election_deadline(&self) -> Option<Duration> {
         if self.is_leader() {
             return match self.own_term()?.resignation? {
-                Resignation::Announced { at } if self.has_task => {
-                    Some(at.saturating_add(self.request_timeout))
-                }
-                Resignation::Announced { .. } => Some(self.now),
+                Resignation::Announced { at } => match self.task {
+                    None => Some(self.now),
+                    Some(Task::Future) => Some(at.saturating_add(self.request_timeout)),
+                    Some(Task::Thread) => None,
+                },
                 Resignation::Transferring { until } => Some(until),
             };
         }
@@ -160,8 +170,13 @@ impl<S: StateMachine> Core<S> {
             }
             return;
         };
-        let resignation = term.resignation;
-        let last_majority = self.granted_until().unwrap_or_default().max(term.confirmed_until);
+        let (resignation, confirmed_until) = (term.resignation, term.confirmed_until);
+        if let (Some(Resignation::Announced { at }), Some(_)) = (resignation, self.task)
+            && self.now >= at.saturating_add(self.request_timeout)
+        {
+            self.warn("the singleton task has not stopped within the request timeout".to_owned());
+        }
+        let last_majority = self.granted_until().unwrap_or_default().max(confirmed_until);
         self.election.term.iter_mut().for_each(|term| term.confirmed_until = last_majority);
         match resignation {
             Some(Resignation::Announced { .. }) if is_due => self.transfer(),
@@ -170,6 +185,11 @@ impl<S: StateMachine> Core<S> {
             _ if is_heartbeat => {
                 self.raft.ping();
                 self.request_lease();
+                // A leader without a singleton task would keep the others from running theirs.
+                if !self.offers_task && self.successor().is_some_and(|it| self.has_offered_task(it))
+                {
+                    self.resign();
+                }
             }
             _ => {}
         }
@@ -247,19 +267,18 @@ impl<S: StateMachine> Core<S> {
         self.own_term().is_some_and(|term| term.resignation.is_some())
     }
 
-    /// The reachable voter with the longest log that is to stay.
+    /// The reachable voter with the longest log that is to stay; if possible, one that would run a singleton task.
     pub(super) fn successor(&self) -> Option<Instance> {
         let fits = |voter: &Instance| {
             *voter != self.me && self.is_reachable(*voter) && self.roster().is_wanted(*voter)
         };
-        self.roster().voters().filter(fits).max_by_key(|voter| self.matched(*voter))
+        self.roster()
+            .voters()
+            .filter(fits)
+            .max_by_key(|voter| (self.has_offered_task(*voter), self.matched(*voter)))
     }
 
     fn transfer(&mut self) {
-        if self.has_task {
-            let text = "the singleton task has not stopped within the request timeout; handing over anyway";
-            self.warn(text.to_owned());
-        }
         let Some(successor) = self.successor() else { return self.abdicate() };
         self.raft.transfer_leader(successor.0);
         if let Some(term) = &mut self.election.term {

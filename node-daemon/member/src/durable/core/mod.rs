@@ -26,7 +26,7 @@ use self::compaction::Compaction;
 pub(super) use self::compaction::{SnapshotJob, UncheckedSnapshot};
 use self::diagnosis::Reported;
 use self::election::Election;
-pub(super) use self::election::Lease;
+pub(super) use self::election::{Lease, Task};
 use self::peers::Peer;
 use self::proposals::Proposals;
 use self::replication::start_raft;
@@ -76,8 +76,10 @@ pub(super) struct Core<S: StateMachine> {
     me: Instance,
     settings: Settings,
     pub request_timeout: Duration,
-    /// A singleton task has yet to stop. Set it after each publication of the lease, and before the next `process`.
-    pub has_task: bool,
+    /// The singleton task that has yet to stop. Set it after each publication of the lease, and before the next `process`.
+    pub task: Option<Task>,
+    /// Whether this node would run a singleton task if it led.
+    pub offers_task: bool,
     random: fastrand::Rng,
     raft: RawNode<Log>,
     pub replicated: Replicated<S>,
@@ -131,7 +133,8 @@ impl<S: StateMachine> Core<S> {
             me: log.instance(),
             settings,
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
-            has_task: false,
+            task: None,
+            offers_task: false,
             random,
             raft: start_raft(log)?,
             replicated,
@@ -230,7 +233,9 @@ impl<S: StateMachine> Core<S> {
         let is_ours = cluster.is_some() && cluster == self.log().meta.cluster;
         match body {
             Body::Hello(hello) => {
-                self.on_hello(from, cluster, hello, postcard::from_bytes(rest).ok())
+                let (details, rest) = postcard::take_from_bytes(rest).ok().unzip();
+                let offers_task = rest.and_then(|rest| postcard::from_bytes(rest).ok());
+                self.on_hello(from, cluster, hello, details, offers_task == Some(true));
             }
             _ if !is_ours => {}
             Body::Raft(message) => self.on_raft(from, message)?,
@@ -316,7 +321,7 @@ impl<S: StateMachine> Core<S> {
             return to_bytes(&message).into();
         }
         let Settings { listed, backup, .. } = self.settings.clone();
-        to_bytes(&(message, Details { listed, backup })).into()
+        to_bytes(&(message, Details { listed, backup }, self.offers_task)).into()
     }
 
     fn send(&self, network: &mut impl Network, to: Instance, body: Body) {

@@ -14,6 +14,8 @@ const MAX_PEERS: usize = 4 * MAX_NODES;
 
 pub(super) struct Peer {
     heard: Duration,
+    /// When it last said that it would run a singleton task.
+    offered_task: Option<Duration>,
     pub cluster: Option<ClusterId>,
     pub hello: Hello,
     pub details: Details,
@@ -36,6 +38,7 @@ impl<S: StateMachine> Core<S> {
         cluster: Option<ClusterId>,
         hello: Hello,
         details: Option<Details>,
+        offers_task: bool,
     ) {
         let (own, node) = (self.log().meta.cluster, from.node());
         if own.is_some() && cluster == own {
@@ -72,7 +75,15 @@ impl<S: StateMachine> Core<S> {
             Details { listed: listed.collect(), backup: None }
         });
         let needs_pieces = self.peers.get(&from).is_some_and(|peer| peer.needs_pieces);
-        self.peers.insert(from, Peer { heard: self.now, cluster, hello, details, needs_pieces });
+        let (heard, offered_task) = (self.now, offers_task.then_some(self.now));
+        self.peers
+            .insert(from, Peer { heard, offered_task, cluster, hello, details, needs_pieces });
+    }
+
+    /// An offer expires soon, since a node with a stalled disk stays reachable but cannot lead.
+    pub(super) fn has_offered_task(&self, peer: Instance) -> bool {
+        let offered = self.peers.get(&peer).and_then(|peer| peer.offered_task);
+        offered.is_some_and(|at| self.now < at + self.settings.timeout * 3 / HEARTBEATS)
     }
 
     pub(super) fn is_upgraded(&self, instance: Instance) -> bool {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{TIMEOUT, TestCluster};
-use crate::durable::FencingToken;
 use crate::durable::leadership::{Leadership, Period};
+use crate::durable::{FencingToken, core};
 
 const TICK: Duration = Duration::from_millis(10);
 
@@ -81,7 +81,7 @@ impl History {
                 self.starts += 1;
             }
             if is_running {
-                core.has_task = process.task.is_some();
+                core.task = process.task.as_ref().map(|_| core::Task::Thread);
             }
         }
         self.has_overlap |= self.running().count() > 1;
@@ -153,8 +153,8 @@ fn the_histories_detect_a_task_that_stops_late() {
 }
 
 #[test]
-fn a_leader_that_steps_down_waits_for_its_task_up_to_the_request_timeout() {
-    for (seconds, overlaps) in [(3, false), (12, true)] {
+fn a_leader_that_steps_down_waits_for_its_task_even_beyond_the_request_timeout() {
+    for seconds in [3, 12] {
         let mut history = History::new(1, [Duration::ZERO, TIMEOUT * seconds]);
         history.run_for(TIMEOUT);
         let first = history.running().next().unwrap();
@@ -162,6 +162,6 @@ fn a_leader_that_steps_down_waits_for_its_task_up_to_the_request_timeout() {
         history.run_handles();
         history.run_for(TIMEOUT * seconds + TIMEOUT / 10);
         assert!(history.running().eq(history.cluster.leader()) && history.starts == 2);
-        assert_eq!(history.has_overlap, overlaps);
+        assert!(!history.has_overlap);
     }
 }

@@ -113,13 +113,8 @@ impl Connection {
         now: Duration,
     ) -> io::Result<Connection> {
         stream.set_nodelay(true)?;
-        let is_outgoing = origin != Origin::Accepted;
         let unusable = |error: snow::Error| io::Error::other(error.to_string());
-        let mut noise = credentials.handshake(is_outgoing).map_err(unusable)?;
-        let mut encrypted = BytesMut::new();
-        if is_outgoing {
-            credentials.introduce(&mut noise, &mut encrypted).map_err(unusable)?;
-        }
+        let noise = credentials.handshake(origin != Origin::Accepted).map_err(unusable)?;
         Ok(Connection {
             stream,
             address,
@@ -133,7 +128,7 @@ impl Connection {
             decrypted: BytesMut::new(),
             queue: VecDeque::new(),
             queued: 0,
-            encrypted,
+            encrypted: BytesMut::new(),
             is_idle: true,
         })
     }
@@ -170,7 +165,16 @@ impl Connection {
         }
     }
 
-    pub fn write(&mut self) -> Result<(), Failure> {
+    pub fn write(&mut self, credentials: &Credentials) -> Result<(), Failure> {
+        // An absent peer is dialled often, so the ephemeral key is generated only once it has accepted the connection.
+        if let Phase::Handshake(noise) = &mut self.phase
+            && self.is_writable
+            && noise.is_initiator()
+            && noise.is_my_turn()
+        {
+            self.stream.peer_addr().map_err(|_| Failure::Closed)?;
+            credentials.introduce(noise, &mut self.encrypted).map_err(|_| Failure::Closed)?;
+        }
         while self.is_writable {
             if self.encrypted.is_empty() && !self.encrypt()? {
                 break;

@@ -320,6 +320,6 @@ impl Network for Transport {
     }
 
     fn flush(&mut self) {
-        self.retain(|connection, _| connection.write());
+        self.retain(|connection, credentials| connection.write(credentials));
     }
 }
