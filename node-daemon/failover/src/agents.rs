@@ -283,9 +283,11 @@ impl Agents {
             let EventKind::Completed(mut result) = event.kind else { continue };
             let is_probe = result.action.is("monitor") && !result.interval.recurs();
             let next_probe = is_probe.then(|| self.next_probes.remove(&result.resource)).flatten();
-            let is_active =
-                matches!(result.outcome.exit.healthy(), OcfExit::Ok | OcfExit::Promoted);
-            if let Some(probe) = next_probe.filter(|_| !is_active) {
+            let is_stopped = matches!(
+                result.outcome.exit,
+                OcfExit::NotRunning | OcfExit::NotInstalled | OcfExit::InvalidParameter
+            );
+            if let Some(probe) = next_probe.filter(|_| is_stopped) {
                 self.executor.execute(ClientId(0), probe)?;
             } else if result.outcome.status == ExecStatus::Cancelled {
                 // A monitor can be cancelled before its first run, while its order is open.

@@ -1,4 +1,4 @@
-//! Transient node attributes in the status section.
+//! Node attributes and operation history in the CIB.
 
 use cib_model::{Document, Element, ElementId};
 
@@ -14,6 +14,22 @@ fn pair<'d>(cib: &'d Document, node: u32, name: &str) -> Option<Element<'d>> {
 
 pub(crate) fn get<'d>(cib: &'d Document, node: u32, name: &str) -> Option<&'d str> {
     pair(cib, node, name)?.attribute("value")
+}
+
+/// A permanent attribute, regardless of rules.
+pub(crate) fn configured<'d>(cib: &'d Document, node: u32, name: &str) -> Option<&'d str> {
+    let (id, nodes) = (node.to_string(), cib.root().child("configuration")?.child("nodes")?);
+    let sets =
+        nodes.children().find(|it| it.xml_id() == Some(&id))?.children_named("instance_attributes");
+    sets.flat_map(Element::children)
+        .find(|pair| pair.attribute("name") == Some(name))?
+        .attribute("value")
+}
+
+/// The `lrm_resource` elements of a node.
+pub(crate) fn histories(cib: &Document, node: u32) -> impl Iterator<Item = Element<'_>> {
+    let all = state(cib, node).into_iter().flat_map(Element::descendants);
+    all.filter(|element| element.name() == "lrm_resource")
 }
 
 /// Does nothing for a node that has never joined.

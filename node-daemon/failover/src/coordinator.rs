@@ -16,13 +16,14 @@ use policy_engine::transition::Transition;
 use crate::isolation::Isolation;
 use crate::ledger::{Basis, Change, Command, Ledger};
 use crate::location::is_drained;
-use crate::maintenance::{self, is_detached};
+use crate::maintenance::is_detached;
 use crate::removals::Removals;
 use crate::report::{Ending, UNNUMBERED};
+use crate::reprobe::Reprobe;
 use crate::run::Run;
 use crate::shutdown::{self, Leaving};
 use crate::watchdog::OwnWatchdog;
-use crate::{Error, Order, Report, attributes, claims, now};
+use crate::{Error, Order, Report, claims, now};
 
 /// Least time between two plans while fencing fails or orders are refused.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -77,6 +78,7 @@ pub(crate) struct Coordinator<L> {
     /// The nodes that are up in the ledger, although their daemons have exited or are about to.
     detached: BTreeSet<u32>,
     removals: Removals,
+    reprobe: Reprobe,
     isolation: Option<Isolation>,
     leaving: Option<Leaving>,
     pub watchdog: Option<OwnWatchdog>,
@@ -113,6 +115,7 @@ impl<L: Log> Coordinator<L> {
             derived_from: None,
             detached: BTreeSet::new(),
             removals: Removals::default(),
+            reprobe: Reprobe::default(),
             isolation: None,
             leaving: None,
             watchdog: None,
@@ -155,6 +158,8 @@ impl<L: Log> Coordinator<L> {
 
     fn follow_ledger(&mut self) {
         let ledger = self.log.ledger();
+        // The join ends the maintenance that a transient attribute of this node had begun.
+        self.reprobe.update(&ledger);
         // Before the join, the ledger may be old, or hold the CIB that was given at the start.
         if !self.has_joined() || self.derived_from.replace(ledger.version) == Some(ledger.version) {
             return;
@@ -163,30 +168,7 @@ impl<L: Log> Coordinator<L> {
         self.removals.update(&ledger);
     }
 
-    /// Has all nodes probe the resources whose maintenance `change` would end. Propose that change next.
-    pub fn probe_before(&mut self, change: impl FnOnce(&mut Ledger)) -> Result<(), Error> {
-        let ledger = self.log.ledger();
-        let resumed = maintenance::resumed(&ledger.cib, || {
-            let mut copy = Ledger::new(ledger.cib.clone(), ledger.names.clone());
-            change(&mut copy);
-            copy.cib
-        });
-        drop(ledger);
-        resumed.into_iter().try_for_each(|resource| self.propose(Change::CleanUp(resource)))
-    }
-
-    /// Call it before this node's transient `maintenance` becomes what `attributes` has.
-    fn probe_before_own_maintenance_ends(&mut self) -> Result<(), Error> {
-        let (me, name) = (self.me, maintenance::ATTRIBUTE);
-        if attributes::get(&self.log.ledger().cib, me, name).is_none() {
-            return Ok(());
-        }
-        let value = self.attributes.get(name).cloned();
-        self.probe_before(|copy| attributes::set(&mut copy.cib, me, name, value.as_deref()))
-    }
-
     fn join(&mut self) -> Result<(), Error> {
-        self.probe_before_own_maintenance_ends()?;
         self.propose(Change::Join { start: self.start })?;
         self.has_proposed_join = true;
         self.attributes.clone().into_iter().try_for_each(|(name, value)| {
@@ -275,9 +257,6 @@ impl<L: Log> Coordinator<L> {
                 if !(self.has_proposed_join && is_news) {
                     return Ok(());
                 }
-                if name == maintenance::ATTRIBUTE {
-                    self.probe_before_own_maintenance_ends()?;
-                }
             }
             _ if self.isolation.is_some() => return Ok(()),
             Ending::Ran(result) if claims::is_inconclusive(&self.log.ledger(), self.me, result) => {
@@ -323,7 +302,13 @@ impl<L: Log> Coordinator<L> {
         let recheck_by = transition.attribute("recheck-by").and_then(|at| at.parse().ok());
         self.planned = Some(Planned { version, at: self.now, recheck_by });
         self.follow_ledger();
-        self.run = Some(Run::new(Basis { leader: self.me, version }, transition));
+        let basis = Basis { leader: self.me, version };
+        let probes = self.reprobe.due(&self.log.ledger(), &self.detached);
+        if !probes.is_empty() {
+            let mut orders = probes.into_iter().map(|it| Change::Order(basis, Box::new(it), None));
+            return orders.try_for_each(|order| self.propose(order));
+        }
+        self.run = Some(Run::new(basis, transition));
         self.advance()
     }
 

@@ -370,7 +370,7 @@ impl DurableCib {
     /// Replaces the configuration with that of `cib`, which may have up to 1 MiB without its status.
     ///
     /// Removed resources stop, in no particular order, before new ones start. Resources that leave maintenance are probed
-    /// first, and their failures are forgotten.
+    /// first.
     ///
     /// # Errors
     /// When `cib` is invalid.
@@ -400,9 +400,6 @@ impl DurableCib {
         let names = prepare(&mut cib).map_err(ConfigureError::Invalid)?;
         watchdog::check_change(&self.coordinator.log.ledger(), &cib)
             .map_err(ConfigureError::Invalid)?;
-        self.coordinator
-            .probe_before(|copy| drop(copy.configure(cib.clone(), names.clone(), None)))
-            .map_err(|error| ConfigureError::Invalid(error.to_string()))?;
         let command = Command::new(self.coordinator.me, Change::Configure { cib, names, epoch });
         Ok(self.node().propose(&command))
     }

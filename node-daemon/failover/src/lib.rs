@@ -17,6 +17,7 @@ mod maintenance;
 mod order;
 mod removals;
 mod report;
+mod reprobe;
 mod run;
 mod shared_cib;
 mod shutdown;

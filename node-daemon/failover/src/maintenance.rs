@@ -1,8 +1,7 @@
-//! Resources that the cluster does not manage: leaving them running, and taking them over again. No I/O.
+//! Lets a node leave while the cluster does not manage its resources. No I/O.
 
-use std::collections::BTreeSet;
-
-use cib_model::Document;
+use cib_model::scalar::parse_boolean;
+use cib_model::settings::Settings;
 use policy_engine::status::{Instance, Status};
 
 use crate::ledger::Ledger;
@@ -19,37 +18,36 @@ pub(crate) const DETACHED: &str = "failover-detached";
 
 /// Whether a node in standby has resources, and the cluster would stop none of them.
 pub(crate) fn may_detach(ledger: &Ledger, node: u32) -> bool {
-    if ledger.claims_of(node).next().is_none() || ledger.orders_of(node).next().is_some() {
+    if ledger.claims_of(node).next().is_none()
+        || ledger.orders_of(node).next().is_some()
+        || is_overruled(ledger, node)
+    {
         return false;
     }
     let status = Status::of_current(&ledger.cib, now());
     let Some(own) = online(&status, node).filter(|own| own.standby) else { return false };
+    let is_here = |instance: &Instance| instance.nodes.contains(&own.name);
+    // The next process could not probe a removed resource, so nothing would ever stop it.
+    if status.instances().any(|instance| instance.removed && is_here(instance))
+        && Settings::at(&ledger.cib, now()).options().is_true("stop-removed-resources")
+    {
+        return false;
+    }
     let is_unmanaged = |id: &str| {
-        let mut active = status.instances().filter(|it| it.nodes.contains(&own.name));
-        active.any(|it| (it.id == id || it.primitive == id) && !it.managed && !it.failed)
+        let named = || status.instances().filter(|it| it.id == id || it.primitive == id);
+        let instance = named().find(|instance| is_here(instance)).or_else(|| named().next());
+        instance.is_some_and(|instance| !instance.managed && !instance.blocked)
     };
     own.maintenance || status.in_maintenance() || ledger.claims_of(node).all(is_unmanaged)
 }
 
-pub(crate) fn is_detached(ledger: &Ledger, node: u32) -> bool {
-    attributes::get(&ledger.cib, node, DETACHED).is_some() && may_detach(ledger, node)
+/// Nobody can remove the transient attribute of an absent node, so a configured `false` ends that maintenance.
+fn is_overruled(ledger: &Ledger, node: u32) -> bool {
+    attributes::get(&ledger.cib, node, ATTRIBUTE).is_some()
+        && attributes::configured(&ledger.cib, node, ATTRIBUTE).and_then(parse_boolean)
+            == Some(false)
 }
 
-/// The primitives that an administrator may have started or stopped by hand, and that the cluster manages again in
-/// `after`.
-pub(crate) fn resumed(before: &Document, after: impl FnOnce() -> Document) -> BTreeSet<String> {
-    let before = Status::of_current(before, now());
-    let paused_nodes = || before.nodes().iter().filter(|node| node.maintenance);
-    if before.instances().all(|it| it.managed) && paused_nodes().next().is_none() {
-        return BTreeSet::new();
-    }
-    let after = Status::of_current(&after(), now());
-    let is_node_resumed =
-        paused_nodes().any(|old| after.node(&old.name).is_some_and(|new| !new.maintenance));
-    let is_resumed = |old: &&Instance| {
-        let is_managed = |new: &Instance| new.id == old.id && new.managed && !new.removed;
-        (!old.managed || is_node_resumed && old.nodes.is_empty())
-            && after.instances().any(is_managed)
-    };
-    before.instances().filter(is_resumed).map(|it| it.primitive.clone()).collect()
+pub(crate) fn is_detached(ledger: &Ledger, node: u32) -> bool {
+    attributes::get(&ledger.cib, node, DETACHED).is_some() && may_detach(ledger, node)
 }

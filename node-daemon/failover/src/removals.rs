@@ -9,7 +9,7 @@ use cib_model::settings::Settings;
 use cib_model::{Document, Element};
 
 use crate::ledger::Ledger;
-use crate::{configuration, now};
+use crate::{attributes, configuration, now};
 
 #[derive(Default)]
 pub(crate) struct Removals {
@@ -23,15 +23,12 @@ pub(crate) struct Removals {
 }
 
 /// The instances of a unique clone are named `ID:NUMBER`.
-fn primitive(resource: &str) -> &str {
+pub(crate) fn primitive(resource: &str) -> &str {
     resource.split(':').next().unwrap_or_default()
 }
 
 fn has_history(cib: &Document, node: u32, resource: &str) -> bool {
-    let (states, id) =
-        (cib.root().children_named("status").flat_map(Element::children), node.to_string());
-    let mut own = states.filter(|state| state.xml_id() == Some(&id)).flat_map(Element::descendants);
-    own.any(|entry| entry.name() == "lrm_resource" && entry.xml_id() == Some(resource))
+    attributes::histories(cib, node).any(|history| history.xml_id() == Some(resource))
 }
 
 impl Removals {
@@ -68,7 +65,7 @@ impl Removals {
             && Settings::at(&ledger.cib, now()).options().is_true("stop-removed-resources")
     }
 
-    /// Whether the resource must not start yet.
+    /// Whether the resource must not be probed or started yet.
     pub fn holds_back(&self, resource: &str) -> bool {
         self.awaited.is_some() && !self.established.contains(primitive(resource))
     }

@@ -18,7 +18,7 @@ use crate::order::{Order, OrderKind, Work};
 use crate::removals::Removals;
 
 /// Orders under way at a time, unless `batch-limit` is lower; well below the changes that a replica queues.
-const MOST_ORDERS: usize = 64;
+pub(crate) const MOST_ORDERS: usize = 64;
 /// The same in the transition keys of all leaders, since they number transitions by the ledger's version.
 const EXECUTOR: &str = "00000000-0000-0000-0000-000000000000";
 
@@ -73,7 +73,7 @@ impl Run {
             ledger,
             detached,
             removals,
-            transition: (self.basis.version % (1 << 31)) as i32,
+            transition: transition_number(self.basis.version),
             fencing_timeout: Duration::from_millis(
                 parse_interval_ms(option("fencing-timeout")).unwrap_or(60_000),
             ),
@@ -110,7 +110,8 @@ impl Driver for Steps<'_> {
     fn allowed(&mut self, action: &GraphAction) -> bool {
         let is_held_back =
             action.resource.as_ref().is_some_and(|it| self.removals.holds_back(&it.id));
-        !(is_held_back && &*action.head.operation == "start")
+        // The probe of a renamed resource would find the old one, and its monitor would then fail.
+        !(is_held_back && matches!(&*action.head.operation, "start" | "monitor"))
     }
 
     fn fire(&mut self, action: &GraphAction) -> Outcome {
@@ -167,7 +168,7 @@ impl Steps<'_> {
             Some(ClusterTask::ClearFailures) => (target, Work::ClearFailures(resource(action)?.id)),
             Some(ClusterTask::DeleteHistory) => (target, Work::DeleteHistory(resource(action)?.id)),
             Some(task) => return Err(format!("{task:?} needs node-daemon").into()),
-            None => (target, self.operation(action, &key)?),
+            None => (target, operation(action, &key, self.failed_start_bans)?),
         };
         Ok(Order { key, node, work })
     }
@@ -179,31 +180,43 @@ impl Steps<'_> {
         let turn = self.ledger.failed_fencings.checked_rem(others.len());
         Ok(others[turn.ok_or("no other node is up")?])
     }
+}
 
-    fn operation(&self, step: &GraphAction, key: &str) -> Result<Work, Refusal> {
-        let resource = resource(step)?;
-        let interval = Interval::from_millis(step.interval().as_millis().try_into()?);
-        Ok(match &*step.head.operation {
-            "delete" => Work::DeleteHistory(resource.id),
-            "cancel" => {
-                let action =
-                    Action::new(step.attributes.get("CRM_meta_operation").unwrap_or("monitor"))?;
-                Work::Cancel(OpKey { resource: resource.id, action, interval })
+fn operation(step: &GraphAction, key: &str, failed_start_bans: bool) -> Result<Work, Refusal> {
+    let resource = resource(step)?;
+    let interval = Interval::from_millis(step.interval().as_millis().try_into()?);
+    Ok(match &*step.head.operation {
+        "delete" => Work::DeleteHistory(resource.id),
+        "cancel" => {
+            let action =
+                Action::new(step.attributes.get("CRM_meta_operation").unwrap_or("monitor"))?;
+            Work::Cancel(OpKey { resource: resource.id, action, interval })
+        }
+        name => {
+            let params = step.params.iter().map(|(name, value)| (&**name, &**value));
+            let request = Request::once(resource.id.clone(), Action::new(name)?, step.timeout())
+                .every(interval)
+                .with(Parameters::from_pairs(step.attributes.iter().chain(params))?);
+            Work::Run {
+                resource,
+                request: Request { user_data: key.into(), changes_only: true, ..request },
+                failure_bans: name == "stop" || (name == "start" && failed_start_bans),
             }
-            name => {
-                let params = step.params.iter().map(|(name, value)| (&**name, &**value));
-                let request =
-                    Request::once(resource.id.clone(), Action::new(name)?, step.timeout())
-                        .every(interval)
-                        .with(Parameters::from_pairs(step.attributes.iter().chain(params))?);
-                Work::Run {
-                    resource,
-                    request: Request { user_data: key.into(), changes_only: true, ..request },
-                    failure_bans: name == "stop" || (name == "start" && self.failed_start_bans),
-                }
-            }
-        })
-    }
+        }
+    })
+}
+
+/// The number of the transition that is planned at this version of the ledger.
+pub(crate) fn transition_number(version: u64) -> i32 {
+    (version % (1 << 31)) as i32
+}
+
+/// The order for an action, if that is a probe.
+pub(crate) fn probe(action: &GraphAction, version: u64) -> Option<Order> {
+    let key = action.key(transition_number(version), EXECUTOR).to_string();
+    let node = action.head.node.as_deref()?.1.parse().ok()?;
+    let work = operation(action, &key, false).ok()?;
+    Some(Order { key, node, work }).filter(|order| order.kind() == OrderKind::Probe)
 }
 
 fn changes_no_role(kind: OrderKind<'_>) -> bool {

@@ -7,9 +7,10 @@ use crate::{Error, Report, configuration};
 /// Failure timeouts that nodes get to reconnect. The transport redials within three and a heartbeat.
 const GRACE: u32 = 4;
 /// Without fencing: failure timeouts without a leader until a node stops its resources, and those that the majority
-/// waits for that. The difference is the time for the stops. Release 0.4.0 stops after [`GRACE`].
+/// waits for that. The difference covers the stops, and the time that a leader takes to notice its isolation.
+/// Release 0.4.0 stops after [`GRACE`].
 const UNFENCED_STOP: u32 = 2;
-const UNFENCED_WAIT: u32 = 5;
+const UNFENCED_WAIT: u32 = 7;
 
 impl<L: Log> Coordinator<L> {
     pub(super) fn track_quorum(&mut self) -> Result<(), Error> {

@@ -14,7 +14,8 @@ use policy_engine::{Options, plan};
 
 use super::*;
 use crate::order::Work;
-use crate::{Activity, OrderKind, PendingChange, configuration, durable_cib, location, watchdog};
+use crate::{Activity, OrderKind, PendingChange, configuration, durable_cib, location};
+use crate::{maintenance, watchdog};
 use lrm::in_process::FENCING_TOKEN;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -195,7 +196,6 @@ impl Simulation {
         assert!(text.contains(old), "{text}");
         let mut cib = Document::parse(&text.replace(old, new)).unwrap();
         let names = configuration::prepare(&mut cib).unwrap();
-        daemon.probe_before(|copy| drop(copy.configure(cib.clone(), names.clone(), None))).unwrap();
         daemon.propose(Change::Configure { cib, names, epoch: None }).unwrap();
         self.run(1);
     }

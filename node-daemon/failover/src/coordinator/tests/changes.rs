@@ -80,6 +80,83 @@ fn the_end_of_maintenance_finds_a_resource_that_was_moved_by_hand() {
 }
 
 #[test]
+fn the_end_of_maintenance_changes_nothing_while_the_probes_run_or_where_there_are_none() {
+    for (scope, has_probes) in [(SCOPES[1], true), (SCOPES[0], false)] {
+        let mut it = in_maintenance(scope);
+        it.host(1).delayed = Some("monitor ip");
+        if !has_probes {
+            let ban =
+                "<rsc_location id='n' rsc='g' node='node1' score='0' resource-discovery='never'/>";
+            it.configure("<constraints>", &format!("<constraints>{ban}"));
+        }
+        it.configure(scope.1, "");
+        assert_eq!(it.host(1).orders.len(), usize::from(has_probes));
+        it.host(1).delayed = None;
+        it.run(1);
+        assert_eq!(it.log, NOTHING);
+    }
+}
+
+#[test]
+fn the_end_of_maintenance_keeps_failures() {
+    let mut it = Simulation::new(1, &[("fencing-enabled", "true")]);
+    it.host(2).fault = Some(("start new", OcfExit::Error));
+    let new = "<primitive id='new' class='ocf' provider='p' type='T'/></resources><constraints>\
+               <rsc_location id='n' rsc='new' node='node2' score='9'/>";
+    it.configure("</resources><constraints>", new);
+    let (parent, setting) = SCOPES[0];
+    it.configure(parent, &format!("{parent}{setting}"));
+    assert_eq!(it.lines("2: start new").len(), 1);
+    it.log.clear();
+    it.configure(setting, "");
+    assert_eq!(it.log, NOTHING);
+}
+
+#[test]
+fn a_copy_that_was_moved_by_hand_to_a_node_in_maintenance_is_found() {
+    let mut it = Simulation::new(1, &[]);
+    it.daemon(2).set_flag(maintenance::ATTRIBUTE, true).unwrap();
+    it.run(1);
+    it.host(1).active.remove("web");
+    it.host(2).active.insert("web".to_owned(), Activity::Running);
+    it.daemon(2).set_flag(maintenance::ATTRIBUTE, false).unwrap();
+    it.run(1);
+    assert_eq!((it.lines("2: stop web").len(), it.on("web")), (1, it.on("ip")));
+}
+
+#[test]
+fn a_clean_up_does_not_fence_a_detached_node() {
+    let mut it = in_maintenance(SCOPES[2]);
+    it.shut_down(1);
+    it.run(3);
+    it.daemon(2).propose(Change::CleanUp("g".into())).unwrap();
+    it.run(3);
+    assert_eq!((it.lines("reset"), it.on("web")), (vec![], vec![1]));
+}
+
+#[test]
+fn the_configuration_can_end_the_transient_maintenance_of_a_detached_node() {
+    let mut it = Simulation::new(1, &[]);
+    it.daemon(1).set_flag(maintenance::ATTRIBUTE, true).unwrap();
+    it.run(1);
+    it.shut_down(1);
+    it.run(3);
+    assert_eq!(it.log, ["1: exit LeftRunning"]);
+    let (parent, setting) = SCOPES[1];
+    it.configure(parent, &format!("{parent}{}", setting.replace("true", "false")));
+    assert_eq!((it.lines("reset"), it.lines("start web").len()), (vec!["1: reset"], 1));
+}
+
+#[test]
+fn a_node_does_not_leave_a_removed_resource_running() {
+    let mut it = in_maintenance(SCOPES[0]);
+    rename(&mut it);
+    it.shut_down(1);
+    it.run(2);
+    assert_eq!(it.lines("exit"), NOTHING);
+}
+
+#[test]
 fn a_node_leaves_unmanaged_resources_running_and_finds_them_again() {
     for scope in SCOPES {
         let mut it = in_maintenance(scope);
@@ -134,8 +211,8 @@ fn without_fencing_the_majority_waits_for_the_stops_of_the_minority() {
     let mut it = Simulation::new(1, UNFENCED);
     it.host(1).delayed = Some("stop web");
     it.cut(&[1]);
-    it.run(6);
+    it.run(7);
     it.host(1).delayed = None;
-    it.run(1);
+    it.run(2);
     assert!(matches!(it.lines(" web")[..], ["1: stop web", "2: start web" | "3: start web"]));
 }
