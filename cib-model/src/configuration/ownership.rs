@@ -81,6 +81,18 @@ pub fn is_cluster_option(name: &str) -> bool {
     OPTIONS.iter().any(|pattern| matches(pattern, name))
 }
 
+/// Whether agents keep their state in this setting, by the CIB's record or by the names that common agents use.
+pub fn is_agent_state(pair: Element<'_>) -> bool {
+    let name = pair.attribute("name").unwrap_or_default();
+    // Among a resource's settings, `master-maxx` is a mistake and no promotion score.
+    let is_of_resource =
+        pair.ancestors().any(|it| matches!(it.name(), "resources" | "rsc_defaults"));
+    AGENTS_NAMES
+        .iter()
+        .any(|pattern| matches(pattern, name) && !(is_of_resource && *pattern == "master-*"))
+        || Key::of(pair).is_some_and(|key| Owners::of(pair.document()).reserves(&key))
+}
+
 /// Identifies a setting or a constraint, whatever set it is in. The text is part of the record's format.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(String);

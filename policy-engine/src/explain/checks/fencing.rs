@@ -1,6 +1,6 @@
 //! Finds nodes that cannot be fenced, and fencing levels that cannot work.
 
-use super::{Code, Finding, Severity};
+use super::{Code, Finding, Severity, pairs, primitives};
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::{Cluster, presumed};
 use crate::estimate;
@@ -79,6 +79,32 @@ fn race(cluster: &Cluster<'_>, model: &dyn Model, all: &[String]) -> Option<Find
         let text = format!("in a network split, {first} and {second} may power each other off");
         Finding::new(Code::FenceRace, "fencing", text)
     })
+}
+
+/// A device may serve other clusters too, so an entry is wrong only if its plug is one of our nodes that has no entry.
+pub(super) fn reversed_host_maps(cluster: &Cluster<'_>) -> Vec<Finding> {
+    let is_node = |name: &str| cluster.find_node(None, Some(name)).is_some();
+    let devices = primitives::configured(cluster)
+        .into_iter()
+        .filter(|id| cluster.resource(*id).flags.fence_device);
+    let maps = devices.flat_map(|device| {
+        let sets = cluster.definition(device).element.children_named("instance_attributes");
+        let maps =
+            sets.flat_map(|set| pairs(cluster, set)).filter(|(name, _)| *name == "pcmk_host_map");
+        maps.map(move |(_, pair)| (&cluster.resource(device).base_id, pair))
+    });
+    let findings = maps.filter_map(|(id, pair)| {
+        let entries = pair.attribute("value")?.split([';', ' ', '\t']);
+        let entries = Vec::from_iter(entries.filter_map(|entry| entry.split_once([':', '='])));
+        let has_entry = |node: &str| {
+            entries.iter().any(|(key, _)| key.split('.').next() == node.split('.').next())
+        };
+        let (plug, node) = entries.iter().find(|(_, value)| is_node(value) && !has_entry(value))?;
+        let text =
+            format!("pcmk_host_map of {id} is reversed: the node comes first, as in {node}:{plug}");
+        Some(Finding::new(Code::InvalidValue, id, text).at(pair.xml_id()))
+    });
+    findings.collect()
 }
 
 pub(super) fn levels(cluster: &Cluster<'_>, configuration: Element<'_>) -> Vec<Finding> {

@@ -62,6 +62,7 @@ pub fn lint_all(
         out.extend(constraints::orders_without_colocation(cluster, configuration));
         out.extend(promotion::check(cluster, configuration));
         out.extend(fencing::levels(cluster, configuration));
+        out.extend(fencing::reversed_host_maps(cluster));
         let further = scheduler_messages(cluster, configuration, &mut out);
         out.extend(further);
         out

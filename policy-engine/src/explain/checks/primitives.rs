@@ -10,6 +10,7 @@ use crate::model::nearest::nearest;
 use crate::model::role::Role;
 use crate::options::{self, OPERATIONS};
 use cib_model::Element;
+use cib_model::configuration::ownership::is_agent_state;
 use cib_model::scalar::parse_interval_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -67,6 +68,7 @@ pub(super) fn check(cluster: &Cluster<'_>, agents: &Cache, ring: &[IpAddr]) -> V
             out.extend(primitive.unnotified(agent));
             out.extend(primitive.unknown_fence_actions(agent));
         }
+        out.extend(primitive.misplaced_meta_attributes(described));
         out.extend(primitive.mounted_twice());
         out.extend(primitive.invalid_parameters(described, ring));
         out.extend(primitive.unknown_operations(described));
@@ -170,6 +172,21 @@ impl<'c, 'd> Primitive<'c, 'd> {
         self.parameters_of(self.id).into_iter().filter_map(finding).collect()
     }
 
+    /// Those that need no metadata to be found: a unit or script has no parameters, and few agents have these names.
+    fn misplaced_meta_attributes(&self, agent: Option<&Agent>) -> Vec<Finding> {
+        let has_none =
+            ["systemd:", "lsb:", "service:"].iter().any(|class| self.agent.starts_with(class));
+        let is_misplaced = |name: &str| match agent {
+            Some(agent) => settings::is_health_setting(name) && agent.parameter(name).is_none(),
+            None => {
+                settings::is_health_setting(name) || has_none && settings::is_meta_attribute(name)
+            }
+        };
+        let misplaced =
+            self.parameters_of(self.id).into_iter().filter(|(name, _)| is_misplaced(name));
+        misplaced.map(|(name, pair)| settings::in_wrong_table(self.name(), name, pair)).collect()
+    }
+
     fn unknown_parameters(&self, agent: &Agent) -> Vec<Finding> {
         let is_device = self.resource.flags.fence_device;
         let fencer = if is_device { options::fencing() } else { Vec::new() };
@@ -180,7 +197,8 @@ impl<'c, 'd> Primitive<'c, 'd> {
         let unknown = self
             .parameters_of(self.id)
             .into_iter()
-            .filter(|(name, _)| !known.contains(&self.as_read(agent, name)));
+            .filter(|(name, _)| !known.contains(&self.as_read(agent, name)))
+            .filter(|(name, pair)| !settings::is_health_setting(name) && !is_agent_state(*pair));
         let (id, agent) = (self.name(), &self.agent);
         let finding = |(name, pair): (&str, Element<'_>)| {
             let text = format!("{id} sets the parameter {name}, which {agent} does not have");

@@ -51,6 +51,9 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
             let setting = Setting { name, pair, block, owner };
             out.extend(match (block.name(), owner.name()) {
                 ("cluster_property_set", _) => setting.as_option(&options, &of_resources),
+                ("meta_attributes", "op" | "op_defaults") if name.starts_with("health-check") => {
+                    Some(setting.not_a_parameter())
+                }
                 ("meta_attributes", "op" | "op_defaults") => {
                     setting.as_meta(&of_operations).or(setting.unused_threshold())
                 }
@@ -76,6 +79,12 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
                     Some(setting.finding(Code::IneffectiveSetting, text))
                 }
                 ("meta_attributes", _) => setting.as_meta(&of_resources).or(setting.misplaced()),
+                ("instance_attributes", "op" | "group" | "clone" | "bundle")
+                | ("utilization", _)
+                    if is_health_setting(name) =>
+                {
+                    Some(setting.not_a_parameter())
+                }
                 _ => None,
             });
             let value = pair.attribute("value");
@@ -86,6 +95,21 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
     }
     out.extend(risky_options(cluster));
     out
+}
+
+pub(super) fn is_health_setting(name: &str) -> bool {
+    matches!(
+        &*name.replace('_', "-"),
+        "health-check" | "health-check-startup" | "health-check-timeout" | "failure-threshold"
+    )
+}
+
+pub(super) fn in_wrong_table(subject: &str, name: &str, pair: Element<'_>) -> Finding {
+    let owner = if name == "failure-threshold" { "its monitor" } else { "the primitive" };
+    let text = format!(
+        "{name} of {subject} has no effect here; it belongs among the meta attributes of {owner}"
+    );
+    Finding::new(Code::IneffectiveSetting, subject, text).at(pair.xml_id())
 }
 
 struct Setting<'d> {
@@ -128,6 +152,9 @@ impl Setting<'_> {
             );
         }
         let text = format!("{name} is not a cluster option");
+        if configuration::ownership::is_agent_state(self.pair) && !meta.contains_key(name) {
+            return None;
+        }
         if meta.contains_key(name) {
             return Some(
                 self.finding(Code::UnknownOption, text + "; it belongs in the resource defaults"),
@@ -145,10 +172,17 @@ impl Setting<'_> {
         if let Some(kind) = known.get(name) {
             return self.invalid(*kind, &format!("{name} of {subject}"));
         }
+        if configuration::ownership::is_agent_state(self.pair) {
+            return None;
+        }
         let text =
             format!("{subject} sets the meta attribute {name}, which the cluster does not read");
         let meant = nearest(name, known.keys().map(|known| &**known));
         Some(self.finding(Code::UnknownMetaAttribute, text).suggesting(meant))
+    }
+
+    fn not_a_parameter(&self) -> Finding {
+        in_wrong_table(self.subject(), self.name, self.pair)
     }
 
     fn invalid(&self, kind: Kind, what: &str) -> Option<Finding> {
