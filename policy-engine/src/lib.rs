@@ -59,7 +59,7 @@ pub use fence_devices::fence_devices;
 pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
-pub use plan::{Options, Plan, plan, plan_live};
+pub use plan::{Options, Plan, plan, plan_live, replay};
 #[doc(hidden)]
 pub use related::related_resources;
 pub use simulate::simulate;

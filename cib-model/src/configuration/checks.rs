@@ -7,11 +7,15 @@ use super::{Error, FailureKind, KeyPath, OneOrMany, QuorumAlgorithm, ScoreValue,
 
 record! {
     /// An assertion that the configuration must satisfy, checked by simulation. Set exactly one of `survives`,
-    /// `together`, `apart`, `runs-on` and `restarts-only`.
+    /// `untouched`, `untouched-by-others`, `together`, `apart`, `runs-on` and `restarts-only`.
     Expectation {
         values {
             /// Resources that must still be running after the simulated node failures.
             survives: OneOrMany<String>,
+            /// Resources that must serve without interruption through the simulated failures.
+            untouched: OneOrMany<String>,
+            /// Resources that must survive, and that only their own failure or that of their node may interrupt.
+            untouched_by_others: OneOrMany<String>,
             /// Two resources that must run on the same node.
             together: Vec<String>,
             /// Two resources that must never run on the same node.
@@ -84,8 +88,12 @@ record! {
 
 impl Expectation {
     pub(super) fn check(&self, path: &KeyPath) -> Result<(), Error> {
+        let names_any =
+            |list: &Option<OneOrMany<String>>| list.as_ref().is_some_and(|it| !it.0.is_empty());
         let forms = [
-            ("survives", self.survives.as_ref().is_some_and(|resources| !resources.0.is_empty())),
+            ("survives", names_any(&self.survives)),
+            ("untouched", names_any(&self.untouched)),
+            ("untouched-by-others", names_any(&self.untouched_by_others)),
             ("together", self.together.is_some()),
             ("apart", self.apart.is_some()),
             ("runs-on", self.runs_on.is_some()),

@@ -8,7 +8,7 @@ use cib_model::model::CibVersion;
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::{Environment, Votes};
-use cluster_policy::{Simulation, Topic};
+use cluster_policy::{Impact, Simulation, Topic};
 use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::report::monitor::monitor;
 use policy_engine::report::status::Display;
@@ -91,7 +91,7 @@ impl Drill {
         let environment = Environment::of(votes.cloned());
         let assumptions = environment.clone().assumptions();
         let survey = Survey { nodes: Depth::Single, ..Survey::default() };
-        let cluster = Simulation::of_current(cib.clone(), now, environment.clone());
+        let cluster = Simulation::new(cib.clone(), now, environment.clone());
         let failed = |error| format!("the cluster cannot be simulated: {error}");
         let surveyor = cluster.survey(&survey).map_err(failed)?;
         let baseline = Baseline::new(cluster, &primitives).map_err(failed)?;
@@ -331,12 +331,18 @@ impl Drill {
             let verdict = if recovers { Verdict::AtRisk } else { Verdict::WouldFail };
             out.push(Finding::new(verdict, Check::Quorum, format!("quorum is lost: {reason}")));
         }
-        out.extend(scenario.basis.pinned.iter().map(|(id, node)| {
-            Finding::new(
-                Verdict::AtRisk,
+        // The takeovers show the other results.
+        out.extend(scenario.basis.affected.iter().filter_map(|service| {
+            let label = match service.impact {
+                Impact::Interrupted if service.collateral => "interrupted",
+                Impact::Down if service.accepted => "accepted",
+                _ => return None,
+            };
+            Some(Finding::new(
+                Verdict::Ok,
                 Check::Placement,
-                format!("{id} is pinned to {node}, and stops with it"),
-            )
+                format!("{label}: {}", service.reason),
+            ))
         }));
         let conditions = scenario
             .basis

@@ -90,7 +90,7 @@ impl Verdict {
     }
 }
 
-/// The reason for a verdict other than [`Verdict::Ok`].
+/// The reason for a verdict, or with [`Verdict::Ok`] an effect on a service that is no fault.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {
     /// Its consequence.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_policy::{Edit, Error, Event, Prediction, Simulation};
+use cluster_policy::{Affected, Edit, Error, Event, Impact, Prediction, Simulation};
 use policy_engine::forecast::Basis;
 use policy_engine::report::snapshot::ResourceStatus;
 use policy_engine::simulate::{Ending, Places};
@@ -173,16 +173,12 @@ impl<'p> Baseline<'p> {
 }
 
 fn lost(end: &Prediction) -> Vec<(String, String)> {
-    let unpromoted = end.unpromoted().iter().map(|id| (id, "no instance is promoted"));
-    let all = BTreeMap::from_iter(
-        unpromoted.chain(end.lost().iter().map(|id| (id, "it would not be recovered"))),
-    );
-    let explained = all.into_iter().map(|(id, effect)| {
-        (
-            id.clone(),
-            end.reason(id)
-                .map_or_else(|| effect.to_owned(), |reason| format!("{effect}: {reason}")),
-        )
+    let down =
+        end.affected().iter().filter(|service| service.impact == Impact::Down && !service.accepted);
+    let explained = down.map(|Affected { resource, reason, .. }| {
+        let runs = !end.nodes_of(resource).is_empty() && end.unpromoted().contains(resource);
+        let effect = if runs { "no instance is promoted" } else { "it would not be recovered" };
+        (resource.clone(), format!("{effect}: {reason}"))
     });
     explained.collect()
 }

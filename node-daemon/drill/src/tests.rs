@@ -1,5 +1,7 @@
 //! Verdicts and durations for a cluster of three nodes, whose answers the tests supply.
 
+#![allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 

@@ -1,10 +1,11 @@
 //! What fence agents do, as far as the configuration tells.
 
+use cib_model::scalar::parse_boolean;
 use fencing::agent::{Metadata, is_harmless};
 use fencing::device::{Device, HostCheck};
 use fencing::executor::AgentRun;
 use fencing::name::NodeName;
-use policy_engine::forecast::infrastructure::{Condition, Delay, Topic};
+use policy_engine::forecast::infrastructure::{Condition, Delay, Isolation, Topic};
 
 use crate::parameters;
 
@@ -26,8 +27,15 @@ const BOARDS: [&str; 13] = [
 ];
 /// They have one of those prefixes, but can serve a chassis.
 const CHASSIS: [&str; 2] = ["fence_drac5", "fence_ilo_moonshot"];
+const HEURISTICS: &str = "fence_heuristics_";
 /// They log in to the target, or run on it.
 const ON_TARGET: [&str; 4] = ["external/ssh", "fence_ssh", "ssh", "suicide"];
+
+/// They take the shared disks away, by a reservation or at a Fibre Channel switch.
+const STORAGE: [&str; 5] =
+    ["fence_brocade", "fence_cisco_mds", "fence_mpath", "fence_sanbox2", "fence_scsi"];
+/// They disable the target's port on an Ethernet switch, or its traffic in a cloud.
+const NETWORK: [&str; 2] = ["fence_aws_vpc_net", "fence_ifmib"];
 
 /// Whether a device fences a target.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,8 +74,11 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             "{agent} rejects the {name} of {id}, which must be a whole number without a unit"
         ));
     }
+    let about = |subject: &str, text: String, remedy: String| {
+        Reach::If(Condition::missing(Topic::Fencing, text, remedy).about(subject))
+    };
     let provided =
-        |text: String, remedy: String| Reach::If(Condition::missing(Topic::Fencing, text, remedy));
+        |text, remedy| about(policy_engine::status::without_number(id.as_str()), text, remedy);
     match (agent.as_str(), tested, hosts) {
         ("fence_kdump", ..) => Reach::Fails(format!("{id} confirms only a kernel crash")),
         (_, Some(tested), _) => tested.clone(),
@@ -85,13 +96,18 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             format!("{id} finds the node without a plug"),
             format!("remove pcmk_host_argument=none from {id}"),
         ),
+        _ if is_only_a_plug(device, target) => provided(
+            format!("{id} has a plug named {target}"),
+            format!("give {target} an entry of its own in pcmk_host_map of {id}, as NODE:PLUG"),
+        ),
         _ if is_listed
             || device.options.host_check == Some(HostCheck::None)
             || board(device).is_some() =>
         {
             Reach::Works
         }
-        _ if fixed_plug(device).is_some() => provided(
+        _ if fixed_plug(device).is_some() => about(
+            "fencing",
             "each fence device with a fixed plug is used only for that plug's node".to_owned(),
             "set pcmk_host_list of each such device".to_owned(),
         ),
@@ -100,6 +116,12 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
             format!("set pcmk_host_list or pcmk_host_map of {id}"),
         ),
     }
+}
+
+/// The fencer also accepts a node whose name is only on the right of a host map, as in a reversed one.
+fn is_only_a_plug(device: &Device, target: &NodeName) -> bool {
+    let map = &device.options.host_map;
+    map.port(target).is_none() && map.ports().any(|plug| plug == target.as_str())
 }
 
 fn has_custom_action(device: &Device) -> bool {
@@ -126,7 +148,7 @@ pub(crate) fn timed_out(device: &Device, run: &AgentRun) -> Option<Reach> {
 
 /// `pcmk_reboot_action` and `pcmk_off_action` can name any action. A heuristic only guards the other devices of its level.
 pub(crate) fn has_effect(device: &Device, run: &AgentRun) -> bool {
-    !device.definition.agent.as_str().starts_with("fence_heuristics_")
+    !device.definition.agent.as_str().starts_with(HEURISTICS)
         && run.parameters.get("action").is_none_or(|action| !is_harmless(action))
 }
 
@@ -165,6 +187,39 @@ pub(crate) fn fixed_plug(device: &Device) -> Option<&str> {
 /// A node whose key has been removed from a disk cannot remove another's.
 pub(crate) fn is_reservation(device: &Device) -> bool {
     matches!(device.definition.agent.as_str(), "fence_mpath" | "fence_scsi")
+}
+
+/// A node that was switched off needs no unfencing, so another agent that provides it is taken to be of this kind.
+fn takes_storage(device: &Device) -> bool {
+    STORAGE.contains(&device.definition.agent.as_str())
+        || device.definition.provides_unfencing && !takes_network(device)
+}
+
+fn takes_network(device: &Device) -> bool {
+    let option = ["network-fencing", "network_fencing"]
+        .iter()
+        .find_map(|it| device.definition.parameters.get(it));
+    NETWORK.contains(&device.definition.agent.as_str())
+        || option.is_some_and(|value| parse_boolean(value) != Some(false))
+}
+
+/// `None` unless the devices leave their target running.
+pub(crate) fn isolation(used: &[&Device]) -> Option<Isolation> {
+    let acting = || used.iter().filter(|it| !it.definition.agent.as_str().starts_with(HEURISTICS));
+    if !acting().all(|device| takes_storage(device) || takes_network(device)) {
+        return None;
+    }
+    let ids = Vec::from_iter(acting().map(|device| device.id().as_str()));
+    let storage = acting().any(|device| takes_storage(device));
+    let network = acting().any(|device| takes_network(device));
+    let taken = match (storage, network) {
+        (true, true) => "shared disks and the network",
+        (true, false) => "shared disks",
+        (false, true) => "network",
+        (false, false) => return None,
+    };
+    let cause = format!("fencing by {} only takes the {taken} away", ids.join(" and "));
+    Some(Isolation { storage, network, cause })
 }
 
 fn is_board(device: &Device) -> bool {

@@ -1,5 +1,6 @@
 //! The fencing configuration of all nodes, and whether it fences a target.
 
+mod failures;
 mod inventory;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,13 +20,14 @@ use fencing::topology::Topology;
 use fencing::{Fencer, Input};
 use policy_engine::fence_devices;
 use policy_engine::forecast::infrastructure::{
-    Answer, Condition, Decision, Delay, FenceRequest, Topic, cluster_nodes,
+    Answer, Condition, Decision, Delay, FenceRequest, Isolation, Topic, cluster_nodes,
 };
 
 use crate::agents::{self, Outlet, Reach};
 use crate::operation::{self, Member, Played};
 use crate::votes::SUPPLY_VOTES;
 use crate::{Environment, Votes};
+use failures::Failures;
 
 /// sbd's default. It only sets how long the fencer waits.
 const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,6 +51,7 @@ pub struct Fencers {
     /// `watchdog on` was run.
     arms_watchdogs: bool,
     environment: Environment,
+    failures: Failures,
     /// The targets whose fencing may switch another node, with the reason.
     misdirected: OnceLock<BTreeMap<NodeName, String>>,
 }
@@ -117,6 +120,7 @@ impl Fencers {
             race_delay: RaceDelay::read(cib, now),
             arms_watchdogs: Setting::read(cib).is_some(),
             environment: environment.clone(),
+            failures: Failures::read(cib, now),
             misdirected: OnceLock::new(),
         }
     }
@@ -152,7 +156,7 @@ impl Fencers {
         };
         let played = self.play(request, &target, Usable::All);
         if !played.is_fenced {
-            return refused(Decision::No(self.obstacle(request, &target, &played)));
+            return refused(self.refusal(request, &target, &played));
         }
         if let Some(id) = played.used().next().filter(|_| !played.has_effect).map(Device::id) {
             let reason = format!("{id} runs an action that leaves {target} running");
@@ -171,6 +175,11 @@ impl Fencers {
             } else if unpowered.used().all(is_watchdog) {
                 assumed.push(WATCHDOG_WORKS.to_owned());
             }
+        }
+        if let Some(isolation) = agents::isolation(&used) {
+            assumed.push(format!("a lost node is really off, since {}", isolation.cause));
+            assumed
+                .extend(isolation.storage.then(|| "fencing covers every shared disk".to_owned()));
         }
         let may_race = (self.may_share_quorum() || self.shares_quorum())
             && self.nodes.iter().any(|it| it == request.target);
@@ -220,6 +229,17 @@ impl Fencers {
             conditions.push(Condition::missing(Topic::Quorum, text, SUPPLY_VOTES));
         }
         if conditions.is_empty() { Decision::Yes } else { Decision::If(conditions) }
+    }
+
+    /// What the fencing takes from a target that it leaves running.
+    pub(crate) fn isolation(&self, request: &FenceRequest<'_>) -> Option<Isolation> {
+        let may_isolate =
+            self.devices.iter().any(|(device, _)| agents::isolation(&[device]).is_some());
+        may_isolate.then(|| agents::isolation(&self.fence(request).used))?
+    }
+
+    pub(crate) fn is_outdated_by(&self, cib: &Document) -> bool {
+        !self.failures.is_empty() || failures::may_have_any(cib)
     }
 
     /// Whether the fencing fails if the target has lost power, because it depends on a device that shares that.
@@ -283,17 +303,27 @@ impl Fencers {
             return Reach::Works;
         }
         let key = (node.to_owned(), device.id().to_string(), target.to_string());
-        agents::reach(device, target, self.environment.devices.get(&key))
+        match self.environment.devices.get(&key) {
+            // A test that gave a result is more recent than the status.
+            tested @ Some(Reach::Works | Reach::Fails(_) | Reach::Absent) => {
+                agents::reach(device, target, tested)
+            }
+            tested => self.failures.apply(node, &key.1, agents::reach(device, target, tested)),
+        }
     }
 
-    /// A device without a host list whose plug is another node's name can at best leave the target alone.
-    fn may_know(&self, device: &Device, target: &NodeName) -> bool {
+    /// The fixed plug of a device without a host list, if it is the name of another node.
+    fn foreign_plug<'d>(&self, device: &'d Device, target: &NodeName) -> Option<&'d str> {
         let is_other_node =
-            |plug: &str| plug != target.as_str() && self.nodes.iter().any(|node| node == plug);
-        match agents::reach(device, target, None) {
-            Reach::If(_) => !agents::fixed_plug(device).is_some_and(is_other_node),
-            reach => reach != Reach::Absent,
-        }
+            |plug: &&str| *plug != target.as_str() && self.nodes.iter().any(|node| node == plug);
+        let plug = agents::fixed_plug(device).filter(is_other_node)?;
+        matches!(agents::reach(device, target, None), Reach::If(_)).then_some(plug)
+    }
+
+    /// A device with a foreign plug can at best leave the target alone.
+    fn may_know(&self, device: &Device, target: &NodeName) -> bool {
+        agents::reach(device, target, None) != Reach::Absent
+            && self.foreign_plug(device, target).is_none()
     }
 
     fn may_share_quorum(&self) -> bool {
@@ -302,6 +332,26 @@ impl Fencers {
 
     fn shares_quorum(&self) -> bool {
         self.environment.votes.as_ref().is_some_and(Votes::are_shared)
+    }
+
+    /// If no other device is tried, nothing keeps the fencers from one with a foreign plug.
+    fn refusal(
+        &self,
+        request: &FenceRequest<'_>,
+        target: &NodeName,
+        played: &Played<'_>,
+    ) -> Decision {
+        let reason = self.obstacle(request, target, played);
+        let mut usable = self.devices.iter().filter(|(_, users)| {
+            played.tried.is_empty() && request.members.iter().any(|node| users.contains(node))
+        });
+        match usable.find_map(|(device, _)| Some((device.id(), self.foreign_plug(device, target)?)))
+        {
+            Some((id, plug)) => Decision::Harmful(format!(
+                "{reason}, and {id} has no host list, so it may switch off {plug} instead"
+            )),
+            None => Decision::No(reason),
+        }
     }
 
     /// Explains why the fencers have failed.

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::Assumptions;
 use policy_engine::forecast::infrastructure::{
-    Answer, Decision, Delay, FenceRequest, Infrastructure, Model, Partition,
+    Answer, Decision, Delay, FenceRequest, Infrastructure, Isolation, Model, Partition,
 };
 
 /// What is known of a cluster beyond its CIB. The default knows nothing.
@@ -82,6 +82,14 @@ impl Model for Stack {
 
     fn needs_power(&self, request: &FenceRequest<'_>) -> bool {
         self.fencers.needs_power(request)
+    }
+
+    fn isolation(&self, request: &FenceRequest<'_>) -> Option<Isolation> {
+        self.fencers.isolation(request)
+    }
+
+    fn is_outdated_by(&self, cib: &Document) -> bool {
+        self.fencers.is_outdated_by(cib)
     }
 
     fn decides_race(&self, request: &FenceRequest<'_>) -> bool {

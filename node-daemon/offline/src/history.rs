@@ -127,6 +127,9 @@ fn print(host: &dyn Host, arguments: &Arguments) -> Result<(), Error> {
             transition.compare(state, &end.state);
             transition.deviations.take_if(|found| !found.is_empty());
         }
+        if target.pacemaker().is_none() {
+            transition.add_possible_delays(state);
+        }
         let is_selected = transition.select(state, &arguments.resource, &arguments.node);
         if is_selected && (arguments.all || !transition.is_quiet()) || !entry.notes.is_empty() {
             let (time, timestamp) = (local_time(*time).map(|it| it.to_string()), Some(*time));
@@ -320,6 +323,8 @@ impl Output {
                 }),
             )?,
         }
+        let delays = transition.possible_delays.iter();
+        section("", delays.map(|delay| format!("the DC may have delayed {delay}")))?;
         line("")
     }
 

@@ -19,7 +19,7 @@ macro_rules! scripts {
 
 /// Names and contents. `main.js` describes how they fit together.
 const SCRIPTS: &[(&str, &str)] = scripts!(
-    "main" "address" "api" "attention" "changes" "connection" "differences" "dom" "drill" "graph" "header" "incidents" "keyboard"
+    "main" "address" "api" "attention" "changes" "connection" "differences" "dom" "drill" "graph" "header" "impact" "incidents" "keyboard"
     "model" "nodes" "overview" "parts" "report" "resources" "steps" "store" "survival" "whatif" "why" "words"
 );
 

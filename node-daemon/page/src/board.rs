@@ -9,7 +9,7 @@ use cib_model::{DateTime, Document};
 use cluster_health::Assessment;
 use cluster_incident::exchange::Records;
 use cluster_infrastructure::Environment;
-use policy_engine::{Options, Plan, plan};
+use policy_engine::{Options, Plan, replay};
 use serde::Serialize;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl Seen {
         self.explained.get_or_init(|| {
             let options =
                 Options { explain: true, sanitized: is_masked(&self.cib), ..Options::default() };
-            plan(&self.cib, self.now, &options)
+            replay(&self.cib, self.now, &options)
         })
     }
 }

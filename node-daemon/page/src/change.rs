@@ -1,7 +1,8 @@
 //! Hypothetical events and configuration changes for what-if simulations.
 
-use cib_model::settings::{EditError, Editor, Scope, Settings};
+use cib_model::settings::{EditError, Settings};
 use cib_model::{DateTime, Document, Element};
+use cluster_policy::Edit;
 use policy_engine::simulate::{Event, TicketChange};
 use serde::{Deserialize, Serialize};
 
@@ -91,106 +92,99 @@ impl Change {
     /// # Errors
     /// When the named object is not configured.
     pub fn apply(&self, cib: &mut Document) -> Result<Option<Event>, ChangeError> {
+        self.check_names(cib)?;
         match self {
-            Change::NodeFails { node } => {
-                known_node(cib, node)?;
-                Ok(Some(Event::NodeFails(node.clone())))
-            }
-            Change::NodeJoins { node } => {
-                known_node(cib, node)?;
-                Ok(Some(Event::NodeUp(node.clone())))
-            }
+            Change::NodeFails { node } => Ok(Some(Event::NodeFails(node.clone()))),
+            Change::NodeJoins { node } => Ok(Some(Event::NodeUp(node.clone()))),
             Change::ResourceFails { resource, node } => {
-                known_node(cib, node)?;
-                let interval = monitor_interval(cib, resource)?;
-                Ok(Some(Event::Result(format!("{resource}_monitor_{interval}@{node}=7"))))
+                let unknown = || ChangeError::Unknown { kind: "resource", id: resource.clone() };
+                // The time does not decide which monitor an instance has.
+                let event = Event::resource_fails(cib, DateTime::from_epoch(0, 0), resource, node);
+                event.map(Some).ok_or_else(unknown)
             }
             Change::Ticket { ticket, granted } => {
                 let change = if *granted { TicketChange::Grant } else { TicketChange::Revoke };
                 Ok(Some(Event::Ticket { ticket: ticket.clone(), change }))
             }
-            Change::Standby { .. } | Change::Option { .. } | Change::Meta { .. } => {
-                self.edit(cib, None).map(|_| None)
-            }
-            Change::Constraint { id, set } => {
-                let found =
-                    cib.get_by_id(id).filter(|e| e.ancestors().any(|a| a.name() == "constraints"));
-                let unknown = || ChangeError::Unknown { kind: "constraint", id: id.clone() };
-                let element = found.ok_or_else(unknown)?.id();
-                match set {
-                    Some((name, value)) => {
-                        if name == "id" || !cib_model::document::is_name(name) {
-                            return Err(ChangeError::Name(name.clone()));
-                        }
-                        cib.set_attribute(element, name, value);
-                    }
-                    None => cib.remove(element),
-                }
-                Ok(None)
-            }
+            _ => self.edit(cib, None).map(|_| None),
         }
     }
 
-    /// Makes the change if it is to a setting, and returns the commands with exactly that effect. Without a time, no rule
-    /// is active.
+    /// Fails if an event names a node or resource that is not configured.
+    pub(crate) fn check_names(&self, cib: &Document) -> Result<(), ChangeError> {
+        match self {
+            Change::NodeFails { node } | Change::NodeJoins { node } => {
+                known_node(cib, node).map(drop)
+            }
+            Change::ResourceFails { resource, node } => {
+                known_node(cib, node).and(known_resource(cib, resource)).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The event of a simulation; `None` for a change of the configuration.
+    pub(crate) fn event(&self) -> Option<cluster_policy::Event> {
+        use cluster_policy::Event;
+        Some(match self.clone() {
+            Change::NodeFails { node } => Event::NodeFails(node),
+            Change::NodeJoins { node } => Event::NodeJoins(node),
+            Change::ResourceFails { resource, node } => Event::ResourceFails { resource, node },
+            Change::Ticket { ticket, granted } => {
+                let change = if granted { TicketChange::Grant } else { TicketChange::Revoke };
+                Event::Ticket { ticket, change }
+            }
+            _ => return None,
+        })
+    }
+
+    /// Makes the change if it is to the configuration, and returns the commands with exactly that effect. Without a time,
+    /// no rule is active.
     pub(crate) fn edit(
         &self,
         cib: &mut Document,
         now: Option<DateTime>,
     ) -> Result<Option<Vec<String>>, ChangeError> {
-        let (scope, owner, name, value) = match self {
-            Change::Standby { node, on } => (
-                Scope::Node(node),
-                Some(known_node(cib, node)?),
-                "standby",
-                Some(if *on { "on" } else { "off" }),
-            ),
+        let (edit, owner, name) = match self {
+            Change::Standby { node, on } => {
+                let edit = if *on { Edit::standby(node) } else { Edit::unstandby(node) };
+                (edit, Some(known_node(cib, node)?), "standby")
+            }
             Change::Option { name, value } => {
                 let section =
                     cib.root().descendants().find(|element| element.name() == "crm_config");
-                (Scope::Cluster, section, &**name, value.as_deref())
+                let set = |value: &String| Edit::option(name, value);
+                (value.as_ref().map_or(Edit::unset_option(name), set), section, &**name)
             }
-            Change::Meta { resource, name, value } => (
-                Scope::Resource(resource),
-                Some(known_resource(cib, resource)?),
-                &**name,
-                value.as_deref(),
-            ),
+            Change::Meta { resource, name, value } => {
+                let set = |value: &String| Edit::meta(resource, name, value);
+                let edit = value.as_ref().map_or(Edit::unset_meta(resource, name), set);
+                (edit, Some(known_resource(cib, resource)?), &**name)
+            }
+            Change::Constraint { id, set } => {
+                let edit = |(name, value): &(String, String)| Edit::constraint(id, name, value);
+                let edit = set.as_ref().map_or(Edit::remove_constraint(id), edit);
+                edit.apply(cib, now).map_err(|error| match error {
+                    EditError::Invalid(name) => ChangeError::Name(name),
+                    _ => ChangeError::Unknown { kind: "constraint", id: id.clone() },
+                })?;
+                return Ok(Some(Vec::from_iter(self.command(cib))));
+            }
             _ => return Ok(None),
         };
         if name.is_empty() || name.chars().any(char::is_control) {
             return Err(ChangeError::Name(name.to_owned()));
         }
-        let mut editor = now.map_or_else(|| Editor::unconditional(cib), |now| Editor::at(cib, now));
-        let result = match value {
-            Some(value) => editor.set(scope, name, value),
-            None => editor.unset(scope, name),
+        let has_short_form = owner.is_some_and(|owner| is_plain(owner, name));
+        let lines = edit.apply(cib, now).map_err(ChangeError::Edit)?;
+        let is_transient = |line: &&Vec<String>| line[0] == "crm_attribute";
+        let quoted = |line: &Vec<String>| command(&Vec::from_iter(line.iter().map(String::as_str)));
+        let (transient, permanent): (Vec<_>, Vec<_>) = lines.iter().partition(is_transient);
+        let mut commands = match has_short_form && permanent.len() <= 1 {
+            true => Vec::from_iter(self.command(cib)),
+            false => permanent.into_iter().map(quoted).collect(),
         };
-        result.map_err(ChangeError::Edit)?;
-        let lines = editor.command_lines();
-        let mut commands =
-            match lines.len() <= 1 && owner.is_some_and(|owner| is_plain(owner, name)) {
-                true => Vec::from_iter(self.command(cib)),
-                false => lines
-                    .iter()
-                    .map(|line| command(&Vec::from_iter(line.iter().map(String::as_str))))
-                    .collect(),
-            };
-        if let Scope::Node(node) = scope
-            && editor.forget_transient(node, name)
-        {
-            commands.push(command(&[
-                "crm_attribute",
-                "--node",
-                node,
-                "--name",
-                name,
-                "--lifetime",
-                "reboot",
-                "--delete",
-            ]));
-        }
-        *cib = editor.into_cib();
+        commands.extend(transient.into_iter().map(quoted));
         Ok(Some(commands))
     }
 
@@ -290,14 +284,6 @@ fn known_node<'d>(cib: &'d Document, name: &str) -> Result<Element<'d>, ChangeEr
 fn known_resource<'d>(cib: &'d Document, id: &str) -> Result<Element<'d>, ChangeError> {
     let unknown = || ChangeError::Unknown { kind: "resource", id: id.to_owned() };
     Settings::unconditional(cib).resource(id).ok_or_else(unknown)
-}
-
-/// In ms; 0 if it has no recurring monitor.
-fn monitor_interval(cib: &Document, resource: &str) -> Result<u128, ChangeError> {
-    known_resource(cib, resource)?;
-    let mut operations = Settings::unconditional(cib).operations(resource).into_iter();
-    let monitor = operations.find(|(name, interval)| *name == "monitor" && !interval.is_zero());
-    Ok(monitor.map_or(0, |(_, interval)| interval.as_millis()))
 }
 
 #[test]

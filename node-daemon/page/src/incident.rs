@@ -5,8 +5,8 @@ use crate::picture::Picture;
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
 use cluster_policy::post_mortem::{State, changes};
+use cluster_policy::{Facts, Simulation};
 use policy_engine::report::summary::Summary;
-use policy_engine::simulate;
 use policy_engine::simulate::Bounds;
 use serde::Serialize;
 use std::collections::VecDeque;
@@ -119,8 +119,11 @@ impl Incident {
             let more = news.split_off(MOST_NEWS).len();
             news.push(format!("and {more} more"));
         }
-        let end =
-            simulate(&seen.cib, &[], seen.now, &Bounds { transitions: 1, ..Bounds::default() });
-        Ok(Step { news, after: Picture::before(&end.cib, seen.now, Summary::default()) })
+        let cluster = Simulation::new(seen.cib.clone(), seen.now, Facts::default())
+            .with_perfect_fencing()
+            .without_reasons()
+            .with_bounds(Bounds { transitions: 1, ..Bounds::default() });
+        let end = cluster.settle().map_err(|error| error.to_string())?.then();
+        Ok(Step { news, after: Picture::before(end.cib(), seen.now, Summary::default()) })
     }
 }

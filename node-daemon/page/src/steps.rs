@@ -6,7 +6,7 @@ use crate::picture::is_masked;
 use crate::whatif::{WhatIfError, changed_from, predict};
 use policy_engine::simulate::Step;
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Synapse};
-use policy_engine::{Options, plan};
+use policy_engine::{Options, replay};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ pub(crate) fn of(seen: &Seen, changes: &[Change]) -> Result<Vec<Steps>, WhatIfEr
     let mut all = Vec::new();
     if changes.is_empty() {
         let options = Options { sanitized: is_masked(&seen.cib), ..Options::default() };
-        all.push(steps(plan(&seen.cib, seen.now, &options).transition.synapses(), &|_| true));
+        all.push(steps(replay(&seen.cib, seen.now, &options).transition.synapses(), &|_| true));
     } else {
         let prediction = predict(changed_from(seen, changes)?, seen.now, &seen.environment)?;
         for (graph, round) in

@@ -6,7 +6,7 @@ use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::Annex;
 use crate::whatif::{self, WhatIfError};
-use policy_engine::forecast::Basis;
+use policy_engine::forecast::{Affected, Basis, Impact};
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
 #[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime};
@@ -57,6 +57,8 @@ pub(crate) struct Survival {
     total: usize,
     /// The nodes that can fail.
     nodes: Vec<String>,
+    /// The services that run before the failures.
+    services: Vec<String>,
     /// Resources that do not run even without a failure.
     idle: Names,
     /// Single failures first.
@@ -72,8 +74,14 @@ struct Failure {
     moved: usize,
     lost: Names,
     unpromoted: Names,
-    /// Resources that stop with the node that they belong to.
+    /// Resources that stop with the only node that their constraints allow.
     pinned: Names,
+    /// Services that are down, unless the user has accepted that.
+    down: Names,
+    /// Services that are interrupted although their own node has not failed.
+    collateral: Names,
+    /// The result of each service that is not simply untouched. Pairs have none, because there are too many of them.
+    affected: Vec<Affected>,
     /// Resources that may still be active on a node that was not fenced.
     uncertain: Names,
     /// Nodes over their capacity.
@@ -150,6 +158,7 @@ impl Survey {
             running: true,
             total: surveyor.scenarios().len(),
             nodes: singles.flat_map(|scenario| scenario.nodes()).map(str::to_owned).collect(),
+            services: surveyor.services().into_iter().map(str::to_owned).collect(),
             idle: Names::of(surveyor.idle().iter().map(ToString::to_string)),
             failures: Vec::new(),
             assumed: BTreeSet::new(),
@@ -161,11 +170,10 @@ impl Survey {
     fn with_another_slice(mut self) -> Survey {
         let Some(surveyor) = self.surveyor.take() else { return self };
         let began = Instant::now();
-        let idle: Vec<String> = surveyor.idle().iter().map(ToString::to_string).collect();
         for scenario in surveyor.scenarios().iter().skip(self.result.failures.len()) {
             let (mut outcome, basis) = surveyor.run_with_basis(scenario);
             fold_bundles(&mut outcome.lost, &self.seen.annex);
-            self.result.failures.push(Failure::of(outcome, &basis, &idle));
+            self.result.failures.push(Failure::of(outcome, &basis));
             self.result.assumed.extend(basis.assumed.iter().map(ToString::to_string));
             if began.elapsed() >= SLICE {
                 break;
@@ -208,8 +216,12 @@ fn fold_bundles(lost: &mut Vec<String>, annex: &Annex) {
 }
 
 impl Failure {
-    fn of(outcome: Outcome, basis: &Basis, idle: &[String]) -> Failure {
-        let skipped = outcome.skipped.into_iter().find(|text| !idle.contains(text));
+    fn of(outcome: Outcome, basis: &Basis) -> Failure {
+        let skipped = outcome.skipped.into_iter().next();
+        let named = |wanted: fn(&&Affected) -> bool| {
+            let ids = basis.affected.iter().filter(wanted).map(|service| service.resource.clone());
+            Names::of(Vec::from_iter(ids).into_iter())
+        };
         let ending = whatif::caveat(
             &outcome.ending,
             basis,
@@ -222,6 +234,15 @@ impl Failure {
             moved: outcome.moved.iter().filter(has_moved).count(),
             lost: Names::of(outcome.lost.into_iter()),
             pinned: Names::of(basis.pinned.keys().cloned()),
+            down: named(|service| service.impact == Impact::Down && !service.accepted),
+            collateral: named(|service| {
+                service.impact == Impact::Interrupted && service.collateral
+            }),
+            affected: if outcome.scenario.faults.len() == 1 {
+                basis.affected.clone()
+            } else {
+                Vec::new()
+            },
             unpromoted: Names::of(outcome.unpromoted.into_iter()),
             uncertain: Names::of(outcome.uncertain.into_iter()),
             overloaded: Names::of(outcome.overloaded.into_iter().map(|overload| overload.node)),

@@ -8,9 +8,9 @@ use policy_engine::report::summary::Summary;
 
 use cluster_infrastructure::Environment;
 use cluster_policy::target::Target;
-use cluster_policy::{Prediction, Simulation, Verdict};
-use policy_engine::forecast::{self, Basis, Condition, Forecast};
-use policy_engine::simulate::{Bounds, Ending, Event, Place};
+use cluster_policy::{Event, Impact, Prediction, Simulation, Verdict};
+use policy_engine::forecast::{Basis, Condition, Forecast};
+use policy_engine::simulate::{self, Bounds, Ending, Place};
 use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
@@ -95,8 +95,15 @@ impl From<cluster_policy::Error> for WhatIfError {
 ///
 /// # Errors
 /// When a change names an object that is not configured, or the resulting configuration is invalid.
-pub fn changed(cib: &Document, changes: &[Change]) -> Result<(Document, Vec<Event>), WhatIfError> {
-    changed_at(cib, None, changes, &mut Vec::new())
+pub fn changed(
+    cib: &Document,
+    changes: &[Change],
+) -> Result<(Document, Vec<simulate::Event>), WhatIfError> {
+    let (mut changed, _) = changed_at(cib, None, changes, &mut Vec::new())?;
+    let events = changes.iter().filter(|change| change.event().is_some());
+    let events: Result<Vec<_>, _> =
+        events.filter_map(|change| change.apply(&mut changed).transpose()).collect();
+    Ok((changed, events?))
 }
 
 pub(crate) fn changed_from(
@@ -122,7 +129,8 @@ pub(crate) fn changed_at(
         if let Some(lines) = change.edit(&mut changed, now)? {
             commands.push(lines);
         } else {
-            events.extend(change.apply(&mut changed)?);
+            change.check_names(&changed)?;
+            events.extend(change.event());
             commands.push(Vec::from_iter(change.command(&changed)));
         }
     }
@@ -199,11 +207,18 @@ pub(crate) fn predict(
     environment: &Environment,
 ) -> Result<Prediction, cluster_policy::Error> {
     Target::of(&cib).restrict(&mut cib);
-    let cluster = Simulation::of_current(cib, now, environment.clone())
+    let cluster = Simulation::new(cib, now, environment.clone())
         .with_bounds(BOUNDS)
         .without_reasons()
         .with_graphs();
-    cluster.settle_with(&Vec::from_iter(events.into_iter().map(forecast::Event::Injected)))
+    cluster.settle_with(&events).or_else(|_| {
+        // A resource may fail on the node that the other changes move it to.
+        let is_failure = |event: &Event| matches!(event, Event::ResourceFails { .. });
+        let (failures, others): (Vec<_>, Vec<_>) = events.into_iter().partition(is_failure);
+        let moved = cluster.settle_with(&others)?;
+        let failed = moved.then().inject(&failures)?;
+        Ok(moved.followed_by(failed))
+    })
 }
 
 /// A sentence on why a simulation does not become stable, or why its result is not certain.
@@ -242,7 +257,7 @@ pub struct Failure {
     pub failure: String,
     /// A readable description of how the simulation ended, for example whether the cluster became stable.
     pub ending: String,
-    /// Whether every resource ends up with as many running instances as before.
+    /// Whether it is certain that no service is lost, and that none on a healthy node is interrupted.
     pub harmless: bool,
     /// Whether the failure causes a loss of quorum.
     pub quorum_lost: bool,
@@ -260,7 +275,12 @@ impl Failure {
             failure: outcome.scenario.to_string(),
             ending: caveat(&outcome.ending, basis, outcome.is_harmless())
                 .unwrap_or_else(|| ending(&outcome.ending)),
-            harmless: outcome.is_harmless() && basis.is_certain(),
+            harmless: outcome.is_harmless()
+                && basis.is_certain()
+                && !basis
+                    .affected
+                    .iter()
+                    .any(|it| it.collateral && it.impact == Impact::Interrupted),
             quorum_lost: outcome.scenario.quorum_lost,
             lost: outcome.lost.clone(),
             fewer: outcome.fewer.iter().map(|fewer| fewer.resource.clone()).collect(),

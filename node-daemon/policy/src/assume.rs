@@ -3,6 +3,8 @@
 //! The status of a real cluster is complete: an attribute or a ticket that it lacks is absent. So assumptions only stand
 //! for what agents will write once the change has started them.
 
+#![allow(clippy::disallowed_methods, reason = "it implements the forecast of a plan")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::configuration::Assumptions as Table;

@@ -10,9 +10,16 @@ pub(crate) fn expectations(configuration: &Configuration) -> Vec<Expectation> {
 }
 
 fn expectations_of(entry: &configuration::Expectation) -> Vec<Expectation> {
-    let survivors = entry.survives.iter().flat_map(|resources| &resources.0);
-    let mut all: Vec<_> =
-        survivors.map(|resource| Expectation::survives(resource, Failures::Nodes(1))).collect();
+    let lists = [
+        (&entry.survives, Expectation::survives as fn(&str, Failures) -> Expectation),
+        (&entry.untouched, Expectation::untouched),
+        (&entry.untouched_by_others, Expectation::untouched_by_others),
+    ];
+    let mut all = Vec::new();
+    for (list, expect) in lists {
+        let resources = list.iter().flat_map(|resources| &resources.0);
+        all.extend(resources.map(|resource| expect(resource, Failures::Nodes(1))));
+    }
     if let Some([first, second]) = entry.together.as_deref() {
         all.push(Expectation::together(first, second));
     }

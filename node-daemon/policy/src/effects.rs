@@ -1,5 +1,7 @@
 //! Predicts a change stage by stage, and after the end of maintenance.
 
+#![allow(clippy::disallowed_methods, reason = "it implements the forecast of a plan")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::configuration::stage::{self, Stage};

@@ -40,8 +40,8 @@ pub use outcome::{Applied, Outcome};
 pub use plan::{Plan, Stranded, plan};
 pub use policy::{Policy, is_xml};
 #[doc(inline)]
-pub use policy_engine::forecast::{Change, ChangeKind, Condition, Event, Topic};
-pub use simulation::{Cause, Edit, Prediction, Simulation, Verdict};
+pub use policy_engine::forecast::{Affected, Change, ChangeKind, Condition, Event, Impact, Topic};
+pub use simulation::{Cause, Edit, Facts, Prediction, Simulation, Verdict};
 pub use stop::undo_stop_stage;
 pub use store::{Store, StoreError};
 pub use verify::{Finding, Verification, verify};

@@ -284,6 +284,7 @@ impl Applied {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
 mod tests {
     use crate::StoreError;
     use cib_model::patch::Patch;

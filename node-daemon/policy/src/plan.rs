@@ -1,5 +1,7 @@
 //! Predicts the effects of applying a policy (a declarative cluster configuration) to a cluster.
 
+#![allow(clippy::disallowed_methods, reason = "it implements `Simulation::plan`")]
+
 use std::collections::BTreeSet;
 
 use cib_model::Document;
@@ -98,9 +100,11 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         cleared: Failures::new(),
     };
     let expectations = checks::expectations(&policy.configuration);
-    let before = plan.proposal.target.for_scheduler(current)?;
-    let after = plan.proposal.target.for_scheduler(&plan.rendered.cib)?;
+    let mut before = plan.proposal.target.for_scheduler(current)?;
+    let mut after = plan.proposal.target.for_scheduler(&plan.rendered.cib)?;
     plan.lint(policy, &before, &after, context)?;
+    policy.suppress_in(&mut before)?;
+    policy.suppress_in(&mut after)?;
     let assumed = Assumed::new(&plan.proposal, &before, &plan.rendered.renames, context.now);
     plan.check_assumptions(policy, &before, &after, &assumed)?;
     if plan.has_changes() {

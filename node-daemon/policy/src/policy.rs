@@ -127,6 +127,13 @@ impl Policy {
             .collect()
     }
 
+    /// Adds the unstored suppressions that forecasts read to a copy of a CIB.
+    pub(crate) fn suppress_in(&self, cib: &mut Document) -> Result<(), Error> {
+        let all = self.unstored_suppressions()?;
+        all.iter().filter(|entry| entry.is_for_forecasts()).for_each(|entry| entry.add_to(cib));
+        Ok(())
+    }
+
     /// Simulates the CIB of a cluster that runs this policy and has started all its resources. If the policy has no
     /// status section, all nodes are taken to be up and the policy's `assume` table applies.
     ///
@@ -216,7 +223,7 @@ impl Policy {
         context: &Context<'_>,
     ) -> Result<Simulation, Error> {
         let environment = self.environment_in(&cib, context)?;
-        Ok(Simulation::of_current(cib, context.now, environment)
+        Ok(Simulation::new(cib, context.now, environment)
             .assuming(self.configuration.assume.clone()))
     }
 

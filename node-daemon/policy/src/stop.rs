@@ -1,5 +1,7 @@
 //! Runs the stop stage of a plan, and undoes it if the change cannot be committed.
 
+#![allow(clippy::disallowed_methods, reason = "it implements the forecast of a plan")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;

@@ -95,8 +95,12 @@ impl Verification {
         let accepted = accepted.filter(|entry| entry.code != lint::Code::MissingAgent);
         let unused =
             accepted.filter(|entry| !suppressed.iter().any(|finding| entry.covers(finding)));
-        let notes = unused.map(|Suppression { code, subject }| {
-            format!("the suppression of {code} for {subject} matches no finding")
+        let notes = unused.filter_map(|entry| match entry.is_for_forecasts() {
+            true => entry.mistake(cib),
+            false => Some(format!(
+                "the suppression of {} for {} matches no finding",
+                entry.code, entry.subject
+            )),
         });
         let positions = policy.positions();
         let position = |id: &str| match rendered {
@@ -151,7 +155,7 @@ pub(crate) fn mask<'f>(
 /// # Errors
 /// When the policy is invalid. Findings and broken expectations are part of the result.
 pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Error> {
-    let (cib, rendered) = policy.offline(&|_| Ok(None))?;
+    let (mut cib, rendered) = policy.offline(&|_| Ok(None))?;
     let target = policy.target()?;
     let mut verification =
         Verification::lint(policy, &target, &cib, rendered.as_ref(), context, Vec::new())?;
@@ -162,6 +166,7 @@ pub fn verify(policy: &Policy, context: &Context<'_>) -> Result<Verification, Er
     let expectations = checks::expectations(&policy.configuration);
     // Settling also rejects an assumption with a misspelt name.
     if !expectations.is_empty() || policy.configuration.assume.is_some() {
+        policy.suppress_in(&mut cib)?;
         verification.expectations =
             policy.simulation(cib, context)?.check_with(&expectations, context.progress)?;
     }

@@ -1,5 +1,7 @@
 //! Compares the verdicts of `verify` with what then happens in the simulated cluster.
 
+#![allow(clippy::disallowed_methods, reason = "it tests the forecasts of policy-engine itself")]
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -30,7 +32,7 @@ fn verdict(checked: &Checked) -> Verdict {
     verdict
 }
 
-fn start(case: &Case, policy: &Policy) -> World {
+pub fn start(case: &Case, policy: &Policy) -> World {
     let mut world = World::new(case.votes.len() as u32, case.seed);
     world.votes.clone_from(&case.votes);
     world.quorum_options.clone_from(&case.quorum);
@@ -87,8 +89,7 @@ fn surveyed(case: &Case, policy: &Policy, cib: &Document, now: DateTime) -> Verd
         let faults = nodes.iter().map(|node| survey::Fault::Node(name(id(*node as u32)))).collect();
         let (outcome, basis) =
             surveyor.run_with_basis(&survey::Scenario { faults, quorum_lost: false });
-        let down =
-            [outcome.lost, outcome.unpromoted, basis.pinned.keys().cloned().collect()].concat();
+        let down = [outcome.lost, outcome.unpromoted].concat();
         let is_down = down.iter().any(|id| case.services.contains(&id.as_str()));
         Verdict::of(is_down || basis.harm.is_some(), !basis.is_certain())
     });

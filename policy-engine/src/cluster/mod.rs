@@ -88,13 +88,19 @@ fn is_mask(value: &str) -> bool {
 impl Switches {
     /// The options for a CIB of unknown origin. Private parameters are treated as masked only if some value consists of
     /// asterisks, as in `crm_report` output. Always treating them as masked would hide the restart that a changed
-    /// password causes.
+    /// password causes. A CIB that Understudy's DC has written is scheduled as that DC does.
     pub fn for_document(document: &Document) -> Switches {
         let configuration = document.root().child("configuration");
         let mut elements = configuration.into_iter().flat_map(Element::descendants);
         let sanitized = elements.any(|element| element.attribute("value").is_some_and(is_mask));
-        Switches { sanitized, ..Switches::default() }
+        Switches { sanitized, live: is_native(document), ..Switches::default() }
     }
+}
+
+/// Whether Understudy's DC has written the CIB.
+pub fn is_native(document: &Document) -> bool {
+    let options = cib_model::settings::Settings::unconditional(document).options();
+    options.configured("dc-version").is_some_and(|(_, version)| version.contains("understudy"))
 }
 
 /// The cluster's configuration and current state, as read from the CIB.

@@ -1,6 +1,6 @@
 //! Runs the scenarios and evaluates the expectations in each.
 
-use super::condition::{Condition, Evidence};
+use super::condition::{Condition, Evidence, Played};
 use super::scenarios::{self, Scenario};
 use super::{Checked, Claim, Expectation, Failures, Status};
 use crate::cluster::Cluster;
@@ -8,9 +8,11 @@ use crate::cluster::history::matching::without_number;
 use crate::cluster::input::generate;
 use crate::explain::tie_for_promotion;
 use crate::forecast::{Error, Forecast, times};
+use crate::lint::{Code, Suppression};
 use crate::model::basis::{self, LOST_NODE_IS_OFF, OPERATIONS_SUCCEED};
 use crate::related;
 use crate::simulate::{attributes, read};
+use crate::survey::services::Services;
 use cib_model::DateTime;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,16 +31,19 @@ pub fn check(
     let has_dates = times::expressions(cib).next().is_some();
     let mut checks: Vec<Check<'_>> =
         expectations.iter().map(|it| Check::new(it, &cluster, forecast, has_dates)).collect();
-    add_agents(forecast, &read(cib, &generated, now).with_constraints(), &mut checks);
-    play(forecast, &cluster, &mut Vec::from_iter(&mut checks), None, progress);
+    let constrained = read(cib, &generated, now).with_constraints();
+    add_agents(forecast, &constrained, &mut checks);
+    let services = Services::of(&constrained);
+    play(forecast, &cluster, &services, &mut Vec::from_iter(&mut checks), None, progress);
     for days in BTreeSet::from_iter(expectations.iter().filter_map(|it| it.days)) {
         let mut due: Vec<_> =
             checks.iter_mut().filter(|it| it.expectation.days == Some(days)).collect();
-        if let Err(cause) = play_later(forecast, days, &mut due, progress) {
+        if let Err(cause) = play_later(forecast, &services, days, &mut due, progress) {
             due.iter_mut().for_each(|check| check.abandon(&cause));
         }
     }
-    checks.into_iter().map(Check::finish).collect()
+    let confirmed = Suppression::subjects(cib, Code::Unconfirmed);
+    checks.into_iter().map(|check| check.finish(&confirmed)).collect()
 }
 
 /// Gives each check the assumptions about agents on which its resources, or those related to them, depend.
@@ -46,9 +51,10 @@ fn add_agents(forecast: &Forecast, cluster: &Cluster<'_>, checks: &mut [Check<'_
     let (dependencies, sets) = (attributes::dependencies(cluster), related::sets(cluster));
     for check in checks {
         let subjects = match &check.expectation.claim {
-            Claim::Survives { resource } | Claim::RunsOn { resource, .. } => {
-                std::slice::from_ref(resource)
-            }
+            Claim::Survives { resource }
+            | Claim::Untouched { resource }
+            | Claim::UntouchedByOthers { resource }
+            | Claim::RunsOn { resource, .. } => std::slice::from_ref(resource),
             Claim::Together { resources } | Claim::Apart { resources } => resources,
             // Any resource that the change touches may be the one that sets an attribute.
             Claim::RestartsOnly { .. } => {
@@ -73,6 +79,7 @@ fn add_agents(forecast: &Forecast, cluster: &Cluster<'_>, checks: &mut [Check<'_
 
 fn play_later(
     start: &Forecast,
+    services: &Services,
     days: u16,
     checks: &mut [&mut Check<'_>],
     progress: &dyn Fn(usize, usize),
@@ -81,7 +88,7 @@ fn play_later(
     for time in times::of(start.cib(), start.state.now, days)? {
         state = state.at(time, false).map_err(|error| error.to_string())?;
         let generated = generate(state.cib());
-        play(&state, &read(state.cib(), &generated, time), checks, Some(time), progress);
+        play(&state, &read(state.cib(), &generated, time), services, checks, Some(time), progress);
     }
     Ok(())
 }
@@ -90,6 +97,7 @@ fn play_later(
 fn play(
     start: &Forecast,
     cluster: &Cluster<'_>,
+    services: &Services,
     checks: &mut [&mut Check<'_>],
     time: Option<DateTime>,
     progress: &dyn Fn(usize, usize),
@@ -123,8 +131,12 @@ fn play(
             .iter_mut()
             .filter(|it| it.state.is_ok() && kinds.contains(&&it.expectation.failures))
         {
-            match result.get_or_insert_with(|| outcome(scenario, start, cluster, &tie)) {
-                Ok(state) => check.observe(Some(scenario), time, state),
+            let play = || {
+                let state = outcome(scenario, start, cluster, &tie)?;
+                Ok::<_, Error>(Played { judgement: state.judge(services, false), services, state })
+            };
+            match result.get_or_insert_with(play) {
+                Ok(played) => check.observe(Some((scenario, played)), time, &played.state),
                 Err(error) => check.abandon(&error.to_string()),
             }
         }
@@ -200,14 +212,20 @@ impl<'e> Check<'e> {
         }
     }
 
-    fn observe(&mut self, scenario: Option<&Scenario>, time: Option<DateTime>, state: &Forecast) {
+    fn observe(
+        &mut self,
+        after: Option<(&Scenario, &Played<'_>)>,
+        time: Option<DateTime>,
+        state: &Forecast,
+    ) {
+        let (scenario, played) = after.unzip();
         let Ok(condition) = &self.state else { return };
         self.assumed.extend(state.basis.assumed.iter().map(ToString::to_string));
         // Without quorum or fencing nothing starts, which cannot break an expectation about placement.
-        if matches!(condition, Condition::Runs(_)) {
+        if matches!(condition, Condition::Runs(..)) {
             self.conditions.extend(state.basis.conditions.iter().cloned());
         }
-        match condition.evaluate(state, scenario.is_none()) {
+        match condition.evaluate(state, played) {
             Evidence::Holds => self.held += 1,
             Evidence::Unknown(cause) => _ = self.unknown.get_or_insert(cause),
             Evidence::None => {}
@@ -232,9 +250,11 @@ impl<'e> Check<'e> {
         }
     }
 
-    fn finish(self) -> Checked {
+    fn finish(self, confirmed: &BTreeSet<String>) -> Checked {
         let Check { expectation, state, held, when, unknown, mut assumed, conditions } = self;
-        let mut conditions = Vec::from_iter(conditions);
+        let (stated, mut conditions): (Vec<_>, Vec<_>) =
+            conditions.into_iter().partition(|condition| condition.is_among(confirmed));
+        assumed.extend(stated.iter().map(ToString::to_string));
         if state.is_err() || unknown.is_some() || held == 0 {
             assumed.extend(conditions.drain(..).map(|condition| condition.to_string()));
         }

@@ -5,16 +5,34 @@ use super::{Claim, Status};
 use crate::cluster::Cluster;
 use crate::cluster::input::generate;
 use crate::cluster::situation::Situation;
-use crate::forecast::{Change, End, Forecast};
+use crate::forecast::{Change, End, Forecast, Impact};
+use crate::survey::judge::Judgement;
+use crate::survey::services::Services;
 use std::collections::BTreeSet;
 
 /// What must hold in each state.
 #[derive(Debug)]
 pub(super) enum Condition {
-    Runs(Subject),
+    Runs(Subject, Tolerated),
     Together(Subject, Subject),
     Apart(Subject, Subject),
     RunsOn(Subject, BTreeSet<String>),
+}
+
+/// The interruptions that an expectation allows.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Tolerated {
+    All,
+    /// Those by a failure of the resource itself, or of its node.
+    Own,
+    None,
+}
+
+/// The end of a scenario.
+pub(super) struct Played<'p> {
+    pub state: Forecast,
+    pub services: &'p Services,
+    pub judgement: Judgement,
 }
 
 /// What one state shows.
@@ -47,7 +65,11 @@ impl Condition {
             {
                 return Err(unchecked(format!("it names {a} twice")));
             }
-            Claim::Survives { resource } => Condition::Runs(find(resource)?),
+            Claim::Survives { resource } => Condition::Runs(find(resource)?, Tolerated::All),
+            Claim::Untouched { resource } => Condition::Runs(find(resource)?, Tolerated::None),
+            Claim::UntouchedByOthers { resource } => {
+                Condition::Runs(find(resource)?, Tolerated::Own)
+            }
             Claim::Together { resources: [a, b] } => Condition::Together(find(a)?, find(b)?),
             Claim::Apart { resources: [a, b] } => {
                 Condition::Apart(find(a)?.on_hosts(cluster), find(b)?.on_hosts(cluster))
@@ -62,10 +84,16 @@ impl Condition {
         })
     }
 
-    pub fn evaluate(&self, state: &Forecast, at_rest: bool) -> Evidence<'_> {
-        let places = &state.after;
+    /// `played` is `None` for the state at rest.
+    pub fn evaluate(&self, state: &Forecast, played: Option<&Played<'_>>) -> Evidence<'_> {
+        let (places, at_rest) = (&state.after, played.is_none());
         match self {
-            Condition::Runs(subject) => runs(subject, state),
+            Condition::Runs(subject, tolerated) => match runs(subject, state) {
+                broken @ Evidence::Broken { .. } => broken,
+                other => {
+                    played.and_then(|played| harmed(subject, *tolerated, played)).unwrap_or(other)
+                }
+            },
             Condition::RunsOn(subject, allowed) => {
                 let mut nodes = subject.nodes(places);
                 nodes.retain(|node| !allowed.contains(*node));
@@ -97,11 +125,27 @@ fn listed(nodes: &BTreeSet<&str>) -> String {
     Vec::from_iter(nodes.iter().copied()).join(", ")
 }
 
+fn harmed(
+    subject: &Subject,
+    tolerated: Tolerated,
+    played: &Played<'_>,
+) -> Option<Evidence<'static>> {
+    let services = subject.instances().filter_map(|name| played.services.id_of(name));
+    let mut results = services.filter_map(|id| played.judgement.of(id));
+    let harmed = results.find(|result| match (result.impact, tolerated) {
+        (Impact::Untouched, _) | (Impact::Interrupted, Tolerated::All) => false,
+        (Impact::Interrupted, Tolerated::Own) => result.collateral,
+        _ => true,
+    })?;
+    let observed = harmed.reason.trim_end_matches('.').to_owned();
+    Some(Evidence::Broken { observed, resources: Vec::new() })
+}
+
 fn runs<'s>(subject: &'s Subject, state: &Forecast) -> Evidence<'s> {
-    if let Some(harm) = &state.basis.harm {
+    if let Some(harm) = state.basis.harm.as_ref().filter(|_| !state.basis.damage.is_harm_limited) {
         return Evidence::Broken { observed: harm.clone(), resources: Vec::new() };
     }
-    if let Some((member, lacks)) = subject.missing(&state.after) {
+    if let Some((member, lacks)) = subject.missing(&state.after, &state.basis.damage) {
         return Evidence::Broken { observed: format!("{member} {lacks}"), resources: vec![member] };
     }
     match state.end {

@@ -76,6 +76,8 @@ pub struct Expectation {
 #[serde(tag = "kind", rename_all = "snake_case")]
 enum Claim {
     Survives { resource: String },
+    Untouched { resource: String },
+    UntouchedByOthers { resource: String },
     Together { resources: [String; 2] },
     Apart { resources: [String; 2] },
     RunsOn { resource: String, nodes: Vec<String> },
@@ -90,6 +92,22 @@ impl Expectation {
             failures,
             days: None,
         }
+    }
+
+    /// Expects the resource to be running, and to be [untouched](crate::forecast::Impact::Untouched) by each of the given
+    /// failures. Only a clone or bundle can be untouched by the failure of its own node.
+    pub fn untouched(resource: &str, failures: Failures) -> Expectation {
+        Expectation {
+            claim: Claim::Untouched { resource: resource.to_owned() },
+            failures,
+            days: None,
+        }
+    }
+
+    /// As [`Expectation::untouched`], but the resource may be interrupted if it or its own node fails.
+    pub fn untouched_by_others(resource: &str, failures: Failures) -> Expectation {
+        let claim = Claim::UntouchedByOthers { resource: resource.to_owned() };
+        Expectation { claim, failures, days: None }
     }
 
     /// Expects two resources to be colocated: whenever both run, the one on fewer nodes runs only on nodes that also
@@ -239,7 +257,19 @@ impl Expectation {
     fn describe(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let at_rest = self.failures == Failures::Nodes(0);
         match &self.claim {
-            Claim::Survives { resource } if at_rest => return write!(f, "{resource} runs"),
+            Claim::Survives { resource }
+            | Claim::Untouched { resource }
+            | Claim::UntouchedByOthers { resource }
+                if at_rest =>
+            {
+                return write!(f, "{resource} runs");
+            }
+            Claim::Untouched { resource } => {
+                return write!(f, "{resource} is untouched by {}", self.failures);
+            }
+            Claim::UntouchedByOthers { resource } => {
+                return write!(f, "{resource} is untouched by {} elsewhere", self.failures);
+            }
             Claim::Survives { resource } => {
                 return write!(f, "{resource} survives {}", self.failures);
             }

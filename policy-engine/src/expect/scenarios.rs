@@ -81,9 +81,10 @@ fn without_fenced_nodes(state: Forecast) -> Result<Forecast, Error> {
     if events.is_empty() {
         return Ok(state);
     }
-    let mut next = state.then_unexplained(&events)?;
-    next.basis = state.basis;
-    Ok(next)
+    let (next, basis) = (state.then_unexplained(&events)?, state.basis.clone());
+    let mut whole = state.followed_by(next);
+    whole.basis = basis;
+    Ok(whole)
 }
 
 /// A clause that can follow "when".

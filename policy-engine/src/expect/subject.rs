@@ -3,6 +3,7 @@
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
+use crate::model::impact::Damage;
 use crate::model::role::Role;
 use crate::simulate::{Place, Places};
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,17 +88,26 @@ impl Subject {
 
     /// If the resource does not count as running, returns the id of the member responsible and a description of that
     /// member's state.
-    pub fn missing(&self, places: &Places) -> Option<(&str, &'static str)> {
+    pub fn missing(&self, places: &Places, damage: &Damage) -> Option<(&str, &'static str)> {
         self.members.iter().find_map(|member| {
-            let lacks = match member.places(places).next() {
+            let working = || {
+                member.instances.iter().flat_map(|id| {
+                    let all = places.running.get(id).into_iter().flatten();
+                    all.filter(move |place| !damage.is_broken(id, &place.node))
+                })
+            };
+            let lacks = match working().next() {
                 None => "does not run",
-                Some(_) if self.promotable && !member.places(places).any(is_promoted) => {
-                    "is not promoted"
-                }
+                Some(_) if self.promotable && !working().any(is_promoted) => "is not promoted",
                 Some(_) => return None,
             };
             Some((member.id.as_str(), lacks))
         })
+    }
+
+    /// The names under which places list its instances.
+    pub fn instances(&self) -> impl Iterator<Item = &str> {
+        self.members.iter().flat_map(|member| &member.instances).map(String::as_str)
     }
 
     /// The nodes on which any instance of the resource is active.

@@ -3,8 +3,9 @@
 use super::{Error, TicketChange};
 use crate::cluster::input::generate;
 use crate::cluster::{Cluster, presumed};
+use crate::model::basis::{Condition, Topic};
 use crate::model::ids::NodeId;
-use crate::simulate::faults::{NOT_RUNNING, fail_monitor};
+use crate::simulate::faults::{NOT_RUNNING, active_instance, fail_monitor, monitor_interval};
 use crate::simulate::{self, Run, Working, read, unmatched_operations};
 use cib_model::{DateTime, Document, Element};
 use std::sync::Arc;
@@ -123,13 +124,14 @@ fn apply_in(run: &mut Run, cluster: &Cluster<'_>, event: &Event) -> Result<(), E
         }
         Event::ResourceFails { resource, node } => {
             let node = find(node)?;
-            let instance = cluster.node(node).active.iter().find(|r| {
-                let r = cluster.resource(**r);
-                *r.id == **resource || r.base_id == **resource
-            });
-            match (instance, cluster.resource_named(resource)) {
+            match (active_instance(cluster, resource, node), cluster.resource_named(resource)) {
                 (Some(instance), _) => {
-                    Ok(fail_monitor(run, cluster, *instance, node, NOT_RUNNING)?)
+                    if monitor_interval(cluster, instance) == 0 {
+                        let text = format!("the cluster learns of the failure of {resource}");
+                        let remedy = format!("give {resource} a monitor for its role");
+                        run.membership.basis.add(Condition::missing(Topic::Agent, text, remedy));
+                    }
+                    Ok(fail_monitor(run, cluster, instance, node, NOT_RUNNING)?)
                 }
                 (None, None) => refuse(cluster.no_such_resource(resource)),
                 (None, Some(_)) => refuse(format!(

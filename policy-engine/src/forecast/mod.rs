@@ -44,6 +44,7 @@ pub mod infrastructure {
 
 pub use crate::model::assumptions::Assumptions;
 pub use crate::model::basis::{Basis, Condition, Topic};
+pub use crate::model::impact::{Affected, Impact};
 pub use crate::simulate::{Place, Places, TicketChange};
 pub use changes::{Change, ChangeKind, Operation};
 pub use events::Event;
@@ -59,6 +60,7 @@ use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
 use crate::explain::Record;
+use crate::model::impact::Damage;
 use crate::model::infrastructure::{Delay, Model};
 use crate::simulate::{Ending, Run, Simulation, Working, WorkingError, read};
 use crate::simulate::{attributes, faults};
@@ -90,6 +92,12 @@ pub struct Forecast {
     pub(crate) replaced: Option<Arc<Document>>,
     #[serde(skip)]
     pub(crate) basis: Basis,
+    /// At the start of the forecast.
+    #[serde(skip)]
+    earlier: Damage,
+    /// The other side of a network split, if either may win.
+    #[serde(skip)]
+    rival: Option<Arc<Forecast>>,
     /// The delay after which this side of a network split first fences a node of the other.
     #[serde(skip)]
     fencing_delay: Option<Delay>,
@@ -150,6 +158,7 @@ pub(crate) struct State {
     pub is_presumed: bool,
     /// The remote nodes that have failed. The status may still show them as online.
     lost_remote_nodes: Vec<String>,
+    damage: Damage,
     options: Options,
 }
 
@@ -231,6 +240,9 @@ impl Forecast {
         next.operations.splice(..0, self.operations);
         next.fenced.splice(..0, self.fenced);
         next.basis.inherit(&self.basis);
+        next.basis.damage.nodes.extend(self.basis.damage.nodes);
+        next.basis.damage.killed.extend(self.basis.damage.killed);
+        (next.earlier, next.rival) = (self.earlier, next.rival.or(self.rival));
         Arc::make_mut(&mut next.execution).prepend(Arc::unwrap_or_clone(self.execution));
         next.state.is_presumed = self.state.is_presumed;
         Forecast { before: self.before, replaced: self.replaced.or(next.replaced), ..next }
@@ -278,6 +290,7 @@ impl State {
                 rivals: Vec::new(),
                 is_presumed,
                 lost_remote_nodes: Vec::new(),
+                damage: Damage::default(),
                 options: Options::default(),
             },
             places,
@@ -289,6 +302,7 @@ impl State {
         let working = Working::live(Arc::clone(&self.cib), self.now.epoch());
         let mut run = Run::new(working, self.now, Arc::clone(&self.model));
         run.lost_remote_nodes.clone_from(&self.lost_remote_nodes);
+        run.membership.basis.damage.dead.clone_from(&self.damage.dead);
         for remote in &self.lost_remote_nodes {
             faults::refuse_connections(&mut run, remote)?;
         }
@@ -316,7 +330,11 @@ impl State {
         let (fenced, end) = (simulation.fenced(), End::of(&simulation.ending, &log));
         let Simulation { before, after, cib, rounds, ending, skipped } = simulation;
         let Log { changes, operations, .. } = log;
-        let (state, record) = (State { cib, ..state }, OnceLock::new());
+        if state.model.is_outdated_by(&cib) {
+            state.model = estimate::model(&self.assumptions, &cib, self.now);
+        }
+        let damage = membership.basis.damage.clone();
+        let (state, record) = (State { cib, damage, ..state }, OnceLock::new());
         Ok(Forecast {
             changes,
             operations,
@@ -326,6 +344,8 @@ impl State {
             after,
             replaced,
             basis: membership.basis,
+            earlier: self.damage.clone(),
+            rival: None,
             fencing_delay: membership.fencing_delay,
             may_race: membership.may_race,
             execution: Arc::new(Execution { rounds, graphs, ending, skipped }),

@@ -5,11 +5,13 @@ use super::{
     split, times,
 };
 use crate::cluster::input::generate;
+use crate::lint::{Code, Suppression};
 use crate::model::basis::{LOST_NODE_IS_OFF, OPERATIONS_SUCCEED};
 use crate::simulate::membership::{has_quorum, members};
 use crate::simulate::{Bounds, Ending, Round, read};
 use crate::survey::idle;
-use crate::survey::services::{Losses, Services};
+use crate::survey::judge::{Course, Judgement};
+use crate::survey::services::Services;
 use crate::transition::Transition;
 use cib_model::{DateTime, Document};
 use std::sync::Arc;
@@ -50,7 +52,7 @@ impl Execution {
 /// What a step means for the services.
 #[derive(Debug, Clone)]
 pub struct Assessment {
-    /// With what it assumes about agents, and the pinned resources.
+    /// With what it assumes about agents, and the result for each service.
     pub basis: Basis,
     /// As in a survey's outcome.
     pub lost: Vec<String>,
@@ -78,6 +80,8 @@ pub fn unsettled(
         after: places,
         replaced: None,
         basis,
+        earlier: Default::default(),
+        rival: None,
         fencing_delay: None,
         may_race: false,
         execution: Arc::new(Execution { rounds, graphs, ending: Ending::Stable, skipped }),
@@ -166,18 +170,19 @@ impl Forecast {
         let cluster = read(self.cib(), &generated, self.state.now).with_constraints();
         let services = Services::of(&cluster);
         let failed = Vec::from_iter(self.state.lost_remote_nodes.iter().map(String::as_str));
-        let Losses { lost, unpromoted, pinned } =
-            services.losses(&self.before, &self.after, &failed);
-        let mut idle = Vec::from_iter(
-            idle::all(&cluster, &services, &self.after).into_iter().map(|idle| idle.resource),
-        );
+        let Judgement { affected, lost, unpromoted, pinned } = self.judge(&services, true);
+        let idle = idle::all(&cluster, &services, &idle::working(&self.after, &self.basis.damage));
+        let counted = idle
+            .into_iter()
+            .filter(|it| !it.instances.iter().any(|name| services.is_accepted(name)));
+        let mut idle = Vec::from_iter(counted.map(|idle| idle.resource));
         idle.retain(|id| {
             !(services.is_fence_device(id)
                 || failed.contains(&id.as_str())
                 || lost.contains(id)
                 || unpromoted.contains(id))
         });
-        let mut basis = Basis { pinned, ..self.basis.clone() };
+        let mut basis = Basis { pinned, affected, ..self.basis.clone() };
         attributes::dependencies(&cluster)
             .into_iter()
             .for_each(|(_, condition)| basis.add(condition));
@@ -185,6 +190,18 @@ impl Forecast {
         if !cluster.options.fencing_enabled {
             basis.add(Condition::assumed(Topic::Fencing, LOST_NODE_IS_OFF));
         }
+        basis.confirm(&Suppression::subjects(self.cib(), Code::Unconfirmed));
         Assessment { basis, lost, unpromoted, idle }
+    }
+
+    pub(crate) fn judge(&self, services: &Services, explain: bool) -> Judgement {
+        let Forecast { before, earlier, after, basis, execution, .. } = self;
+        let (rounds, ending) = (&execution.rounds, &execution.ending);
+        let end = explain.then_some((self.cib(), self.state.now));
+        let own = services.judge(&Course { before, earlier, rounds, ending, after, basis, end });
+        match &self.rival {
+            Some(rival) => own.or_worse(rival.judge(services, explain)),
+            None => own,
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The assumptions, conditions and causes that come with the result of a simulation.
 
+use super::impact::{Affected, Damage};
 use super::infrastructure::{Answer, Decision};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,17 +28,37 @@ pub struct Condition {
     topic: Topic,
     text: String,
     remedy: Option<String>,
+    /// The subject of the suppression of `unconfirmed` that states the fact.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject: Option<String>,
 }
 
 impl Condition {
     /// A fact that the input lacks.
     #[doc(hidden)]
     pub fn missing(topic: Topic, text: impl Into<String>, remedy: impl Into<String>) -> Condition {
-        Condition { topic, text: text.into(), remedy: Some(remedy.into()) }
+        Condition { topic, text: text.into(), remedy: Some(remedy.into()), subject: None }
+    }
+
+    /// Lets the user state the missing fact, by suppressing `unconfirmed` for `subject`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn about(self, subject: &str) -> Condition {
+        let offer =
+            |remedy| format!("{remedy}; or, if it is true, pass --suppress unconfirmed:{subject}");
+        Condition { remedy: self.remedy.map(offer), subject: Some(subject.to_owned()), ..self }
+    }
+
+    /// The subject `fencing` covers all fence devices.
+    pub(crate) fn is_among(&self, confirmed: &BTreeSet<String>) -> bool {
+        self.subject.as_ref().is_some_and(|subject| {
+            confirmed.contains(subject)
+                || self.topic == Topic::Fencing && confirmed.contains("fencing")
+        })
     }
 
     pub(crate) fn assumed(topic: Topic, text: impl Into<String>) -> Condition {
-        Condition { topic, text: text.into(), remedy: None }
+        Condition { topic, text: text.into(), remedy: None, subject: None }
     }
 
     /// The part of the cluster that it is about.
@@ -88,13 +109,17 @@ pub struct Basis {
     pub quorum_lost: Option<String>,
     /// A sentence on a node that could not be fenced.
     pub unfenced: Option<String>,
-    /// The resources that stop with the only node that they are configured for, each with that node. They do not count
-    /// as lost.
+    /// The resources that stop with the only node that their constraints allow, each with that node. They count as lost
+    /// like any other.
     pub pinned: BTreeMap<String, String>,
     /// In a survey, sentences on the first few resources that a single failure leaves stopped or unpromoted.
     pub reasons: Vec<String>,
     /// A sentence on a failed resource that is left where it is.
     pub(crate) unrecovered: Option<String>,
+    /// The result for each service that is affected, by id. All other services that ran before are untouched.
+    pub affected: Vec<Affected>,
+    #[serde(skip)]
+    pub(crate) damage: Damage,
 }
 
 impl Basis {
@@ -108,12 +133,27 @@ impl Basis {
         set.insert(condition);
     }
 
+    /// Turns the conditions that the user has stated into assumptions.
+    pub(crate) fn confirm(&mut self, confirmed: &BTreeSet<String>) {
+        let (stated, open): (BTreeSet<_>, _) = std::mem::take(&mut self.conditions)
+            .into_iter()
+            .partition(|condition| condition.is_among(confirmed));
+        self.conditions = open;
+        self.assumed
+            .extend(stated.into_iter().map(|fact| Condition::assumed(fact.topic, fact.text)));
+    }
+
     /// A step rests on all that the steps before it rest on.
     pub(crate) fn inherit(&mut self, earlier: &Basis) {
         self.assumed.extend(earlier.assumed.iter().cloned());
         self.conditions.extend(earlier.conditions.iter().cloned());
         self.unknown = earlier.unknown.clone().or(self.unknown.take());
-        self.harm = earlier.harm.clone().or(self.harm.take());
+        if earlier.harm.is_some() {
+            let is_limited = self.harm.is_none() || self.damage.is_harm_limited;
+            self.damage.is_harm_limited = is_limited && earlier.damage.is_harm_limited;
+            self.damage.left_running.extend(earlier.damage.left_running.clone());
+            self.harm.clone_from(&earlier.harm);
+        }
     }
 
     /// Returns the reason if the answer is no.

@@ -29,6 +29,27 @@ pub trait Model: Debug + Send + Sync + RefUnwindSafe {
     fn decides_race(&self, _request: &FenceRequest<'_>) -> bool {
         false
     }
+
+    /// What the fencing takes from a target that it leaves running. `None` if it stops the target.
+    fn isolation(&self, _request: &FenceRequest<'_>) -> Option<Isolation> {
+        None
+    }
+
+    /// Whether the status of a later state may change the answers.
+    fn is_outdated_by(&self, _cib: &Document) -> bool {
+        false
+    }
+}
+
+/// The effect of fence devices that leave their target running.
+#[derive(Debug, Clone)]
+pub struct Isolation {
+    /// The target loses its shared disks.
+    pub storage: bool,
+    /// The target loses its network.
+    pub network: bool,
+    /// A clause that names the devices and what they do.
+    pub cause: String,
 }
 
 /// A new membership of cluster nodes.

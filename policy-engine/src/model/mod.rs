@@ -6,6 +6,7 @@ pub mod assumptions;
 pub mod basis;
 pub mod duration;
 pub mod ids;
+pub mod impact;
 pub mod infrastructure;
 pub mod merge_sort;
 pub mod nearest;

@@ -108,6 +108,14 @@ pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
     schedule(document, now, options, false)
 }
 
+/// Like [`plan`], but decides as the CIB's own DC does.
+///
+/// [`plan`] keeps a few faults of Pacemaker's scheduler, so that both give the same result. This function leaves them
+/// out if Understudy has written the CIB. The DC may then [delay](Summary::possible_delays) some of the actions.
+pub fn replay(document: &Document, now: DateTime, options: &Options) -> Plan {
+    schedule(document, now, options, crate::cluster::is_native(document))
+}
+
 /// Like [`plan`], with hints for the executor, and without the faults that only serve to match Pacemaker's output.
 #[doc(hidden)]
 pub fn plan_live(document: &Document, now: DateTime, options: &Options) -> Plan {

@@ -207,6 +207,19 @@ pub struct Failure {
     pub task: String,
 }
 
+impl Failure {
+    /// The result in words, with the agent's explanation.
+    pub fn cause(&self) -> String {
+        let result = match self.status {
+            0 => super::tables::result_text(self.exit_code),
+            status => super::tables::execution_text(status),
+        };
+        let detail = self.exit_reason.as_deref().filter(|reason| !reason.is_empty());
+        let detail = detail.map(|reason| format!(" ({reason})")).unwrap_or_default();
+        format!("{result}{detail}")
+    }
+}
+
 /// The id of the resource whose operation failed.
 #[doc(hidden)]
 pub fn failed_resource(failure: &Failure) -> &str {

@@ -51,7 +51,49 @@ pub struct Summary {
     pub resources: Vec<ResourceLine>,
 }
 
+fn first_few(names: &[impl AsRef<str>]) -> String {
+    const SHOWN: usize = 4;
+    let shown = Vec::from_iter(names.iter().take(SHOWN).map(AsRef::as_ref)).join(", ");
+    match names.len().saturating_sub(SHOWN) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 impl Summary {
+    /// The actions that Understudy's DC may run later than the scheduler asks, for reasons that `cib`, the scheduler's
+    /// input, does not show. Each entry names the actions and what they may wait for.
+    pub fn possible_delays(&self, cib: &cib_model::Document) -> Vec<String> {
+        let is_fenced =
+            |line: &&NodeLine| line.task.starts_with("Fence") && line.task != "Fence (on)";
+        let fenced = Vec::from_iter(self.nodes.iter().filter(is_fenced).map(|line| &*line.node));
+        let status = cib.root().child("status").into_iter().flat_map(|status| status.descendants());
+        let pending = status.filter(|entry| entry.attribute("op-status") == Some("-1"));
+        let pending = Vec::from_iter(pending.filter_map(|entry| {
+            Some(format!("{} of {}", entry.attribute("operation")?, entry.parent()?.xml_id()?))
+        }));
+        let runnable = || self.resources.iter().filter(|line| !line.blocked);
+        let takes_over = |line: &&ResourceLine| matches!(line.verb, "Start" | "Move" | "Promote");
+        let taken = Vec::from_iter(runnable().filter(takes_over).map(|line| &*line.resource));
+        let mut delays = Vec::new();
+        if !fenced.is_empty() {
+            delays.push(format!(
+                "the fencing of {}, up to dc-deadtime after the cluster has started or quorum has returned",
+                first_few(&fenced)
+            ));
+        }
+        if !pending.is_empty() && runnable().next().is_some() {
+            delays.push(format!("actions that depend on the pending {}", first_few(&pending)));
+        }
+        if !taken.is_empty() {
+            delays.push(format!(
+                "the start or promotion of {}, until no other node can be running the same role",
+                first_few(&taken)
+            ));
+        }
+        delays
+    }
+
     /// Builds the transition summary from an action graph to which all orderings have been applied.
     #[doc(hidden)]
     pub fn of(graph: &Graph<'_, '_>) -> Summary {

@@ -124,18 +124,19 @@ pub(crate) fn dependencies(cluster: &Cluster<'_>) -> Vec<(ResourceId, Condition)
         *known.entry(pair.name).or_default() |= pair.is_presumed;
     }
     let assumed = |text| Condition::assumed(Topic::Agent, text);
-    let missing = |text, key| {
+    let missing = |text, key, subject: &str| {
         Condition::missing(
             Topic::Agent,
             text,
             format!("use a CIB with its status, or set assume.{key} in a policy file"),
         )
+        .about(subject)
     };
 
     let scores = promotable(cluster).map(|(clone, names)| {
         let id = &cluster.resource(clone).id;
         let condition = if names.iter().any(|name| known.get(&**name) == Some(&true)) {
-            missing(format!("the agent of {id} sets a promotion score on every node"), "promotion")
+            missing(format!("the agent of {id} sets a promotion score on every node"), "promotion", id)
         } else if names.iter().any(|name| is_set(cluster, name)) {
             assumed(format!("the agent of {id} keeps its promotion scores"))
         } else {
@@ -153,7 +154,7 @@ pub(crate) fn dependencies(cluster: &Cluster<'_>) -> Vec<(ResourceId, Condition)
         let condition = match (owners.get(name), known.get(name)) {
             (Some((_, Kind::Attribute(_) | Kind::Score)), _) => return None,
             (Some((id, Kind::Foreign)), Some(true)) => {
-                missing(format!("{id} reports a healthy {name} wherever it may run"), "attributes")
+                missing(format!("{id} reports a healthy {name} wherever it may run"), "attributes", id)
             }
             (Some((id, _)), Some(true)) => assumed(format!("{id} reports a healthy {name} wherever it runs")),
             (Some((id, _)), Some(false)) => assumed(format!("{id} keeps reporting the same {name}")),
@@ -191,7 +192,8 @@ pub(crate) fn dependencies(cluster: &Cluster<'_>) -> Vec<(ResourceId, Condition)
     };
     let paused = cluster.order.iter().filter(is_paused).map(|top| {
         let text = "the stopped resources that are unmanaged or in maintenance need not run";
-        (*top, Condition::missing(Topic::Agent, text, "disable them, or end their maintenance"))
+        let remedy = "disable them, or end their maintenance";
+        (*top, Condition::missing(Topic::Agent, text, remedy).about("maintenance"))
     });
     scores.chain(attributes).chain(elections).chain(paused).collect()
 }

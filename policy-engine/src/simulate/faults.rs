@@ -6,7 +6,7 @@ use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, presumed};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
-use cib_model::DateTime;
+use cib_model::{DateTime, Document};
 
 /// Exit codes of OCF agents.
 pub const GENERIC_ERROR: i32 = 1;
@@ -19,9 +19,31 @@ pub fn fail_monitor(
     node: NodeId,
     exit_code: i32,
 ) -> Result<(), WorkingError> {
-    let (id, node) = (cluster.resource(r).history_name(), &cluster.node(node).name);
-    let result = format!("{id}_monitor_{}@{node}={exit_code}", monitor_interval(cluster, r));
-    run.inject(&[Event::Result(result)])
+    run.inject(&[failed_monitor(cluster, r, &cluster.node(node).name, exit_code)])
+}
+
+fn failed_monitor(cluster: &Cluster<'_>, r: ResourceId, node: &str, exit_code: i32) -> Event {
+    let id = cluster.resource(r).history_name();
+    Event::Result(format!("{id}_monitor_{}@{node}={exit_code}", monitor_interval(cluster, r)))
+}
+
+/// The instance of a primitive that is active on a node.
+pub fn active_instance(cluster: &Cluster<'_>, id: &str, node: NodeId) -> Option<ResourceId> {
+    cluster.node(node).active.iter().copied().find(|active| {
+        let resource = cluster.resource(*active);
+        *resource.id == *id || resource.base_id == *id
+    })
+}
+
+impl Event {
+    /// The monitor of a primitive's current role finds it not running on a node. `None` if there is no such resource.
+    pub fn resource_fails(cib: &Document, now: DateTime, id: &str, node: &str) -> Option<Event> {
+        let generated = generate(cib);
+        let cluster = &read(cib, &generated, now);
+        let active =
+            cluster.find_node(None, Some(node)).and_then(|node| active_instance(cluster, id, node));
+        Some(failed_monitor(cluster, active.or(cluster.resource_named(id))?, node, NOT_RUNNING))
+    }
 }
 
 /// The connection fails, and no node can open it again. Returns false if there is no such remote node.

@@ -2,7 +2,9 @@
 
 use super::Working;
 use crate::cluster::presumed;
-use crate::model::infrastructure::{Basis, Delay, FenceRequest, Model, Partition, Topic};
+use crate::model::infrastructure::{
+    Basis, Delay, FenceRequest, Isolation, Model, Partition, Topic,
+};
 use cib_model::Document;
 use cib_model::elements::{NodeState, Presence};
 use cib_model::scalar::is_true;
@@ -21,6 +23,8 @@ pub struct Membership {
     /// Whether any of them is fenced by a device that would also let it fence back.
     pub may_race: bool,
     pub basis: Basis,
+    /// The nodes that the current transition has fenced, and that keep running.
+    pub isolated: Vec<(String, Isolation)>,
     /// Those for which quorum was last calculated.
     members: Vec<String>,
 }
@@ -54,6 +58,7 @@ impl Membership {
             rivals,
             fencing_delay,
             basis,
+            isolated: Vec::new(),
             members: members(cib),
         }
     }
@@ -115,7 +120,12 @@ impl Membership {
                 Some(format!("Recovery waits for the fencing of {target}, but {reason}."));
             return false;
         }
-        if self.rivals.iter().any(|rival| rival == target) {
+        let is_rival = self.rivals.iter().any(|rival| rival == target);
+        if is_rival || !self.basis.damage.nodes.contains(target) {
+            self.isolated
+                .extend(self.model.isolation(&request).map(|kind| (target.to_owned(), kind)));
+        }
+        if is_rival {
             self.may_race |= !self.model.decides_race(&request);
             let delay = Delay { min: min + priority_delay, max: max + priority_delay };
             self.fencing_delay = Some(self.fencing_delay.map_or(delay, |first| first.min(delay)));

@@ -3,6 +3,7 @@
 
 mod agents;
 pub(crate) mod attributes;
+pub(crate) mod damage;
 mod execute;
 pub(crate) mod faults;
 mod healing;
@@ -24,7 +25,7 @@ pub(crate) use execute::execute;
 pub use inject::Injections;
 pub use opspec::{OperationKey, OperationSpec, OperationSpecError};
 pub use places::{Overload, Place, Places};
-pub use report::{Artifacts, End, Request, RunData, SimulationReport, run};
+pub use report::{Artifacts, End, Request, RunData, SimulationReport, replay, run};
 pub(crate) use rounds::{Run, Turn, read};
 pub(crate) use story::play;
 #[doc(hidden)]

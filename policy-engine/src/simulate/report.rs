@@ -4,7 +4,7 @@ use super::execute::{self, Executed};
 use super::inject::{self, Injections};
 use super::working::{Working, WorkingError};
 use crate::actions::Graph;
-use crate::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches, is_native};
 use crate::model::score_line::ScoreLine;
 use crate::report::modification::Modification;
 use crate::report::monitor::Details;
@@ -184,13 +184,28 @@ impl Output {
 
 /// Runs the simulator. The document must have the current schema and a `status` element.
 pub fn run(document: impl Into<Arc<Document>>, request: &Request) -> SimulationReport {
+    run_in(Working::new, document.into(), request)
+}
+
+/// Like [`run`], but schedules as the CIB's own DC does; see [`replay`](crate::replay()). For a CIB of Understudy, the
+/// transition summary is followed by the actions that the DC may delay.
+pub fn replay(document: impl Into<Arc<Document>>, request: &Request) -> SimulationReport {
     let document = document.into();
+    run_in(if is_native(&document) { Working::live } else { Working::new }, document, request)
+}
+
+fn run_in(
+    open: fn(Arc<Document>, i64) -> Working,
+    document: Arc<Document>,
+    request: &Request,
+) -> SimulationReport {
+    let working = open(document, request.now.map_or(0, |now| now.epoch()));
     let style = if request.quiet && request.show_scores { Style::Plain } else { Style::Fancy };
     let mut out = Output { text: String::new(), quiet: request.quiet, style };
     let mut errors = Vec::new();
     let mut artifacts = Artifacts::default();
     let mut data = RunData::default();
-    let end = match stages(document, request, &mut out, &mut errors, &mut artifacts, &mut data) {
+    let end = match stages(working, request, &mut out, &mut errors, &mut artifacts, &mut data) {
         Ok(true) => End::Ok,
         Ok(false) => End::InvalidTransition,
         Err(error) => End::Inconsistent(error.to_string()),
@@ -200,22 +215,21 @@ pub fn run(document: impl Into<Arc<Document>>, request: &Request) -> SimulationR
 
 /// Returns false if the transition could not be completed.
 fn stages(
-    document: Arc<Document>,
+    mut working: Working,
     request: &Request,
     out: &mut Output,
     errors: &mut Vec<String>,
     artifacts: &mut Artifacts,
     data: &mut RunData,
 ) -> Result<bool, WorkingError> {
-    let actual = request.now.unwrap_or_else(|| DateTime::from_epoch(0, 0));
-    let mut working = Working::new(document, actual.epoch());
+    let live = working.is_live();
     effective_date(request, working.document(), out);
     let (before, made);
     let mut seen = None;
     if request.shows_status() || request.injections.any() {
         before = working.snapshot();
         made = crate::cluster::input::generate(&before);
-        seen = look(&before, &made, request, out, data);
+        seen = look(&before, &made, request, live, out, data);
         inject_events(&mut working, seen.as_ref(), request, out, errors, data)?;
     }
     artifacts.input = Some(working.snapshot());
@@ -229,7 +243,7 @@ fn stages(
         None => {
             document = working.snapshot();
             generated = crate::cluster::input::generate(&document);
-            read(&document, &generated, request)
+            read(&document, &generated, request, live)
         }
     };
     let cluster = cluster.for_planning();
@@ -262,6 +276,13 @@ fn schedule(
     if !out.quiet || request.data {
         let told = Summary::of(settled.graph());
         out.section("Transition Summary", told.items());
+        if cluster.switches.live {
+            let delays =
+                Vec::from_iter(told.possible_delays(cluster.document).into_iter().map(Entry::item));
+            if !delays.is_empty() {
+                out.section("The DC May Delay", delays);
+            }
+        }
         data.summary = request.data.then_some(told);
     }
     let selected = request.wants_transition().then(|| settled.select())?;
@@ -281,13 +302,14 @@ fn look<'d>(
     document: &'d Document,
     generated: &'d Document,
     request: &Request,
+    live: bool,
     out: &mut Output,
     data: &mut RunData,
 ) -> Option<Cluster<'d>> {
     if !request.shows_status() && request.injections.operations.is_empty() {
         return None;
     }
-    let cluster = read(document, generated, request);
+    let cluster = read(document, generated, request, live);
     list_status(&cluster, request, out, "Current cluster status", true);
     data.cluster_status = request.data.then(|| Snapshot::of(&cluster, true));
     data.cluster_details = details(&cluster, request);
@@ -345,7 +367,7 @@ fn tell_executed(
         let document = working.document();
         effective_date(request, document, out);
         let generated = crate::cluster::input::generate(document);
-        let cluster = read(document, &generated, request);
+        let cluster = read(document, &generated, request, working.is_live());
         list_status(&cluster, request, out, "Revised Cluster Status", false);
         data.revised_cluster_status = request.data.then(|| Snapshot::of(&cluster, false));
         data.revised_cluster_details = details(&cluster, request);
@@ -358,7 +380,12 @@ fn details(cluster: &Cluster<'_>, request: &Request) -> Option<Details> {
     wanted.then(|| Details::of(cluster, &Selection::default()))
 }
 
-fn read<'d>(document: &'d Document, generated: &'d Document, request: &Request) -> Cluster<'d> {
+fn read<'d>(
+    document: &'d Document,
+    generated: &'d Document,
+    request: &Request,
+    live: bool,
+) -> Cluster<'d> {
     let now = request.evaluation_time(document);
     let switches = Switches {
         sanitized: request.sanitized,
@@ -366,7 +393,7 @@ fn read<'d>(document: &'d Document, generated: &'d Document, request: &Request) 
         utilization: request.show_utilization,
         trace: false,
         all_actions: request.dot,
-        live: false,
+        live,
         replay: false,
     };
     Cluster::read(document, generated, now, switches)

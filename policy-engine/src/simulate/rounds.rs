@@ -89,6 +89,7 @@ impl Run {
         let mut cluster = None;
         let known_fails = self.fails.len();
         for event in events {
+            self.membership.basis.damage.note(event);
             if let Event::NodeFails(node) = event
                 && faults::lose_remote_node(self, node, self.now)?
             {
@@ -147,6 +148,7 @@ impl Run {
         bounds: &Bounds,
         observe: &mut dyn FnMut(Turn<'_, '_>),
     ) -> (Simulation, Membership) {
+        self.membership.basis.damage.begin(&before);
         let (ending, mut after) = match injected {
             Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
             Ok(()) => loop {
@@ -162,6 +164,10 @@ impl Run {
         if self.membership.is_reset {
             // The status still shows the resources of remote nodes, which the members may stop before their reset.
             after.running.values_mut().for_each(Vec::clear);
+        }
+        if self.membership.rivals.is_empty() {
+            // In a split, that also depends on what the other side does.
+            self.membership.basis.find_second_copies(&after);
         }
         let Run { rounds, skipped, working, membership, .. } = self;
         (
@@ -201,6 +207,7 @@ impl Run {
                 steps: None,
                 transition: None,
             });
+            self.membership.basis.damage.end(&cluster);
             return Some((ending, places));
         }
         self.actions += actions;
@@ -214,6 +221,10 @@ impl Run {
             Some((membership, &mut *agents)),
         );
         agents.end_transition(working);
+        membership.basis.damage.follow(&places, &executed.steps);
+        for (node, isolation) in membership.isolated.drain(..) {
+            membership.basis.damage.isolate(&cluster, &node, &isolation);
+        }
         observe(Turn {
             graph,
             places: &places,

@@ -6,6 +6,7 @@ use crate::cluster::resource::Resource;
 use crate::cluster::situation::Situation;
 use crate::explain::Record;
 use crate::model::ids::ResourceId;
+use crate::model::impact::Damage;
 use crate::model::role::Role;
 use crate::simulate::Places;
 use serde::Serialize;
@@ -26,7 +27,7 @@ pub struct Idle {
     pub reason: String,
     /// The names of its instances in [`Places`].
     #[serde(skip)]
-    instances: Vec<String>,
+    pub(crate) instances: Vec<String>,
 }
 
 impl Idle {
@@ -43,6 +44,15 @@ impl fmt::Display for Idle {
     }
 }
 
+/// The instances of `places` that work.
+pub(crate) fn working(places: &Places, damage: &Damage) -> Places {
+    let mut places = places.clone();
+    for (id, instances) in &mut places.running {
+        instances.retain(|place| !damage.is_broken(id, &place.node));
+    }
+    places
+}
+
 pub(crate) fn all(cluster: &Cluster<'_>, services: &Services, places: &Places) -> Vec<Idle> {
     let mut instances: BTreeMap<&str, Vec<ResourceId>> = BTreeMap::new();
     for leaf in cluster.order.iter().flat_map(|top| cluster.leaves(*top)) {
@@ -57,18 +67,25 @@ pub(crate) fn all(cluster: &Cluster<'_>, services: &Services, places: &Places) -
         if !idle.is_so_in(places) {
             idle.unpromoted = is_meant_to_be_promoted(cluster, leaves[0]);
         }
-        let is_excused = services.is_served(places, id, idle.unpromoted)
-            || services.absent_node(id, places).is_some();
-        (idle.is_so_in(places) && !is_excused).then_some(idle)
+        (idle.is_so_in(places) && !services.is_served(places, id, idle.unpromoted)).then_some(idle)
     });
     missing.collect()
 }
 
-pub(super) fn with_reasons(cluster: &Cluster<'_>, mut out: Vec<Idle>) -> Vec<Idle> {
+pub(super) fn with_reasons(
+    cluster: &Cluster<'_>,
+    damage: &Damage,
+    mut out: Vec<Idle>,
+) -> Vec<Idle> {
     if !out.is_empty() {
         let record = Record::of_document(cluster.document, cluster.now);
         for idle in &mut out {
-            idle.reason = record.reason(&idle.resource).unwrap_or_default().to_owned();
+            let id = &idle.resource;
+            idle.reason = match damage.failed.iter().find(|(name, _)| idle.instances.contains(name))
+            {
+                Some((_, node)) => format!("{id} has failed on {node}, and is not recovered."),
+                None => record.reason(id).unwrap_or_default().to_owned(),
+            };
         }
     }
     out

@@ -37,6 +37,7 @@
 
 pub(crate) mod faults;
 pub(crate) mod idle;
+pub(crate) mod judge;
 mod outcome;
 pub(crate) mod scenario;
 pub(crate) mod services;
@@ -48,15 +49,17 @@ pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
-use crate::explain::Record;
+use crate::lint::{Code, Suppression};
 use crate::model::assumptions::Assumptions;
+use crate::model::impact::{Damage, Impact};
 use crate::model::infrastructure::{Basis, Model};
 use crate::simulate::attributes;
 use crate::simulate::{Ending, Places, Round, Run, Simulation, Working, play, read};
-use crate::status::Status;
 use cib_model::{DateTime, Document};
+use judge::{Course, Judgement};
 use serde::Serialize;
-use services::{Losses, Services};
+use services::Services;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Of one outcome.
@@ -92,6 +95,10 @@ pub struct Surveyor {
     services: Services,
     /// What every outcome rests on.
     common: Basis,
+    /// At the end of the baseline.
+    damage: Damage,
+    /// The subjects of the conditions that the user has stated.
+    confirmed: BTreeSet<String>,
     scenarios: Vec<Scenario>,
     idle: Vec<Idle>,
     unknown_domains: Vec<UnknownDomain>,
@@ -123,8 +130,14 @@ impl Surveyor {
         );
         let running = Arc::unwrap_or_clone(start.into_document());
         let model = estimate::model(assumptions, &running, now);
-        let (baseline, _) = play(running, &[], now, &survey.bounds, Arc::clone(&model));
+        let (baseline, Basis { damage, .. }) =
+            play(running, &[], now, &survey.bounds, Arc::clone(&model));
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
+        let model = if model.is_outdated_by(&cib) {
+            estimate::model(assumptions, &cib, now)
+        } else {
+            model
+        };
         let cluster = read(&cib, &generated, now).with_constraints();
         let up = Vec::from_iter(faults::nodes_up(&cluster));
         let (services, mut common) = (Services::of(&cluster), Basis::default());
@@ -132,11 +145,14 @@ impl Surveyor {
             .into_iter()
             .for_each(|(_, condition)| common.add(condition));
         let domains = survey.domains.iter().map(|name| faults::domains(&cluster, &up, name));
+        let idle = idle::all(&cluster, &services, &idle::working(&baseline.after, &damage));
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
             scenarios: scenario::all(&cluster, survey, &*model),
             model,
-            idle: idle::with_reasons(&cluster, idle::all(&cluster, &services, &baseline.after)),
+            idle: idle::with_reasons(&cluster, &damage, idle),
+            damage,
+            confirmed: Suppression::subjects(&cib, Code::Unconfirmed),
             services,
             common,
             working: Working::live(Arc::clone(&cib), now.epoch()),
@@ -170,26 +186,37 @@ impl Surveyor {
         &self.scenarios
     }
 
+    /// The ids of the services that run before the failures, sorted. Each scenario has a result for each of them.
+    pub fn services(&self) -> Vec<&str> {
+        let places = idle::working(&self.baseline.after, &self.damage);
+        let running = self
+            .services
+            .all(&self.baseline.after)
+            .filter(|service| service.members.iter().any(|name| !places.nodes_of(name).is_empty()));
+        let mut ids = Vec::from_iter(running.filter_map(|service| service.id));
+        ids.sort_unstable();
+        ids
+    }
+
     /// Simulates one scenario, starting from the stable baseline state. The outcome does not show whether it is
-    /// conditional, and has pinned resources among the lost ones; [`Surveyor::run_with_basis`] distinguishes both.
+    /// conditional, or what is interrupted, and each [idle](Surveyor::idle) resource makes it harmful.
+    /// [`Surveyor::run_with_basis`] tells these apart.
     pub fn run(&self, scenario: &Scenario) -> Outcome {
-        let (mut outcome, basis, _) = self.outcome(scenario);
-        outcome.lost.extend(basis.pinned.into_keys());
-        outcome.lost.sort();
+        let (mut outcome, basis, after) = self.outcome(scenario, false);
+        let after = idle::working(&after, &basis.damage);
+        outcome
+            .skipped
+            .extend(self.idle.iter().filter(|it| it.is_so_in(&after)).map(Idle::to_string));
         outcome
     }
 
-    /// Simulates one scenario, and also returns its assumptions, its conditions and the causes of its losses.
+    /// Simulates one scenario, and also returns [the result for each service](Basis::affected), the assumptions and
+    /// the conditions. What is [idle](Surveyor::idle) before the failure does not count.
     pub fn run_with_basis(&self, scenario: &Scenario) -> (Outcome, Basis) {
-        let (outcome, mut basis, cib) = self.outcome(scenario);
-        basis.inherit(&self.common);
-        let down = [&outcome.unpromoted[..], &outcome.lost].concat();
-        if !down.is_empty() && scenario.faults.len() == 1 {
-            basis.reasons = match (&basis.quorum_lost, &basis.unfenced) {
-                (Some(reason), _) => vec![format!("There is no quorum: {reason}.")],
-                (None, None) => reasons(&cib, self.now, &down),
-                (None, Some(_)) => Vec::new(),
-            };
+        let (outcome, mut basis, _) = self.outcome(scenario, true);
+        basis.confirm(&self.confirmed);
+        if scenario.faults.len() == 1 {
+            basis.reasons = reasons(&basis);
         }
         (outcome, basis)
     }
@@ -199,25 +226,51 @@ impl Surveyor {
     #[must_use]
     pub fn after(mut self, earlier: &Basis) -> Surveyor {
         self.common.inherit(earlier);
+        self.damage.dead.clone_from(&earlier.damage.dead);
         self
     }
 
-    fn outcome(&self, scenario: &Scenario) -> (Outcome, Basis, Arc<Document>) {
+    fn outcome(&self, scenario: &Scenario, explain: bool) -> (Outcome, Basis, Places) {
         let (simulation, mut basis) = self.simulate(scenario);
+        basis.inherit(&self.common);
+        let Simulation { before, after, rounds, ending, cib, .. } = &simulation;
+        let (earlier, end) = (&self.damage, explain.then_some((&**cib, self.now)));
+        let judgement = self.services.judge(&Course {
+            before,
+            earlier,
+            rounds,
+            ending,
+            after,
+            basis: &basis,
+            end,
+        });
         let mut outcome = Outcome::of(scenario.clone(), &simulation);
-        Losses { lost: outcome.lost, unpromoted: outcome.unpromoted, pinned: basis.pinned } =
-            self.services.losses(&simulation.before, &simulation.after, &scenario.nodes());
-        outcome.fewer.extend(self.services.fewer(&simulation.before, &simulation.after));
+        Judgement {
+            affected: basis.affected,
+            lost: outcome.lost,
+            unpromoted: outcome.unpromoted,
+            pinned: basis.pinned,
+        } = judgement;
+        outcome.fewer.extend(self.services.fewer(before, after));
         outcome.scenario.quorum_lost |= basis.quorum_lost.is_some();
-        let idle = self.idle.iter().filter(|idle| idle.is_so_in(&simulation.after));
-        outcome.skipped.extend(idle.map(Idle::to_string));
-        (outcome, basis, simulation.cib)
+        (outcome, basis, simulation.after)
     }
 
     fn simulate(&self, scenario: &Scenario) -> (Simulation, Basis) {
         let mut run = Run::new(self.working.clone(), self.now, Arc::clone(&self.model));
         run.membership.has_fixed_quorum = self.survey.quorum == QuorumRule::Keep;
-        let injected = run.inject(&Scenario { quorum_lost: false, ..scenario.clone() }.events());
+        let (damage, mut noticed) = (&mut run.membership.basis.damage, Vec::new());
+        damage.dead.clone_from(&self.damage.dead);
+        for fault in &scenario.faults {
+            match fault {
+                // Without a monitor, the cluster never learns of the failure.
+                Fault::Resource { shown, node, interval_ms: 0, .. } => {
+                    damage.killed.insert((shown.clone(), node.clone()));
+                }
+                _ => noticed.push(fault.clone()),
+            }
+        }
+        let injected = run.inject(&Scenario { faults: noticed, quorum_lost: false }.events());
         // The model goes first, because it also knows what else a loss of quorum causes.
         if scenario.quorum_lost && !run.membership.update(&mut run.working) {
             run.working.set_quorum("0");
@@ -238,29 +291,23 @@ impl Surveyor {
     }
 }
 
-/// Why the scheduler leaves these resources stopped or unpromoted.
-fn reasons(cib: &Document, now: DateTime, down: &[String]) -> Vec<String> {
-    let (record, status) = (Record::of_document(cib, now), Status::of_current(cib, now));
-    let is_paused = |id| {
-        status
-            .resource(id)
-            .is_some_and(|whole| whole.instances().any(|part| !part.managed && !part.blocked))
-    };
-    // In the order of placement, a resource precedes those that depend on it, whose reasons repeat its own.
-    let placed = record.placements.iter().filter_map(|placement| {
-        [&placement.resource, &placement.base_id].into_iter().find(|id| down.contains(id))
-    });
-    let mut reasons: Vec<String> = Vec::new();
-    for id in placed {
-        let reason = match is_paused(id) {
-            true => {
-                Some(format!("{id} is not recovered because it is unmanaged or in maintenance."))
+/// The first few causes of the losses. The reason of a dependent resource ends with that of the one that it needs.
+fn reasons(basis: &Basis) -> Vec<String> {
+    let down = basis.affected.iter().filter(|it| it.impact == Impact::Down && !it.accepted);
+    let mut all = Vec::from_iter(down.map(|it| &it.reason));
+    match (&basis.quorum_lost, &basis.unfenced) {
+        _ if all.is_empty() => Vec::new(),
+        (Some(reason), _) => vec![format!("There is no quorum: {reason}.")],
+        (None, Some(_)) => Vec::new(),
+        (None, None) => {
+            all.sort_by_key(|reason| reason.len());
+            let mut reasons: Vec<String> = Vec::new();
+            for reason in all {
+                if reasons.len() < MAX_REASONS && !reasons.iter().any(|old| reason.ends_with(old)) {
+                    reasons.push(reason.clone());
+                }
             }
-            false => record.reason(id).map(str::to_owned),
-        };
-        reasons.extend(reason.filter(|new| {
-            reasons.len() < MAX_REASONS && !reasons.iter().any(|old| new.ends_with(old))
-        }));
+            reasons
+        }
     }
-    reasons
 }

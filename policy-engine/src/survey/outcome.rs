@@ -17,7 +17,8 @@ pub struct Outcome {
     pub actions: usize,
     /// Nodes fenced, in order.
     pub fenced: Vec<String>,
-    /// Resources that ran before and run nowhere at the end, except fence devices and the connections to failed nodes.
+    /// Resources that ran before and run nowhere at the end, except fence devices, the connections to failed nodes, and
+    /// those whose loss a suppression of `service-down` accepts.
     /// One replica of a bundle or a unique clone is not listed while another runs.
     pub lost: Vec<String>,
     /// Resources with fewer active instances than before.
@@ -31,8 +32,8 @@ pub struct Outcome {
     pub overloaded: Vec<Overload>,
     /// Resources that may still be active on a lost node that was not fenced.
     pub uncertain: Vec<String>,
-    /// Events and operations that could not be simulated, including the start or promotion of each
-    /// [`Idle`](super::Idle) resource that is still not running or promoted at the end.
+    /// Events and operations that could not be simulated. [`Surveyor::run`](super::Surveyor::run) adds the start or
+    /// promotion of each [`Idle`](super::Idle) resource that is still not running or promoted at the end.
     pub skipped: Vec<String>,
 }
 
@@ -114,7 +115,7 @@ impl Outcome {
     }
 
     /// Whether the cluster became stable with no lost or uncertain resources, no skipped operations and no overloaded
-    /// nodes.
+    /// nodes. Services may have been [interrupted](crate::forecast::Basis::affected).
     pub fn is_harmless(&self) -> bool {
         self.ending == Ending::Stable
             && self.lost.is_empty()

@@ -150,8 +150,18 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
         (Code::NoFencing, _) => new("No fence device is configured", message)
             .fix("Add one. List the agents", &[cluster.facts.program, "agent", "list", "stonith:"]),
         (Code::UnfenceableNode, _) => new(&format!("Node {subject} cannot be fenced"), message)
-            .fix("Enable or correct a device, then verify", &["stonith_admin", "--list", subject]),
+            .fix(
+                "Enable, repair or correct a device, then test it",
+                &test_fencing(cluster, subject),
+            ),
         _ => new(message, &format!("{remedy} If this is intended, suppress `{code}:{subject}`.")),
+    }
+}
+
+fn test_fencing<'w>(cluster: &Cluster<'w>, node: &'w str) -> Vec<&'w str> {
+    match cluster.facts.program {
+        STANDALONE => vec!["stonith_admin", "--list", node],
+        program => vec![program, "drill"],
     }
 }
 

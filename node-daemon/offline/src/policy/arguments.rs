@@ -144,7 +144,7 @@ pub struct CommitArguments {
     pub(super) force: bool,
 }
 
-fn suppression(text: &str) -> Result<(String, String), &'static str> {
+pub(crate) fn suppression(text: &str) -> Result<(String, String), &'static str> {
     let (code, subject) = text.split_once(':').ok_or("write CODE:SUBJECT")?;
     Ok((code.to_owned(), subject.to_owned()))
 }

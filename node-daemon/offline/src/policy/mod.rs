@@ -6,6 +6,7 @@ pub mod error;
 pub mod text;
 
 pub use apply::apply;
+pub(crate) use arguments::suppression;
 pub use arguments::{ApplyArguments, ExportArguments, PlanArguments, VerifyArguments};
 
 use std::io;

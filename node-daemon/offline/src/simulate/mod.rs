@@ -65,6 +65,12 @@ impl Failure {
 }
 
 impl Voice {
+    /// `crm_simulate` gives Pacemaker's result for every input.
+    fn simulate(self, cib: Document, request: &Request) -> SimulationReport {
+        use policy_engine::simulate::{replay, run};
+        if self.classic { run(cib, request) } else { replay(cib, request) }
+    }
+
     /// A failure that `crm_simulate` reports by its exit code only.
     fn quietly(self, code: u8, text: String) -> Failure {
         Failure { code, text: (!self.classic).then_some(text) }
@@ -140,9 +146,9 @@ fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, F
         note_caveats(arguments, &document);
     }
     if !arguments.explain.is_empty() {
-        return explain(tool, arguments, document, &request);
+        return explain(voice, arguments, document, &request);
     }
-    let report = policy_engine::simulate::run(document, &request);
+    let report = voice.simulate(document, &request);
     let finished = finish(host, voice, arguments, &report);
     // The process exits now, and dropping a large report is slow.
     std::mem::forget(report);
@@ -197,13 +203,14 @@ fn request(a: &Arguments, date: Option<(String, DateTime)>) -> Request {
 
 /// Prints explanations of the plan that follows the synthetic events, and nothing else.
 fn explain(
-    tool: &str,
+    voice: Voice,
     a: &Arguments,
     document: Document,
     request: &Request,
 ) -> Result<u8, Failure> {
+    let tool = voice.tool;
     let inject = Request { run: false, simulate: false, quiet: true, ..request.clone() };
-    let report = policy_engine::simulate::run(document, &inject);
+    let report = voice.simulate(document, &inject);
     for line in &report.errors {
         eprintln!("{line}");
     }
@@ -214,7 +221,8 @@ fn explain(
         return Ok(0);
     };
     let options = Options { explain: true, sanitized: request.sanitized, ..Options::default() };
-    let plan = policy_engine::plan(&document, request.evaluation_time(&document), &options);
+    let schedule = if voice.classic { policy_engine::plan } else { policy_engine::replay };
+    let plan = schedule(&document, request.evaluation_time(&document), &options);
     let mut out = String::new();
     for id in &a.explain {
         let answer = plan

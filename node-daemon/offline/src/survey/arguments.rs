@@ -64,13 +64,16 @@ pub struct Invocation {
     /// Survey the running cluster
     #[arg(short = 'L', long, conflicts_with = "cib", help_heading = None)]
     pub(super) live_check: bool,
+    /// Accept the loss of a resource (service-down:ID), or state a fact that the input lacks (unconfirmed:ID)
+    #[arg(long, value_name = "CODE:SUBJECT", value_parser = crate::policy::suppression, help_heading = None)]
+    pub(super) suppress: Vec<(String, String)>,
     #[command(flatten, next_help_heading = None)]
     pub(super) votes: crate::votes::VotesArguments,
 }
 
 impl From<Arguments> for Invocation {
     fn from(arguments: Arguments) -> Invocation {
-        Invocation { arguments, live_check: false, votes: Default::default() }
+        Invocation { arguments, live_check: false, suppress: Vec::new(), votes: Default::default() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The report of a survey, with the causes that it does not carry itself.
 
-use policy_engine::forecast::{Basis, Condition};
+use policy_engine::forecast::{Affected, Basis, Condition, Impact};
 use policy_engine::simulate::{Ending, Round, Step};
 use policy_engine::survey::{Idle, Outcome, Report, Scenario, Surveyor};
 use serde::Serialize;
@@ -11,6 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Findings {
     #[serde(flatten)]
     pub report: Report,
+    /// The services that run before the failures.
+    services: Vec<String>,
+    /// By the name of the scenario, the result of each service that is not simply untouched.
+    affected: BTreeMap<String, Vec<Affected>>,
     /// Resources that do not run even without a failure.
     pub idle: Vec<Idle>,
     loops: Vec<Loop>,
@@ -20,8 +24,8 @@ pub struct Findings {
     pub not_checked: BTreeMap<String, String>,
     /// Those of them that only lack these facts.
     pub conditions: BTreeMap<String, BTreeSet<Condition>>,
-    /// By the name of the scenario, the resources that stop with their own node, each with that node.
-    pub pinned: BTreeMap<String, BTreeMap<String, String>>,
+    /// By the name of the scenario, the resources that stop with the only node that they may run on, with that node.
+    pinned: BTreeMap<String, BTreeMap<String, String>>,
     /// Why resources are lost or unpromoted, by the name of the scenario.
     pub reasons: BTreeMap<String, Vec<String>>,
     /// Why a node is not fenced, by the name of the scenario.
@@ -43,6 +47,8 @@ impl Findings {
         let (report, idle) = (surveyor.report(Vec::new()), surveyor.idle().to_vec());
         let mut findings = Findings {
             report,
+            services: surveyor.services().into_iter().map(str::to_owned).collect(),
+            affected: BTreeMap::new(),
             idle,
             loops,
             assumed,
@@ -70,9 +76,11 @@ impl Findings {
         self.unfenced.extend(basis.unfenced.map(|text| (name(), text)));
         self.pinned.extend((!basis.pinned.is_empty()).then(|| (name(), basis.pinned)));
         self.reasons.extend((!basis.reasons.is_empty()).then(|| (name(), basis.reasons)));
-        if let Some(cause) = basis.unknown.filter(|_| outcome.is_harmless()) {
+        self.affected.extend((!basis.affected.is_empty()).then(|| (name(), basis.affected)));
+        let survives = outcome.is_harmless() && self.down(&outcome).next().is_none();
+        if let Some(cause) = basis.unknown.filter(|_| survives) {
             self.not_checked.insert(name(), cause);
-        } else if outcome.is_harmless() && !basis.conditions.is_empty() {
+        } else if survives && !basis.conditions.is_empty() {
             self.not_checked
                 .insert(name(), format!("survives, if {}", Condition::joined(&basis.conditions)));
             self.conditions.insert(name(), basis.conditions);
@@ -93,10 +101,28 @@ impl Findings {
         Some(found.actions.join(", "))
     }
 
-    /// What could not happen in a scenario, except for what never does.
-    pub fn skipped<'o>(&self, outcome: &'o Outcome) -> impl Iterator<Item = &'o String> + use<'o> {
-        let always: Vec<String> = self.idle.iter().map(Idle::to_string).collect();
-        outcome.skipped.iter().filter(move |text| !always.contains(text))
+    pub fn affected(&self, outcome: &Outcome) -> &[Affected] {
+        self.affected.get(&outcome.scenario.to_string()).map_or(&[], Vec::as_slice)
+    }
+
+    /// Without the losses that the user has accepted.
+    pub fn down(&self, outcome: &Outcome) -> impl Iterator<Item = &Affected> {
+        self.affected(outcome)
+            .iter()
+            .filter(|service| service.impact == Impact::Down && !service.accepted)
+    }
+
+    /// The services that are interrupted although neither they nor their nodes have failed.
+    pub fn collateral(&self, outcome: &Outcome) -> impl Iterator<Item = &Affected> {
+        let all = self.affected(outcome).iter();
+        all.filter(|service| service.impact == Impact::Interrupted && service.collateral)
+    }
+
+    /// Whether the only effect, if any, is the recovery of what has failed. That may not be certain.
+    pub fn is_harmless(&self, outcome: &Outcome) -> bool {
+        outcome.is_harmless()
+            && !self.unfenced.contains_key(&outcome.scenario.to_string())
+            && self.down(outcome).chain(self.collateral(outcome)).next().is_none()
     }
 }
 

@@ -83,8 +83,11 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     let environment = environment.map_err(SurveyError::Votes)?;
     let threads = threads(arguments.threads, &document);
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
-    let surveyor =
-        Simulation::of_current(document, time, environment).survey(&arguments.survey())?;
+    let mut cluster = Simulation::new(document, time, environment);
+    for (code, subject) in &invocation.suppress {
+        cluster = cluster.suppress(code, subject)?;
+    }
+    let surveyor = cluster.survey(&arguments.survey())?;
     if let Some(unknown) = surveyor.unknown_domains().first() {
         return Err(unknown.clone().into());
     }

@@ -3,6 +3,7 @@
 use super::findings::Findings;
 use super::plots::{self, Measure};
 use super::table;
+use policy_engine::forecast::Impact;
 use policy_engine::simulate::Place;
 use policy_engine::survey::Outcome;
 use std::fmt::Write;
@@ -74,9 +75,10 @@ fn scenarios(out: &mut String, findings: &Findings) {
         "Fenced",
         "Moved",
         "Without need",
-        "Fewer",
         "Over capacity",
-        "Lost",
+        "Reduced",
+        "Interrupted",
+        "Down",
     ] {
         let _ = write!(out, "<th><button type=\"button\">{head}</button></th>");
     }
@@ -88,18 +90,20 @@ fn scenarios(out: &mut String, findings: &Findings) {
 }
 
 fn row(out: &mut String, findings: &Findings, o: &Outcome) {
-    let class = if o.is_harmless() { "calm" } else { "harm" };
+    let class = if findings.is_harmless(o) { "calm" } else { "harm" };
     let _ = write!(out, "<tr class=\"{class}\"><td>{}", escape(&o.scenario.to_string()));
     details(out, findings, o);
     let _ = write!(out, "</td><td>{}</td>", escape(&table::ending(&o.ending)));
+    let results = findings.affected(o);
     for n in [
         o.actions,
         o.fenced.len(),
         o.moved.len(),
         o.needless().count(),
-        o.fewer.len(),
         o.overloaded.len(),
-        o.lost.len(),
+        results.iter().filter(|service| service.reduced_redundancy).count(),
+        results.iter().filter(|service| service.impact == Impact::Interrupted).count(),
+        findings.down(o).count(),
     ] {
         let _ = write!(out, "<td>{n}</td>");
     }
@@ -126,6 +130,11 @@ fn details(out: &mut String, findings: &Findings, o: &Outcome) {
         lines.push(format!("may still run on a lost node: {}", o.uncertain.join(", ")));
     }
     lines.extend(table::causes(findings, o));
+    let results = findings.affected(o).iter();
+    lines.extend(results.map(|service| {
+        let accepted = if service.accepted { ", and accepted" } else { "" };
+        format!("{}{accepted}: {}", service.impact, service.reason)
+    }));
     if lines.is_empty() {
         return;
     }

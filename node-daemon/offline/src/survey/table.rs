@@ -1,13 +1,17 @@
 //! A survey as a table for terminals.
 
 use super::findings::Findings;
+use policy_engine::forecast::{Affected, Impact};
 use policy_engine::simulate::Ending;
 use policy_engine::survey::Outcome;
 use std::fmt::Write;
 
 /// The head of the table.
 const HEAD: [&str; 8] =
-    ["Failure", "End", "Actions", "Fenced", "Moved", "Needless", "Fewer", "Lost"];
+    ["Failure", "End", "Actions", "Fenced", "Needless", "Reduced", "Interrupted", "Down"];
+
+/// The reasons for interruptions that one scenario shows.
+const SHOWN_REASONS: usize = 3;
 
 /// How a scenario ended, in a word or two.
 pub fn ending(ending: &Ending) -> String {
@@ -41,6 +45,17 @@ fn remarks(findings: &Findings, outcome: &Outcome) -> Vec<String> {
         out.push(format!("may still run on a lost node: {resources}"));
     }
     out.extend(causes(findings, outcome));
+    let collateral = Vec::from_iter(findings.collateral(outcome));
+    if outcome.scenario.faults.len() == 1 {
+        out.extend(collateral.iter().take(SHOWN_REASONS).map(|service| service.reason.clone()));
+    }
+    if !collateral.is_empty()
+        && (outcome.scenario.faults.len() > 1 || collateral.len() > SHOWN_REASONS)
+    {
+        out.push(format!("interrupted on healthy nodes: {}", some(collateral.into_iter())));
+    }
+    let accepted = || findings.affected(outcome).iter().filter(|service| service.accepted);
+    out.extend(accepted().next().map(|_| format!("down, and accepted: {}", some(accepted()))));
     out
 }
 
@@ -48,7 +63,7 @@ fn remarks(findings: &Findings, outcome: &Outcome) -> Vec<String> {
 pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
     let repeating = findings.repeating(Some(&outcome.scenario));
     let repeating = repeating.map(|actions| format!("repeats: {actions}"));
-    let skipped = findings.skipped(outcome).map(|text| format!("could not happen: {text}"));
+    let skipped = outcome.skipped.iter().map(|text| format!("could not happen: {text}"));
     let name = outcome.scenario.to_string();
     let unknown = findings.not_checked.get(&name).map(|cause| {
         if findings.conditions.contains_key(&name) {
@@ -57,12 +72,6 @@ pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
             format!("not checked: {cause}")
         }
     });
-    let pinned = findings.pinned.get(&name).map(|pinned| {
-        format!(
-            "pinned, and stopped with the node: {}",
-            some(&Vec::from_iter(pinned.keys().cloned()))
-        )
-    });
     findings
         .unfenced
         .get(&name)
@@ -70,7 +79,6 @@ pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
         .into_iter()
         .chain(findings.reasons.get(&name).into_iter().flatten().cloned())
         .chain(unknown)
-        .chain(pinned)
         .chain(repeating)
         .chain(skipped)
         .collect()
@@ -79,7 +87,8 @@ pub fn causes(findings: &Findings, outcome: &Outcome) -> Vec<String> {
 /// The table, and a summary under it.
 pub fn table(findings: &Findings) -> String {
     let report = &findings.report;
-    let rows: Vec<[String; 8]> = report.outcomes.iter().map(row).collect();
+    let rows: Vec<[String; 8]> =
+        report.outcomes.iter().map(|outcome| row(findings, outcome)).collect();
     let mut widths = HEAD.map(str::len);
     for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
@@ -100,24 +109,29 @@ pub fn table(findings: &Findings) -> String {
     out
 }
 
-fn row(o: &Outcome) -> [String; 8] {
+fn row(findings: &Findings, o: &Outcome) -> [String; 8] {
+    let count = |wanted: fn(&&Affected) -> bool| {
+        findings.affected(o).iter().filter(wanted).count().to_string()
+    };
     [
         o.scenario.to_string(),
         ending(&o.ending),
         o.actions.to_string(),
         o.fenced.len().to_string(),
-        o.moved.len().to_string(),
         o.needless().count().to_string(),
-        o.fewer.len().to_string(),
-        if o.lost.is_empty() { "-".to_owned() } else { some(&o.lost) },
+        count(|service| service.reduced_redundancy),
+        count(|service| service.impact == Impact::Interrupted),
+        some(findings.down(o)),
     ]
 }
 
 /// The first few names of a list.
-fn some(names: &[String]) -> String {
+fn some<'s>(services: impl Iterator<Item = &'s Affected>) -> String {
     const SHOWN: usize = 6;
+    let names = Vec::from_iter(services.map(|service| &*service.resource));
     match names.len() {
-        0..=SHOWN => names.join(" "),
+        0 => "-".to_owned(),
+        1..=SHOWN => names.join(" "),
         n => format!("{} and {} more", names[..SHOWN].join(" "), n - SHOWN),
     }
 }
@@ -137,8 +151,10 @@ fn line(out: &mut String, cells: &[String; 8], widths: &[usize; 8]) {
 pub fn summary(findings: &Findings) -> String {
     let report = &findings.report;
     let count = |f: &dyn Fn(&Outcome) -> bool| report.outcomes.iter().filter(|o| f(o)).count();
-    let harmless = count(&Outcome::is_harmless) - findings.not_checked.len();
-    let lossy = count(&|o| !o.lost.is_empty());
+    let harmless = count(&|o| {
+        findings.is_harmless(o) && !findings.not_checked.contains_key(&o.scenario.to_string())
+    });
+    let lossy = count(&|o| findings.down(o).next().is_some());
     let needless = count(&|o| o.needless().next().is_some());
     let mut out = format!(
         "{} scenarios: {harmless} without harm, {lossy} lose resources, {needless} move resources that \
@@ -151,7 +167,11 @@ pub fn summary(findings: &Findings) -> String {
             "leave a resource without a promoted instance",
         ),
         (findings.unfenced.len(), "leave a node unfenced"),
-        (findings.pinned.len(), "stop resources that are pinned to a failed node"),
+        (
+            count(&|o| findings.collateral(o).next().is_some()),
+            "interrupt services on healthy nodes",
+        ),
+        (count(&|o| findings.affected(o).iter().any(|it| it.accepted)), "have an accepted loss"),
         (findings.not_checked.len() - findings.conditions.len(), "not checked"),
         (findings.conditions.len(), "conditional"),
     ];

@@ -1,5 +1,7 @@
 //! `history`, on inputs that the simulator generates.
 
+#![allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
+
 use std::fs;
 use std::process::{Command, Output};
 

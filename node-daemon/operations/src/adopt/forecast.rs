@@ -59,7 +59,7 @@ fn without_maintenance(mut cib: Document, now: DateTime) -> Result<Forecast, Err
 fn run(mut cib: Document, now: DateTime) -> Result<Forecast, Error> {
     cib_model::schema::upgrade(&mut cib).map_err(|error| Error::InvalidCib(error.into()))?;
     // An attempt to fence is a disturbance even if it would fail.
-    Ok(Simulation::of_current(cib, now, Default::default())
+    Ok(Simulation::new(cib, now, cluster_policy::Facts::default())
         .with_perfect_fencing()
         .settle()
         .map_err(|error| Error::Forecast(error.into()))?
@@ -84,6 +84,7 @@ fn remove(cib: &mut Document, is_meant: impl Fn(Element<'_>) -> bool) {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
 mod tests {
     use policy_engine::forecast::Event;
 

@@ -35,11 +35,12 @@ pub fn fence(
         {
             return Err(Error::LocalNode(name));
         }
-        let mut forecast = pipeline.forecast(&[])?;
+        let mut prediction = pipeline.predict(&[])?;
         if !matches!(node.state, NodeState::Offline | NodeState::Unclean) {
-            let lost = forecast.then(&[Event::NodeFails(name.clone())])?;
-            forecast = forecast.followed_by(lost);
+            let lost = pipeline::continued(&prediction, &[Event::NodeFails(name.clone())])?;
+            prediction = prediction.followed_by(lost);
         }
+        let mut forecast = policy_engine::forecast::Forecast::from(prediction);
         if Goal::Clean(name.clone()).require(&forecast).is_err() {
             pipeline.note(format!("the cluster is not expected to be able to fence {name}"));
         } else if !forecast.fenced.contains(&name) {

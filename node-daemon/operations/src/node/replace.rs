@@ -56,7 +56,11 @@ pub fn replace(
             pipeline.note(format!("the old host has the quorum device's certificate. Unless its disk is lost or wiped, revoke that \
                  after the join. {REVOKE_CERTIFICATE}"));
         }
-        let forecast = pipeline.forecast(&[])?.then(&[forecast::Event::NodeJoins(name.clone())])?;
+        let joined = pipeline::continued(
+            &pipeline.predict(&[])?,
+            &[forecast::Event::NodeJoins(name.clone())],
+        )?;
+        let forecast = forecast::Forecast::from(joined);
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }

@@ -18,13 +18,21 @@ use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
 use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_number};
 use cluster_infrastructure::Environment;
-use cluster_policy::Simulation;
+use cluster_policy::{Prediction, Simulation};
 use policy_engine::forecast::{self, Forecast};
 use policy_engine::healing::retried;
 use policy_engine::nearest;
 use policy_engine::status::{self, Node, Resource};
 
 use goal::Goal;
+
+/// What the cluster would do if these events followed.
+pub(crate) fn continued(
+    from: &Prediction,
+    events: &[forecast::Event],
+) -> Result<Prediction, forecast::Error> {
+    Ok(from.then().inject(events)?)
+}
 
 /// The client name in logs, the CIB and the fencing history.
 pub(crate) const CLIENT: &str = "understudy";
@@ -189,12 +197,19 @@ impl Pipeline<'_> {
 
     /// What the cluster would do with this CIB.
     pub fn settle(&self, cib: Document) -> Result<Forecast, Error> {
+        self.predict_for(cib).map(Forecast::from)
+    }
+
+    fn predict_for(&self, cib: Document) -> Result<Prediction, Error> {
         let mut cib = upgraded(cib)?;
         complete_pending(&mut cib);
-        Ok(Simulation::of_current(cib, now(), self.options.environment.clone())
-            .settle()
-            .map_err(forecast::Error::from)?
-            .into())
+        let cluster = Simulation::new(cib, now(), self.options.environment.clone());
+        Ok(cluster.settle().map_err(forecast::Error::from)?)
+    }
+
+    /// As [`Pipeline::forecast`], for a forecast that [continues](continued).
+    pub fn predict(&self, edits: &[Edit]) -> Result<Prediction, Error> {
+        self.predict_for(edit::applied(self.status.cib(), edits)?)
     }
 
     /// What the cluster would do after these edits.

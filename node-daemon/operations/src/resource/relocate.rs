@@ -28,20 +28,23 @@ pub fn relocate(
         let (goal, end) = (plan.goal(), temporary::end(pipeline));
         let mut constraints = vec![plan.for_role(Constraint::move_to(id, to)).temporary(end)];
         let mut push = temporary::replace(pipeline.status.cib(), id, &constraints);
-        let mut moved = pipeline.forecast(&push)?;
+        let mut moved = pipeline.predict(&push)?;
         // The preference only ties with an earlier move, or with infinite stickiness.
-        if goal.require(&moved).is_err() && from != to {
+        if goal.require(moved.forecast()).is_err() && from != to {
             constraints.push(plan.for_role(Constraint::ban(id, from)).temporary(end));
             push = temporary::replace(pipeline.status.cib(), id, &constraints);
-            moved = pipeline.forecast(&push)?;
+            moved = pipeline.predict(&push)?;
         }
-        goal.require(&moved)?;
+        goal.require(moved.forecast())?;
         let release = pipeline.configuration(&plan.release(pipeline, pin))?;
-        let released = moved.then(&[vec![release], swapped_scores(&moved)].concat())?;
-        if let Some(reason) = plan.departure(&released) {
+        let released = pipeline::continued(
+            &moved,
+            &[vec![release], swapped_scores(moved.forecast())].concat(),
+        )?;
+        if let Some(reason) = plan.departure(released.forecast()) {
             return Err(Error::WouldReturn { resource: id.clone(), node: to.clone(), reason });
         }
-        let forecast = moved.followed_by(released);
+        let forecast = Forecast::from(moved.followed_by(released));
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }

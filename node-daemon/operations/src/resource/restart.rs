@@ -45,33 +45,34 @@ pub fn restart(
         }
         let mut own = vec![ban.clone()];
         let ban = [&lift[..], &[ban.creation()]].concat();
-        let stopped = pipeline.forecast(&ban)?;
-        down.require(&stopped)?;
+        let stopped = pipeline.predict(&ban)?;
+        down.require(stopped.forecast())?;
 
         let undisturbed = final_status(&pipeline.forecast(&lift)?);
         let up = Goal::as_in(&undisturbed, &primitives(&resource, |_| true));
         let up = Goal::All(vec![up, Goal::Running(id.clone(), 1)]);
-        let lifted = [vec![pipeline.configuration(&lift)?], swapped_scores(&stopped)].concat();
-        let mut started = stopped.then(&lifted)?;
+        let lifted =
+            [vec![pipeline.configuration(&lift)?], swapped_scores(stopped.forecast())].concat();
+        let mut started = pipeline::continued(&stopped, &lifted)?;
         // A stopped resource has no stickiness, so it needs a constraint to return to its node.
         if let [home] = homes[..]
             && !is_spread
-            && places(&final_status(&started), &id, false) != [home]
+            && places(&final_status(started.forecast()), &id, false) != [home]
         {
             let prefer = [Constraint::move_to(&id, home).temporary(end)];
-            let returned =
-                stopped.then(&[pipeline.configuration(&temporary::replace(cib, &id, &prefer))?])?;
-            let released = returned.then(&lifted)?;
-            if running_on(&resource, home).require(&released).is_ok() {
+            let homing = pipeline.configuration(&temporary::replace(cib, &id, &prefer))?;
+            let returned = pipeline::continued(&stopped, &[homing])?;
+            let released = pipeline::continued(&returned, &lifted)?;
+            if running_on(&resource, home).require(released.forecast()).is_ok() {
                 started = returned.followed_by(released);
                 own.extend(prefer);
             }
         }
-        up.require(&started)?;
+        up.require(started.forecast())?;
         if instances(status, &id).any(is_promotable) && matches!(down, Goal::Stopped(_)) {
             pipeline.note(format!("the agent of {id} may choose another primary"));
         }
-        let forecast = stopped.followed_by(started);
+        let forecast = policy_engine::forecast::Forecast::from(stopped.followed_by(started));
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }

@@ -16,8 +16,8 @@ use cluster_client::controller::{Controller, Request};
 use cluster_client::{ClientError, Cluster, NodeState, Place, Status, edit};
 use cluster_configuration::edit::{Edit, Node};
 use cluster_configuration::program;
-use cluster_policy::Simulation;
-use policy_engine::forecast::{self, End, Places};
+use cluster_policy::{Affected, ChangeKind, Facts, Impact, Simulation};
+use policy_engine::forecast::{self, End, Forecast};
 
 use super::files::Retire;
 use super::{CALL_TIMEOUT, Cause, Error, Outcome, Ring, refused};
@@ -253,23 +253,34 @@ fn lost_resources(cluster: &Cluster, leaving: &[Node]) -> Result<Vec<String>, Er
     let mut events: Vec<_> = leaves.collect();
     // The votes have been checked, and the forecast knows neither two_node nor the device.
     events.push(forecast::Event::Quorum(true));
-    let cluster = Simulation::of_current(cib, cluster_client::now(), Default::default());
+    let cluster = Simulation::new(cib, cluster_client::now(), Facts::default());
     let prediction = cluster.inject(&events).map_err(|error| Cause::Forecast(error.into()))?;
-    let forecast = prediction.forecast();
-    let roles = |places: &Places| -> BTreeSet<(String, bool)> {
-        let instances =
-            places.running.iter().flat_map(|(id, at)| at.iter().map(move |at| (id, at)));
-        let active = instances.flat_map(|(id, at)| [(id, false), (id, at.role == "Promoted")]);
-        active.map(|(id, is_promoted)| (id.clone(), is_promoted)).collect()
+    // Even an accepted loss is named, because this one is for good.
+    let down = prediction.affected().iter().filter(|service| service.impact == Impact::Down);
+    let describe =
+        |Affected { resource, .. }: &Affected| match prediction.nodes_of(resource).is_empty() {
+            true => format!("{resource} would not run anywhere"),
+            false => format!("{resource} would not be promoted anywhere"),
+        };
+    // A fence device, and one instance of a unique clone, are no services of their own.
+    let Forecast { before, after, end, .. } = prediction.forecast();
+    let stopped = before
+        .running
+        .keys()
+        .filter(|id| !before.nodes_of(id).is_empty() && after.nodes_of(id).is_empty());
+    let mut lost = BTreeSet::from_iter(down.map(describe));
+    lost.extend(stopped.map(|id| format!("{id} would not run anywhere")));
+    let is_stable = match end {
+        // What cannot start is either down already, or named above.
+        End::Blocked { changes } => {
+            !changes.is_empty() && changes.iter().all(|change| change.kind == ChangeKind::Start)
+        }
+        end => *end == End::Stable,
     };
-    let lost = &roles(&forecast.before) - &roles(&forecast.after);
-    let describe = |(id, is_promoted)| match is_promoted {
-        true => format!("{id} would not be promoted anywhere"),
-        false => format!("{id} would not run anywhere"),
-    };
-    let end =
-        (forecast.end != End::Stable).then(|| format!("the cluster would be {}", forecast.end));
-    Ok(lost.into_iter().map(describe).chain(end).collect())
+    Ok(lost
+        .into_iter()
+        .chain((!is_stable).then(|| format!("the cluster would be {end}")))
+        .collect())
 }
 
 fn shut_down(ring: &Ring, cluster: &Cluster, Node { id, name, .. }: &Node) -> Result<(), Cause> {

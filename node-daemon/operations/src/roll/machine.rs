@@ -183,7 +183,7 @@ fn begin(step: &mut Step, planner: &Planner<'_>, view: &View) {
     step.phase = Phase::Draining;
     step.standby = Some(Standby { previous });
     step.baseline = Baseline {
-        instances: planner.instances(&planner.settled.before),
+        instances: planner.instances(planner.places()),
         failures: view.report(&step.node).map(Report::failures).unwrap_or_default(),
         fencings: view.fencings(&step.node).count(),
         time: view.now.epoch(),
@@ -211,7 +211,7 @@ fn check_incidents(step: &Step, view: &View, options: &Options) -> Result<(), Ob
 }
 
 fn check_drained(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {
-    let (node, places) = (&step.node, &planner.settled.before);
+    let (node, places) = (&step.node, planner.places());
     planner.check_empty(places, node)?;
     if let Some((id, state)) = planner.lost(&step.baseline.instances, places) {
         return Err(Refusal::Lost { node: node.clone(), id, state });
@@ -234,7 +234,7 @@ fn check_job(node: &str, report: &Report) -> Result<(), Obstacle> {
 }
 
 fn check_recovered(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {
-    let places = &planner.settled.before;
+    let places = planner.places();
     if let Some((id, state)) =
         planner.shortfalls(&step.baseline.instances, places, usize::MAX).next()
     {

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
 use cluster_health::Membership;
-use cluster_policy::Simulation;
-use policy_engine::forecast::{Change, End, Event, Forecast, Places};
+use cluster_policy::{Facts, Impact, Prediction, Simulation};
+use policy_engine::forecast::{Change, End, Event, Places};
 use policy_engine::status::{Instance, InstanceKind, Status};
 
 use super::Refusal;
 use super::record::{Instances, Options};
 use super::view::{Kind, View};
+use crate::pipeline::continued;
 use crate::resource::swapped_scores;
 
 /// Every order of the last four nodes is simulated, which takes 64 steps, unless the cluster has more resources than this.
@@ -40,22 +41,22 @@ pub struct Planner<'v> {
     options: &'v Options,
     status: Status,
     /// The cluster once it is idle.
-    pub settled: Forecast,
+    pub settled: Prediction,
 }
 
 impl<'v> Planner<'v> {
     pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, Refusal> {
         // An attempt to fence refuses a step even if it would fail.
-        let settled = Simulation::of_current(view.cib.clone(), view.now, Default::default())
+        let settled = Simulation::new(view.cib.clone(), view.now, Facts::default())
             .with_perfect_fencing()
             .settle()
             .map_err(|error| Refusal::Forecast(error.into()));
-        Ok(Planner {
-            view,
-            options,
-            status: Status::of(&view.cib, view.now),
-            settled: settled?.into(),
-        })
+        Ok(Planner { view, options, status: Status::of(&view.cib, view.now), settled: settled? })
+    }
+
+    /// The placement now.
+    pub fn places(&self) -> &Places {
+        &self.settled.forecast().before
     }
 
     /// The steps for `nodes`, in the order that interrupts resources least. Nodes with promoted instances come last.
@@ -86,7 +87,7 @@ impl<'v> Planner<'v> {
         {
             return Err(Refusal::Unhealthy { node: node.to_owned(), concern: concern.clone() });
         }
-        match self.settled.before.up.iter().any(|up| up == node) {
+        match self.places().up.iter().any(|up| up == node) {
             true => Ok(()),
             false => Err(Refusal::NotOnline(node.to_owned())),
         }
@@ -106,18 +107,18 @@ impl<'v> Planner<'v> {
         })
     }
 
-    fn search(&self, from: &Forecast, nodes: &[String]) -> Result<(Cost, Vec<Planned>), Refusal> {
-        let local = &self.view.membership.local;
+    fn search(&self, from: &Prediction, nodes: &[String]) -> Result<(Cost, Vec<Planned>), Refusal> {
+        let (local, after) = (&self.view.membership.local, &from.forecast().after);
         let is_promoted = |node: &String| {
-            let mut places = from.after.running.values().flatten();
+            let mut places = after.running.values().flatten();
             places.any(|place| place.node == *node && place.role == "Promoted")
         };
         let mut candidates: Vec<&String> = nodes.iter().collect();
         // An empty node goes first, so that the resources of the next one can move to a node that is done.
         candidates.sort_by_key(|node| {
-            (is_promoted(node), self.active_on(&from.after, node).len(), *node == local)
+            (is_promoted(node), self.active_on(after, node).len(), *node == local)
         });
-        if nodes.len() > SEARCHED.0 || from.after.running.len() > SEARCHED.1 {
+        if nodes.len() > SEARCHED.0 || after.running.len() > SEARCHED.1 {
             candidates.truncate(1);
         }
         let orders = candidates.into_iter().map(|node| {
@@ -138,35 +139,47 @@ impl<'v> Planner<'v> {
     }
 
     /// Simulates one step, and returns the cluster after it.
-    pub fn step(&self, from: &Forecast, node: &str) -> Result<(Planned, Forecast), Refusal> {
-        let then = |forecast: &Forecast, events: &[Event]| {
-            let next = forecast.then(events)?;
-            match (next.fenced.first(), &next.end) {
+    pub fn step(&self, from: &Prediction, node: &str) -> Result<(Planned, Prediction), Refusal> {
+        let then = |from: &Prediction, events: &[Event]| {
+            let next = continued(from, events)?;
+            match (next.fenced().first(), &next.forecast().end) {
                 (Some(fenced), _) => {
                     Err(Refusal::WouldFence { node: node.to_owned(), target: fenced.clone() })
                 }
-                (None, End::Loop { .. } | End::Limit) => {
-                    Err(Refusal::Unstable { node: node.to_owned(), end: next.end.clone() })
+                (None, end @ (End::Loop { .. } | End::Limit)) => {
+                    Err(Refusal::Unstable { node: node.to_owned(), end: end.clone() })
                 }
                 _ => Ok(next),
             }
         };
         let standby = |on| [Event::Standby { node: node.to_owned(), on }];
         let drained = then(from, &standby(true))?;
-        self.check_empty(&drained.after, node)?;
+        self.check_empty(&drained.forecast().after, node)?;
         // `check_quorum` counts the live votes.
         let gone = then(&drained, &[Event::NodeLeaves(node.to_owned()), Event::Quorum(true)])?;
-        let before = self.instances(&from.after);
-        for forecast in [&drained, &gone] {
-            if let Some((id, state)) = self.lost(&before, &forecast.after) {
-                let reason = forecast.reason(&id).map(|it| format!(" {it}")).unwrap_or_default();
+        let before = self.instances(&from.forecast().after);
+        for prediction in [&drained, &gone] {
+            // An accepted loss is one by a failure, so a roll needs its own consent.
+            let mut down = prediction.affected().iter().filter(|it| it.impact == Impact::Down);
+            if let Some(service) =
+                down.find(|it| self.is_configured(&it.resource) && !self.may_stop(&it.resource))
+            {
+                let (id, reason) = (service.resource.clone(), format!(" {}", service.reason));
+                let state =
+                    if prediction.nodes_of(&id).is_empty() { "running" } else { "promoted" };
+                return Err(Refusal::WouldStop { node: node.to_owned(), id, state, reason });
+            }
+            // The roll will also wait for each instance of a unique clone.
+            if let Some((id, state)) = self.lost(&before, &prediction.forecast().after) {
+                let reason = prediction.reason(&id).map(|it| format!(" {it}")).unwrap_or_default();
                 return Err(Refusal::WouldStop { node: node.to_owned(), id, state, reason });
             }
         }
         // From the drained cluster, because only the real agents could restore the attributes of a node that has left.
         let stays = super::view::standby(&self.view.cib, node).is_some_and(|value| is_on(&value));
-        let back = then(&drained, &[&standby(stays), &swapped_scores(&drained)[..]].concat())?;
-        let (on_drain, on_return) = (drained.changes, back.changes.clone());
+        let back =
+            then(&drained, &[&standby(stays), &swapped_scores(drained.forecast())[..]].concat())?;
+        let (on_drain, on_return) = (drained.changes().to_vec(), back.changes().to_vec());
         Ok((Planned { node: node.to_owned(), on_drain, on_return }, back))
     }
 
@@ -207,14 +220,19 @@ impl<'v> Planner<'v> {
         instances
     }
 
-    /// A resource that has lost its last instance, or its last promoted one, although it may not stop.
+    fn is_configured(&self, id: &str) -> bool {
+        self.instance(id).is_some()
+    }
+
+    fn may_stop(&self, id: &str) -> bool {
+        let allowed = self.options.allow_stop.iter().filter_map(|id| self.status.resource(id));
+        self.options.allow_stop.contains(id)
+            || allowed.flat_map(|it| it.instances()).any(|it| it.name() == id || it.primitive == id)
+    }
+
+    /// A resource that has really lost its last instance, or its last promoted one, although it may not stop.
     pub fn lost(&self, before: &Instances, now: &Places) -> Option<(String, &'static str)> {
-        let may_stop = |id: &str| {
-            let allowed = self.options.allow_stop.iter().filter_map(|id| self.status.resource(id));
-            self.options.allow_stop.contains(id)
-                || allowed.flat_map(|it| it.instances()).any(|it| it.name() == id)
-        };
-        self.shortfalls(before, now, 1).find(|(id, _)| !may_stop(id))
+        self.shortfalls(before, now, 1).find(|(id, _)| !self.may_stop(id))
     }
 
     /// The configured resources that have fewer instances than before, counting at most `enough`.

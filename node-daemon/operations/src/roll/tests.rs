@@ -1,5 +1,7 @@
 //! The planner and the state machine, on simulated clusters.
 
+#![allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
+
 use std::time::Duration;
 
 use cib_model::settings::{Editor, Scope};

@@ -1,12 +1,14 @@
 // The survival matrix: what the failure of each node, and of each pair, would do.
 
 /** @import { Change } from "./changes.js" */
+/** @import { Affected } from "./impact.js" */
 /** @import { Model } from "./model.js" */
 import { address, link } from "./address.js";
 import { Query } from "./api.js";
 import { forApi } from "./changes.js";
 import { h } from "./dom.js";
 import { drillOfNode, drillSummary, lastDrill } from "./drill.js";
+import { impact } from "./impact.js";
 import { roving } from "./keyboard.js";
 import { answered, button, card, folded, mark, prose, status, table } from "./parts.js";
 import { ui, update } from "./store.js";
@@ -18,9 +20,9 @@ import { capital, count, listed } from "./words.js";
  * @property {string[]} nodes
  * @property {boolean} quorum_lost
  * @property {number} moved
- * @property {Names} lost
- * @property {Names} unpromoted
- * @property {Names} pinned
+ * @property {Names} down
+ * @property {Names} collateral
+ * @property {Affected[]} affected
  * @property {Names} uncertain
  * @property {Names} overloaded
  * @property {string | null} unsettled
@@ -30,6 +32,7 @@ import { capital, count, listed } from "./words.js";
  * @property {boolean} running
  * @property {number} total
  * @property {string[]} nodes
+ * @property {string[]} services
  * @property {Names} idle
  * @property {Failure[]} failures
  * @property {string[]} assumed
@@ -55,9 +58,9 @@ function advance(changes) {
 }
 
 /** @param {Failure} failure */
-function toneOf({ lost, unpromoted, uncertain, overloaded, unsettled, quorum_lost }) {
-  if (lost.count || unpromoted.count || uncertain.count) return "bad";
-  return overloaded.count || unsettled || quorum_lost ? "warn" : "ok";
+function toneOf({ down, collateral, uncertain, overloaded, unsettled, quorum_lost }) {
+  if (down.count || uncertain.count) return "bad";
+  return collateral.count || overloaded.count || unsettled || quorum_lost ? "warn" : "ok";
 }
 
 /** @param {Failure} failure */
@@ -66,11 +69,10 @@ function inWords(failure) {
   const clause = (names, what) => names.count && `${what}: ${listed(names.first.slice(0, 4), names.count)}.`;
   const harm = [
     failure.quorum_lost && "Quorum is lost.",
-    clause(failure.lost, "Down"),
-    !failure.quorum_lost && clause(failure.unpromoted, "Not promoted"),
+    clause(failure.down, "Down"),
     !failure.quorum_lost && clause(failure.uncertain, "Blocked without fencing"),
     clause(failure.overloaded, "Over capacity"),
-    !failure.quorum_lost && clause(failure.pinned, "Pinned, and stopped with the node"),
+    clause(failure.collateral, "Interrupted on healthy nodes"),
     !failure.quorum_lost && failure.unsettled && `${capital(failure.unsettled)}.`,
   ]
     .filter(Boolean)
@@ -144,8 +146,8 @@ function tally(failures, total, what) {
   const survived = failures.filter((failure) => toneOf(failure) === "ok").length;
   if (!failures.length) return "Not calculated";
   if (failures.length < total)
-    return `${failures.length} of ${count(total, what)} calculated, ${survived} of them without loss`;
-  return `${survived} of ${count(total, what)} without loss`;
+    return `${failures.length} of ${count(total, what)} calculated, ${survived} of them without harm`;
+  return `${survived} of ${count(total, what)} without harm`;
 }
 
 /** @param {Failure[]} failures */
@@ -236,6 +238,15 @@ function pairs(survey, changes) {
   );
 }
 
+/** @param {Survival} survey @param {Change[]} changes */
+function byService({ services, failures }, changes) {
+  const singles = failures.filter((failure) => failure.nodes.length === 1);
+  return impact(
+    services,
+    singles.map((failure) => ({ node: failure.nodes[0], affected: failure.affected, link: simulated(failure, changes) })),
+  );
+}
+
 /** @param {Survival} survey */
 function progress(survey) {
   const { running, current, failures, total } = survey;
@@ -264,7 +275,10 @@ function progress(survey) {
 export function survival(model, changes) {
   return answered(advance(changes), "Simulating node failures…", (survey) =>
     survey.nodes.length
-      ? [progress(survey), h("div.survival", {}, singles(survey, model, changes), pairs(survey, changes))]
+      ? [
+          progress(survey),
+          h("div.survival", {}, singles(survey, model, changes), pairs(survey, changes), byService(survey, changes)),
+        ]
       : h("p.empty", {}, "No node is online, so none can fail."),
   );
 }

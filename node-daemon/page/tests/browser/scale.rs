@@ -123,3 +123,39 @@ fn first_paint_of_400_resources() {
     }
     page.finish();
 }
+
+#[test]
+#[ignore = "needs chromium"]
+fn the_matrix_of_a_hundred_services_has_the_worst_first_and_keeps_its_headings() {
+    let constraints = "<constraints>
+        <rsc_order id='o' first='service000' then='service077'/>
+        <rsc_location id='l' rsc='service099'><rule id='r' score='-INFINITY'>
+        <expression id='e' attribute='#uname' operation='ne' value='node05'/></rule></rsc_location></constraints>";
+    let text = crowd(16, 100, 0, true).to_xml().replace("<constraints/>", constraints);
+    let sticky = "<rsc_defaults><meta_attributes id='d'><nvpair id='s' name='resource-stickiness' value='1'/>
+        </meta_attributes></rsc_defaults></configuration>";
+    let cib = Document::parse(&text.replace("</configuration>", sticky)).expect("XML");
+    let mut page = Page::of(Board::of_file("cib.xml"), cib);
+    page.resize(1440, 900, false);
+    page.load("view=survival");
+    page.shows("#impact", "Of 100 services, 1 can be down, and 1 interrupted on a healthy node");
+    page.wait_for("document.querySelectorAll('.impact tbody td a').length === 1600");
+    page.shows(".impact tbody tr:nth-child(1)", "service099 is stopped because");
+    page.shows(".impact tbody tr:nth-child(2)", "service077 is stopped on node15");
+    assert_eq!(page.evaluate(OVERFLOWING), json!([]));
+
+    let scroll = "document.querySelector('#impact .scroll')";
+    assert_eq!(page.evaluate(&format!("{scroll}.scrollWidth <= {scroll}.clientWidth")), true);
+    page.evaluate("document.getElementById('impact').scrollIntoView()");
+    page.picture("impact", 760, false);
+    page.evaluate(&format!("{scroll}.scrollTop = 1500"));
+    page.settle();
+    let edges = page.evaluate(
+        "['#impact .scroll', '.impact thead th'].map((it) => Math.round(document.querySelector(it).getBoundingClientRect().top))",
+    );
+    assert_eq!(edges[0], edges[1], "the headings stick");
+
+    page.click(".impact [data-kind=down]");
+    page.shows("#changes", "node05 fails");
+    page.finish();
+}

@@ -74,11 +74,13 @@ fn survival_and_incidents_are_pictures() {
         with_history(directory.path(), "bert", "shop-web", "nginx -t fails: unknown directive");
     let mut page = Page::of(board, at_rest(STORE));
     page.choose("Survival");
-    page.shows("#singles", "3 of 3 failures without loss");
-    page.shows("#singles", "cleo Pinned, and stopped with the node: backup.");
+    page.shows("#singles", "1 of 3 failures without harm");
+    page.shows("#singles", "cleo Down: backup.");
+    page.shows("#singles", "anna Interrupted on healthy nodes: shop-ip and shop-web.");
+    page.shows("#impact", "shop-ip is stopped on bert due to required db-ip start");
     page.shows("#singles", "Would fail shop-web on anna: nginx -t fails");
     page.shows("#singles", "Passed · failover in about 9.5 s");
-    page.shows("#pairs", "0 of 3 pairs without loss");
+    page.shows("#pairs", "0 of 3 pairs without harm");
     page.picture("survival", 396, false);
     page.click(".matrix [data-key='anna bert']");
     page.shows("#outcome", "Quorum is lost.");

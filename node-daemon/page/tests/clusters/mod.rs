@@ -1,5 +1,6 @@
 //! Clusters for the tests, shared by them.
 #![allow(dead_code, missing_docs)] // Each test uses a part of it.
+#![allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
 
 pub mod live;
 

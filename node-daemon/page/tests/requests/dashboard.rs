@@ -69,7 +69,7 @@ fn the_survey_names_losses_and_follows_the_cluster() {
     let survey = survival(address);
     assert_eq!((&survey["total"], &survey["current"]), (&json!(6), &json!(true)));
     let lost: Vec<_> = (0..3).map(|node| &survey["failures"][node]["lost"]["first"]).collect();
-    assert_eq!(json!(lost), json!([[], [], []]));
+    assert_eq!(json!(lost), json!([[], [], ["backup"]]));
     assert_eq!(survey["failures"][2]["pinned"]["first"], json!(["backup"]));
     assert_eq!(survey["failures"][3]["quorum_lost"], true);
     board.show(without(&at_rest(STORE), "cleo", 9), now());

@@ -128,6 +128,9 @@ pub struct Transition {
     pub decisions: Vec<Item>,
     /// `None` unless the next input has been compared.
     pub deviations: Option<Vec<Item>>,
+    /// What Understudy's DC may have delayed, unless all decisions are known to have been carried out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub possible_delays: Vec<String>,
     #[serde(skip)]
     operations: Vec<Operation>,
 }
@@ -147,7 +150,24 @@ impl Transition {
         let redact = redactor([state], " is ");
         decisions.iter_mut().for_each(|it| it.reason = it.reason.as_deref().map(&redact));
         let changes = changes(previous, state);
-        Transition { changes, decisions, deviations: None, operations: replay.operations }
+        Transition {
+            changes,
+            decisions,
+            deviations: None,
+            possible_delays: Vec::new(),
+            operations: replay.operations,
+        }
+    }
+
+    /// For an input of Understudy, after the comparison with the next one.
+    pub fn add_possible_delays(&mut self, state: &State) {
+        let is_open =
+            self.deviations.as_ref().is_none_or(|all| all.iter().any(|it| it.kind == "not_run"));
+        if is_open && !self.decisions.is_empty() {
+            let options = policy_engine::Options { sanitized: true, ..Default::default() };
+            let plan = policy_engine::replay(&state.cib, state.now, &options);
+            self.possible_delays = plan.summary.possible_delays(&state.cib);
+        }
     }
 
     /// Whether nothing was decided, and nothing but node attributes changed.

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use cib_model::document::is_name;
 use cib_model::settings::{EditError, Editor, Scope, Settings};
-use cib_model::{DateTime, Document};
+use cib_model::validate::{conforms, validate};
+use cib_model::{DateTime, Document, schema};
 use policy_engine::forecast::Event;
 use policy_engine::lint::{Code, NoAgents, lint};
 use policy_engine::status::Status;
@@ -14,12 +16,32 @@ use crate::Error;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Edit(Kind);
 
+/// A value of `None` removes the setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Kind {
-    Option { name: String, value: String },
-    Attribute { node: String, name: String, value: String },
-    Meta { resource: String, name: String, value: String },
-    Ban { resource: String, node: String },
+    Option {
+        name: String,
+        value: Option<String>,
+    },
+    Attribute {
+        node: String,
+        name: String,
+        value: String,
+    },
+    Meta {
+        resource: String,
+        name: String,
+        value: Option<String>,
+    },
+    Ban {
+        resource: String,
+        node: String,
+    },
+    /// Without an attribute, it removes the constraint.
+    Constraint {
+        id: String,
+        attribute: Option<(String, String)>,
+    },
 }
 
 impl Edit {
@@ -50,7 +72,12 @@ impl Edit {
 
     /// Sets a cluster option, such as `maintenance-mode`.
     pub fn option(name: &str, value: &str) -> Edit {
-        Edit(Kind::Option { name: name.to_owned(), value: value.to_owned() })
+        Edit(Kind::Option { name: name.to_owned(), value: Some(value.to_owned()) })
+    }
+
+    /// Removes a cluster option.
+    pub fn unset_option(name: &str) -> Edit {
+        Edit(Kind::Option { name: name.to_owned(), value: None })
     }
 
     /// Sets a permanent node attribute, and deletes a transient one of that name.
@@ -67,8 +94,72 @@ impl Edit {
         Edit(Kind::Meta {
             resource: resource.to_owned(),
             name: name.to_owned(),
-            value: value.to_owned(),
+            value: Some(value.to_owned()),
         })
+    }
+
+    /// Removes a meta attribute of a resource.
+    pub fn unset_meta(resource: &str, name: &str) -> Edit {
+        Edit(Kind::Meta { resource: resource.to_owned(), name: name.to_owned(), value: None })
+    }
+
+    /// Sets an XML attribute of a constraint, or of a rule or set in one, such as `score`.
+    pub fn constraint(id: &str, name: &str, value: &str) -> Edit {
+        Edit(Kind::Constraint {
+            id: id.to_owned(),
+            attribute: Some((name.to_owned(), value.to_owned())),
+        })
+    }
+
+    /// Removes a constraint, or a rule or set from one.
+    pub fn remove_constraint(id: &str) -> Edit {
+        Edit(Kind::Constraint { id: id.to_owned(), attribute: None })
+    }
+
+    /// Makes the change in a CIB, under the rules that are active at `now`, or under none. For an option, attribute or
+    /// meta attribute, it returns the arguments of the commands that do the same to the configuration of a cluster.
+    ///
+    /// # Errors
+    /// If it names something that is not configured, has an invalid name or value, or is overridden.
+    pub fn apply(
+        &self,
+        cib: &mut Document,
+        now: Option<DateTime>,
+    ) -> Result<Vec<Vec<String>>, EditError> {
+        let (scope, name, value) = match &self.0 {
+            Kind::Option { name, value } => (Scope::Cluster, name, value.as_deref()),
+            Kind::Attribute { node, name, value } => (Scope::Node(node), name, Some(&**value)),
+            Kind::Meta { resource, name, value } => {
+                (Scope::Resource(resource), name, value.as_deref())
+            }
+            Kind::Ban { resource, node } => return ban(cib, resource, node).map(|()| Vec::new()),
+            Kind::Constraint { id, attribute } => {
+                return edit_constraint(cib, id, attribute.as_ref()).map(|()| Vec::new());
+            }
+        };
+        let mut editor = now.map_or_else(|| Editor::unconditional(cib), |now| Editor::at(cib, now));
+        match value {
+            Some(value) => editor.set(scope, name, value)?,
+            None => editor.unset(scope, name)?,
+        }
+        let mut commands = editor.command_lines();
+        if let Scope::Node(node) = scope
+            && editor.forget_transient(node, name)
+        {
+            let words = [
+                "crm_attribute",
+                "--node",
+                node,
+                "--name",
+                name,
+                "--lifetime",
+                "reboot",
+                "--delete",
+            ];
+            commands.push(words.map(str::to_owned).into());
+        }
+        *cib = editor.into_cib();
+        Ok(commands)
     }
 }
 
@@ -77,44 +168,66 @@ pub(super) fn events(
     now: DateTime,
     edits: impl IntoIterator<Item = Edit>,
 ) -> Result<Vec<Event>, Error> {
-    let (mut editor, mut events, mut bans) = (Editor::at(cib, now), Vec::new(), Vec::new());
-    for Edit(kind) in edits {
-        match kind {
-            Kind::Option { name, value } => editor.set(Scope::Cluster, &name, &value)?,
-            Kind::Meta { resource, name, value } => {
-                editor.set(Scope::Resource(&resource), &name, &value)?
+    let (mut edited, mut events, mut has_settings) = (cib.clone(), Vec::new(), false);
+    let (mut has_constraints, mut status) = (false, None);
+    for edit in edits {
+        has_settings |= !edit.apply(&mut edited, Some(now))?.is_empty();
+        match edit.0 {
+            Kind::Attribute { node, name, .. } => {
+                events.push(Event::Attribute { node, name, value: None })
             }
-            Kind::Attribute { node, name, value } => {
-                editor.set(Scope::Node(&node), &name, &value)?;
-                events.push(Event::Attribute { node, name, value: None });
+            // A guest node is not among the configured nodes.
+            Kind::Ban { node, .. } => {
+                let status = status.get_or_insert_with(|| Status::of_current(cib, now));
+                status.node(&node).ok_or_else(|| EditError::Unknown(format!("node {node}")))?;
             }
-            Kind::Ban { resource, node } => bans.push((resource, node)),
+            Kind::Constraint { .. } => has_constraints = true,
+            Kind::Option { .. } | Kind::Meta { .. } => {}
         }
     }
-    let has_settings = !editor.requests().is_empty();
-    let mut edited = editor.into_cib();
     if has_settings {
         let [old, new] = [cib, &edited].map(|cib| ignored_settings(cib, now));
         if let Some(message) = new.into_iter().find(|message| !old.contains(message)) {
             return Err(Error::Ineffective(message));
         }
     }
-    if !bans.is_empty() {
-        let (status, settings) = (Status::of_current(cib, now), Settings::at(cib, now));
-        for (resource, node) in bans {
-            status.node(&node).ok_or_else(|| EditError::Unknown(format!("node {node}")))?;
-            let unknown = || EditError::Unknown(format!("resource {resource}"));
-            let named = settings.resource(&resource).ok_or_else(unknown)?;
-            // A constraint on a cloned primitive would affect only one instance.
-            let whole = named
-                .ancestors()
-                .find(|outer| matches!(outer.name(), "clone" | "bundle"))
-                .unwrap_or(named);
-            add_ban(&mut edited, whole.xml_id().ok_or_else(unknown)?, &node).ok_or_else(unknown)?;
-        }
+    if has_constraints
+        && let Ok(claimed) = schema::claimed(&edited)
+        && conforms(cib, claimed)
+        && let Some(violation) = validate(&edited, claimed).first()
+    {
+        return Err(Error::Ineffective(format!("a cluster would refuse this: {violation}")));
     }
     events.push(Event::Configuration(Arc::new(edited)));
     Ok(events)
+}
+
+fn ban(cib: &mut Document, resource: &str, node: &str) -> Result<(), EditError> {
+    let unknown = || EditError::Unknown(format!("resource {resource}"));
+    let named = Settings::unconditional(cib).resource(resource).ok_or_else(unknown)?;
+    // A constraint on a cloned primitive would affect only one instance.
+    let whole =
+        named.ancestors().find(|outer| matches!(outer.name(), "clone" | "bundle")).unwrap_or(named);
+    let id = whole.xml_id().ok_or_else(unknown)?.to_owned();
+    add_ban(cib, &id, node).ok_or_else(unknown)
+}
+
+fn edit_constraint(
+    cib: &mut Document,
+    id: &str,
+    attribute: Option<&(String, String)>,
+) -> Result<(), EditError> {
+    let found =
+        cib.get_by_id(id).filter(|it| it.ancestors().any(|outer| outer.name() == "constraints"));
+    let element = found.ok_or_else(|| EditError::Unknown(format!("constraint {id}")))?.id();
+    match attribute {
+        Some((name, _)) if name == "id" || !is_name(name) => {
+            return Err(EditError::Invalid(name.clone()));
+        }
+        Some((name, value)) => cib.set_attribute(element, name, value),
+        None => cib.remove(element),
+    }
+    Ok(())
 }
 
 fn ignored_settings(cib: &Document, now: DateTime) -> Vec<String> {

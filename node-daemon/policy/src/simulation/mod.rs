@@ -1,6 +1,12 @@
 //! A cluster that is simulated offline, with the scheduler, fencer and quorum calculation of a real one.
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "this module is the one way to the forecasts of policy-engine"
+)]
+
 mod edit;
+mod facts;
 mod open;
 mod prediction;
 
@@ -14,11 +20,13 @@ use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
 use policy_engine::expect::{self, Checked, Expectation};
 use policy_engine::forecast::{self, Assumptions, Basis, Event, Forecast, Options};
+use policy_engine::lint::Suppression;
 use policy_engine::simulate::Bounds;
 use policy_engine::survey::{Survey, Surveyor};
 
 use crate::{Context, Error, Plan, Policy, checks};
 pub use edit::Edit;
+pub use facts::Facts;
 pub use prediction::{Cause, Prediction, Verdict};
 
 /// A cluster at one moment, which answers "what if?". No agent runs, and no cluster is contacted.
@@ -177,8 +185,10 @@ impl Simulation {
     /// ```no_run
     /// let surveyor = cluster_policy::Simulation::open("cib.xml")?.survey(&Default::default())?;
     /// for scenario in surveyor.scenarios() {
-    ///     let (outcome, basis) = surveyor.run_with_basis(scenario);
-    ///     println!("{scenario}: survives: {}", outcome.is_harmless() && basis.is_certain());
+    ///     let (_, basis) = surveyor.run_with_basis(scenario);
+    ///     for service in &basis.affected {
+    ///         println!("{scenario}: {}: {}", service.impact, service.reason);
+    ///     }
     /// }
     /// # Ok::<(), cluster_policy::Error>(())
     /// ```
@@ -213,6 +223,24 @@ impl Simulation {
     #[must_use]
     pub fn at(self, now: DateTime) -> Simulation {
         Simulation { now, rest: OnceLock::new(), ..self }
+    }
+
+    /// Accepts the loss of a resource (`service-down`), or states a fact that the input lacks (`unconfirmed`), as the
+    /// option `--suppress` does. It does not apply to [`Simulation::plan`]; use [`Policy::suppress`] there.
+    ///
+    /// # Errors
+    /// If the code is another one, or the subject is not a resource.
+    pub fn suppress(mut self, code: &str, subject: &str) -> Result<Simulation, Error> {
+        let entry = Suppression::new(code, subject).map_err(Error::Ineffective)?;
+        if !entry.is_for_forecasts() {
+            let text = format!("a simulation has no {code}; it knows service-down and unconfirmed");
+            return Err(Error::Ineffective(text));
+        }
+        if let Some(mistake) = entry.mistake(&self.cib) {
+            return Err(Error::Ineffective(mistake));
+        }
+        entry.add_to(Arc::make_mut(&mut self.cib));
+        Ok(Simulation { rest: OnceLock::new(), ..self })
     }
 
     /// Lets all fencing succeed, to show the recovery that an unfenceable node would block.

@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 use cib_model::validate::{conforms, validate};
 use cib_model::{DateTime, Document, schema};
 use cluster_infrastructure::Environment;
-use cluster_input::{Input, time, votes};
+use cluster_input::{Input, time};
 use policy_engine::simulate::Request;
 
-use super::{Simulation, Source};
+use super::{Facts, Simulation, Source};
 use crate::target::Target;
 use crate::{Error, Policy, mask_warning};
 
@@ -72,7 +72,7 @@ impl Simulation {
         Ok(Simulation {
             notes: ignored.chain(target.caveat()).chain(mask_warning(&cib)).collect(),
             source: Source::Cib(Arc::new(cib)),
-            ..Simulation::of_current(current, now, Environment::default())
+            ..Simulation::new(current, now, Facts::default())
         })
     }
 
@@ -90,7 +90,7 @@ impl Simulation {
             notes: policy.target()?.caveat().into_iter().collect(),
             source: Source::Policy(Arc::new(policy.clone())),
             table: policy.configuration.assume.clone(),
-            ..Simulation::of_current(cib, time::now(), environment)
+            ..Simulation::new(cib, time::now(), environment)
         })
     }
 
@@ -100,14 +100,20 @@ impl Simulation {
     /// # Errors
     /// If the file is unreadable, or a node would not start with it.
     pub fn with_corosync_conf(mut self, path: impl AsRef<Path>) -> Result<Simulation, Error> {
-        self.environment.votes = Some(votes::of_file(path.as_ref()).map_err(unreadable)?);
+        self.environment = Facts(self.environment).with_corosync_conf(path)?.0;
         Ok(Simulation { rest: OnceLock::new(), ..self })
     }
 
-    /// For a command that has already fetched the votes, and a valid CIB of the current schema.
     #[doc(hidden)]
+    #[deprecated = "use `Simulation::new`"]
     pub fn of_current(cib: Document, now: DateTime, environment: Environment) -> Simulation {
-        let cib = Arc::new(cib);
+        Simulation::new(cib, now, environment)
+    }
+
+    /// The cluster of a CIB that has the current schema, such as the upgraded CIB of a running cluster. Unlike
+    /// [`Simulation::from_cib`], it neither validates nor converts the CIB, and ignores no setting for Pacemaker's sake.
+    pub fn new(cib: Document, now: DateTime, facts: impl Into<Facts>) -> Simulation {
+        let (cib, Facts(environment)) = (Arc::new(cib), facts.into());
         let (options, basis, notes, rest) = Default::default();
         let source = Source::Cib(Arc::clone(&cib));
         Simulation {

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use policy_engine::forecast::{Assessment, Basis, Change, Condition, Forecast};
+use policy_engine::forecast::{Affected, Assessment, Basis, Change, Condition, Forecast, Impact};
 use policy_engine::simulate::{Ending, Place, Round};
 use policy_engine::status::{InstanceKind, Status};
 use policy_engine::transition::Transition;
@@ -87,6 +87,32 @@ impl Prediction {
         }
     }
 
+    /// The services that are interrupted, down or left with reduced redundancy, each with the reason. The others that
+    /// ran before are untouched.
+    pub fn affected(&self) -> &[Affected] {
+        &self.basis().affected
+    }
+
+    /// The result for a primitive, or the worst for the members of a group, clone or bundle. `None` if nothing of it ran
+    /// before, or the id is unknown.
+    pub fn impact(&self, resource: &str) -> Option<Impact> {
+        let parts = self.status().resource(resource)?.instances();
+        let running = parts.filter(|part| !self.forecast.before.nodes_of(part.name()).is_empty());
+        let impacts = running.map(|part| {
+            let names = [Some(part.name()), Some(&*part.primitive), part.bundle.as_deref()];
+            let result = self.affected().iter().find(|it| names.contains(&Some(&*it.resource)));
+            result.map_or(Impact::Untouched, |it| it.impact)
+        });
+        impacts.max()
+    }
+
+    /// Joins this prediction with one that starts from [its end](Prediction::then).
+    #[must_use]
+    pub fn followed_by(self, next: Prediction) -> Prediction {
+        let end = next.end.clone();
+        Prediction::new(Arc::new(Forecast::from(self).followed_by(next.into())), end)
+    }
+
     /// The starts, stops, moves and promotions in order, with their reasons.
     pub fn changes(&self) -> &[Change] {
         &self.forecast.changes
@@ -98,12 +124,12 @@ impl Prediction {
     }
 
     /// The primitives that ran before and run nowhere at the end. That leaves out fence devices, one replica of several,
-    /// and resources that are [pinned](Prediction::pinned) to a lost node.
+    /// and the losses that a [suppression](Simulation::suppress) accepts.
     pub fn lost(&self) -> &[String] {
         &self.assessment().lost
     }
 
-    /// The primitives that have stopped with the only node that they are configured for.
+    /// The primitives that have stopped with the only node that their constraints allow. They are lost like any other.
     pub fn pinned(&self) -> impl Iterator<Item = &str> {
         self.basis().pinned.keys().map(String::as_str)
     }
@@ -127,6 +153,15 @@ impl Prediction {
     /// A sentence on why a resource ends up where it does; `None` for an unknown id.
     pub fn reason(&self, resource: &str) -> Option<String> {
         let scheduled = self.forecast.reason(resource)?;
+        // The status still shows a failed instance as active.
+        let is_shown = !self.nodes_of(resource).is_empty();
+        let down =
+            self.affected().iter().find(|it| it.resource == resource && it.impact == Impact::Down);
+        if let Some(service) =
+            down.filter(|_| is_shown && self.lost().iter().any(|id| id == resource))
+        {
+            return Some(service.reason.clone());
+        }
         // The scheduler expects fencing to succeed.
         let is_blocked = self.forecast.after.uncertain.contains_key(resource)
             || self.nodes_of(resource).is_empty();
@@ -229,9 +264,11 @@ impl From<Prediction> for Forecast {
 impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let basis = self.basis();
-        let survives = &match Vec::from_iter(self.pinned()).join(", ") {
-            pinned if pinned.is_empty() => "survives".to_owned(),
-            pinned => format!("survives without the pinned {pinned}"),
+        let accepted = self.affected().iter().filter(|service| service.accepted);
+        let survives = &match Vec::from_iter(accepted.map(|service| &*service.resource)).join(", ")
+        {
+            accepted if accepted.is_empty() => "survives".to_owned(),
+            accepted => format!("survives with the accepted loss of {accepted}"),
         }[..];
         let (verdict, detail) = match self.verdict() {
             Verdict::Survives => (survives, None),

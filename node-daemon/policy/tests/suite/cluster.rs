@@ -1,5 +1,7 @@
 //! A cluster that carries out every change at once.
 
+#![allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
+
 use cib_model::configuration::{Configuration, ExportOptions, OnConflict, ownership};
 use cib_model::operation::{Change, Place};
 use cib_model::patch::Patch;

@@ -5,6 +5,7 @@ mod apply;
 mod attributes;
 mod cluster;
 mod history;
+mod impacts;
 mod installed;
 mod json;
 mod recorded;

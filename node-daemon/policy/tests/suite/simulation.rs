@@ -152,7 +152,7 @@ fn a_wrong_name_or_input_is_an_error() {
 }
 
 #[test]
-fn replicas_and_pinned_resources_are_no_loss_but_their_dependents_are() {
+fn one_replica_is_no_loss_but_a_pinned_resource_and_its_dependents_are() {
     let mount = |node, others| {
         format!(
             "resource.mount-{node} = {{ agent = 'ocf:heartbeat:Filesystem', avoids = {others} }}\n"
@@ -168,10 +168,10 @@ fn replicas_and_pinned_resources_are_no_loss_but_their_dependents_are() {
             "resource.all = { clone = 'one', meta = { globally-unique = true, clone-node-max = 1 } }\nresource.one.agent = 'ocf:heartbeat:Dummy'",
             &[],
         ),
-        (&on_b, &[]),
-        (&format!("{on_a}{on_b}{}{}", beside("a"), beside("b")), &[]),
-        (&format!("{on_a}{on_b}resource.web.with = 'mount-b'"), &["web"]),
-        (&format!("{on_b}resource.web.after = 'mount-b'"), &["web"]),
+        (&on_b, &["mount-b"]),
+        (&format!("{on_a}{on_b}{}{}", beside("a"), beside("b")), &["log-b", "mount-b"]),
+        (&format!("{on_a}{on_b}resource.web.with = 'mount-b'"), &["mount-b", "web"]),
+        (&format!("{on_b}resource.web.after = 'mount-b'"), &["mount-b", "web"]),
         (address, &["ip"]),
         (&address.replace("IPaddr2", "aws-vpc-move-ip"), &["ip"]),
     ] {

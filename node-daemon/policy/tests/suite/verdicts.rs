@@ -54,7 +54,8 @@ fn check(expectation: &str, lines: &[&str], wanted: &str) {
         );
         let mut outcomes = surveyor.scenarios().iter().map(|it| surveyor.run_with_basis(it));
         let is_harmless = outcomes.all(|(it, basis)| it.is_harmless() && basis.is_certain());
-        assert_eq!(is_harmless, result.holds(), "the survey differs: {text}");
+        let runs = surveyor.services().contains(&"web");
+        assert_eq!(runs && is_harmless, result.holds(), "the survey differs: {text}");
     }
 }
 
@@ -264,12 +265,10 @@ fn a_policy_without_nodes_gets_a_note() {
 }
 
 #[test]
-fn a_disk_reservation_decides_a_race() {
-    check(
-        "failure = 'split'",
-        &[TWO, TWO_NODE, &POWER.replace("apc", "scsi"), ALL],
-        "ok: only one side",
-    );
+fn a_disk_reservation_decides_a_race_and_stops_nothing() {
+    let lines = [TWO, TWO_NODE, &POWER.replace("apc", "scsi"), ALL];
+    check("failure = 'split'", &lines, "broken: only one side");
+    check("failure = 'split'", &lines, "broken: web is active twice");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! What `policy_engine::forecast::predict` says of a configuration change is what the cluster does.
 
+#![allow(clippy::disallowed_methods, reason = "it tests the forecasts of policy-engine itself")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{DateTime, Document, Score};

@@ -12,7 +12,7 @@ use cluster_client::edit::resource::Settings;
 use cluster_operations::pipeline::{self, Error};
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::transition::ActionKind;
-use policy_engine::{Options, plan};
+use policy_engine::{Options, replay};
 
 use super::parameters::{assign, clone_of, unset};
 use super::{Work, failed, leaves, queries};
@@ -72,7 +72,7 @@ fn names<'s>(units: &[Unit<'s>], shown: impl Fn(&Unit<'s>) -> bool) -> Vec<Strin
 
 /// What is active now and stays so, whatever is under way; and how long an operation may take.
 fn staying(work: &Work) -> (BTreeSet<String>, Duration) {
-    let planned = plan(&work.current, source::now(), &Options::default());
+    let planned = replay(&work.current, source::now(), &Options::default());
     let (mut stopping, mut starting) = (BTreeSet::new(), BTreeSet::new());
     let mut longest = Duration::ZERO;
     for action in planned.transition.synapses().iter().map(|synapse| &synapse.action) {

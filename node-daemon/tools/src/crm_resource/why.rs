@@ -2,7 +2,7 @@
 
 use cib_model::{Document, Element, ElementId};
 use policy_engine::report::snapshot::PrimitiveStatus;
-use policy_engine::{Options, plan};
+use policy_engine::{Options, replay};
 
 use super::{Work, queries};
 use crate::cluster_option;
@@ -143,7 +143,7 @@ pub fn show(work: &Work, resource: Option<&str>, node: Option<&str>, out: &mut O
 /// The first sentence of `simulate --explain`.
 fn deciding_reason(work: &Work, name: &str) -> Option<String> {
     let options = Options { explain: true, ..Options::default() };
-    let record = plan(&work.current, source::now(), &options).record?;
+    let record = replay(&work.current, source::now(), &options).record?;
     record.reason(name).map(str::to_owned)
 }
 

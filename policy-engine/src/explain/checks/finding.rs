@@ -357,6 +357,15 @@ codes! {
     /// A node cannot write the configuration to its disk, so it refuses changes.
     DiskFailing = "disk-failing", Warning, Warning,
         "Repair or free the file system of `/var/lib/pacemaker` on that node.";
+
+    // Results of forecasts, which only a suppression names.
+
+    /// A failure leaves a service down. Suppress it for a resource whose loss you accept.
+    ServiceDown = "service-down", Warning, Note,
+        "Let another node run the resource.";
+    /// A forecast depends on a fact that its input lacks. Suppress it if you know that the fact is true.
+    Unconfirmed = "unconfirmed", Note, Note,
+        "Supply the fact as the forecast describes.";
 }
 
 impl Code {

@@ -1,7 +1,9 @@
 //! Findings that an administrator has accepted.
 
 use super::{Code, Finding, UnknownCode};
+use crate::model::nearest::{did_you_mean, nearest};
 use cib_model::{Document, Element, configuration};
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 /// Accepts the findings with one code and subject. It is parsed from `CODE:SUBJECT`.
@@ -31,6 +33,47 @@ impl Suppression {
         let pairs = section.into_iter().flat_map(Element::descendants);
         let keys = pairs.filter_map(configuration::Suppression::stored_in);
         keys.filter_map(|(code, subject)| Suppression::new(code, subject).ok()).collect()
+    }
+
+    pub(crate) fn subjects(cib: &Document, code: Code) -> BTreeSet<String> {
+        let matching = Suppression::stored(cib).into_iter().filter(|entry| entry.code == code);
+        matching.map(|entry| entry.subject).collect()
+    }
+
+    /// Whether it is about forecasts, where no finding shows if it is used.
+    pub fn is_for_forecasts(&self) -> bool {
+        matches!(self.code, Code::ServiceDown | Code::Unconfirmed)
+    }
+
+    /// Why a suppression for forecasts can have no effect in this CIB.
+    pub fn mistake(&self, cib: &Document) -> Option<String> {
+        let Suppression { code, subject } = self;
+        let resources = cib.root().child("configuration").and_then(|it| it.child("resources"));
+        let is_resource = |element: &Element<'_>| {
+            matches!(element.name(), "primitive" | "group" | "clone" | "master" | "bundle")
+        };
+        let all = resources.into_iter().flat_map(Element::descendants).filter(is_resource);
+        let general: &[&str] =
+            if *code == Code::Unconfirmed { &["fencing", "maintenance"] } else { &[] };
+        let known = Vec::from_iter(all.filter_map(Element::xml_id).chain(general.iter().copied()));
+        (!known.contains(&subject.as_str())).then(|| {
+            let hint = did_you_mean(nearest(subject, known));
+            format!("the suppression of {code} names {subject}, which is not a resource{hint}")
+        })
+    }
+
+    /// Adds it to the copy of a CIB that a forecast reads.
+    pub fn add_to(&self, cib: &mut Document) {
+        let section = cib.root().child("configuration").and_then(|it| it.child("crm_config"));
+        let Some(section) = section.map(Element::id) else { return };
+        let set_id = format!("understudy-unstored-{}", cib.id_bound());
+        let set = cib.append_element(section, "cluster_property_set");
+        cib.set_attribute(set, "id", &set_id);
+        let name = format!("{}:{}:{}", configuration::Suppression::OPTION, self.code, self.subject);
+        let pair = cib.append_element(set, "nvpair");
+        for (key, value) in [("id", &*format!("{set_id}-entry")), ("name", &name), ("value", "")] {
+            cib.set_attribute(pair, key, value);
+        }
     }
 
     pub fn covers(&self, finding: &Finding) -> bool {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use policy_engine::report::monitor::Failure;
 use policy_engine::report::monitor::failed_resource;
-use policy_engine::report::tables::{execution_text, result_text};
 use policy_engine::status::without_number;
 
 use crate::Severity::Warning;
@@ -24,21 +23,11 @@ pub(super) fn failures<'c>(
 
 pub(in crate::checks) fn last_failure(cluster: &Cluster<'_>, id: &str) -> Option<String> {
     let last = failures(cluster, id).max_by_key(|failure| failure.last_rc_change)?;
-    Some(format!("The {} of {id} on {} failed: {}.", last.task, last.node, cause(last)))
+    Some(format!("The {} of {id} on {} failed: {}.", last.task, last.node, last.cause()))
 }
 
 pub(super) fn describe(failure: &Failure) -> String {
-    format!("Its {} on {} failed: {}.", failure.task, failure.node, cause(failure))
-}
-
-pub(super) fn cause(failure: &Failure) -> String {
-    let result = match failure.status {
-        0 => result_text(failure.exit_code),
-        status => execution_text(status),
-    };
-    let detail = failure.exit_reason.as_deref().filter(|reason| !reason.is_empty());
-    let detail = detail.map(|reason| format!(" ({reason})")).unwrap_or_default();
-    format!("{result}{detail}")
+    format!("Its {} on {} failed: {}.", failure.task, failure.node, failure.cause())
 }
 
 /// Failures that count towards `migration-threshold`, of the primitives that have no other finding for them.

@@ -1,6 +1,5 @@
 //! Resources that do not run as configured, with the scheduler's deciding reason.
 
-mod devices;
 mod history;
 mod placement;
 mod refusals;
@@ -15,7 +14,7 @@ use cib_model::settings::Settings;
 use cluster_incident::refusal::RefusedAction;
 use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
-use policy_engine::{Options, Plan, plan};
+use policy_engine::{Options, Plan, replay};
 
 pub(super) use self::history::last_failure;
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
@@ -47,7 +46,6 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     out.extend(reports::findings(cluster));
     out.extend(weakness::degraded(cluster));
     out.extend(weakness::without_replica(cluster));
-    out.extend(devices::unfenceable(cluster));
     out.extend(past_failures(cluster, &covered));
     out.extend(checker.transition());
 }
@@ -61,7 +59,7 @@ struct Checker<'c> {
 
 impl Checker<'_> {
     fn plan(&self, explain: bool) -> Plan {
-        plan(self.cluster.cib, self.cluster.facts.now, &Options { explain, ..Options::default() })
+        replay(self.cluster.cib, self.cluster.facts.now, &Options { explain, ..Options::default() })
     }
 
     fn explained(&self) -> &Plan {
@@ -235,8 +233,17 @@ impl Checker<'_> {
         let changes: Vec<String> =
             lines.map(|line| format!("{} {}", line.verb, line.resource)).collect();
         let title = format!("{} pending", counted(changes.len(), "resource action"));
-        let finding =
-            Finding::new(Note, Code::Transition, "cluster", title, listed(&changes) + ".");
+        let mut reason = listed(&changes) + ".";
+        if self
+            .cluster
+            .options
+            .get("dc-version")
+            .is_some_and(|version| version.contains("understudy"))
+        {
+            let delays = plan.summary.possible_delays(self.cluster.cib);
+            reason.extend(delays.iter().map(|delay| format!(" The DC may delay {delay}.")));
+        }
+        let finding = Finding::new(Note, Code::Transition, "cluster", title, reason);
         (!changes.is_empty()).then(|| self.with_wait(finding, "Wait for them"))
     }
 }

@@ -56,8 +56,7 @@ pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
         }
     }
     let start = (!suspects.is_empty() && cluster.typed.has_quorum()).then(|| {
-        Simulation::of_current(cluster.cib.clone(), facts.now, facts.environment.clone())
-            .without_reasons()
+        Simulation::new(cluster.cib.clone(), facts.now, facts.environment.clone()).without_reasons()
     });
     let Some(start) = start else { return Vec::new() };
     let mut findings = Vec::new();
