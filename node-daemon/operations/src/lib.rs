@@ -7,7 +7,6 @@
 
 #![doc(hidden)]
 #![deny(unsafe_code)]
-#![expect(clippy::disallowed_methods, reason = "commands and calls are processes of their own")]
 
 // Daily work.
 pub mod agent;

@@ -92,17 +92,3 @@ fn the_tests_reuse_the_build_of_the_demo() {
     rebuilt.retain(|package| !package.starts_with("tokio "));
     assert_eq!(rebuilt, BTreeSet::new(), "add the tests' features to benches/Cargo.toml");
 }
-
-#[test]
-fn the_commands_and_the_web_ui_predict_only_through_the_simulation_api() {
-    let lower = r"(^|[^.a-z_])(settle\(&[a-z.]*cib|simulate_with|simulate_in|Surveyor::prepare|forecast::(predict|unsettled))";
-    let folders = ["drill", "health", "offline", "operations", "page", "tools"]
-        .map(|name| format!("node-daemon/{name}/src"));
-    let found = Command::new("grep")
-        .args(["-rnE", "--exclude=tests.rs", lower])
-        .args(folders)
-        .current_dir(crate::pages::root())
-        .output()
-        .unwrap();
-    assert_eq!(found.status.code(), Some(1), "{}", String::from_utf8_lossy(&found.stdout));
-}

@@ -16,7 +16,6 @@
 //! ```
 
 #![deny(unsafe_code)]
-#![expect(clippy::disallowed_methods, reason = "commands are processes of their own")]
 #![warn(missing_debug_implementations)]
 
 mod access_view;
