@@ -14,6 +14,7 @@ mod chronicle;
 mod circumstances;
 mod healing;
 mod histories;
+mod impacts;
 mod oracle;
 #[cfg(feature = "mutations")]
 mod planted;
