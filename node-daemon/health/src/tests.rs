@@ -383,7 +383,7 @@ fn fencing_and_the_watchdog() {
         ("device stopped", |c| c.stop("power"), &[(Warning, FenceDevice)], &[]),
         ("the only device has failed", |c| { c.stop("power"); c.history.extend([("anna", "power", "start", 1), ("anna", "power", "stop", 0)]) },
             &[(Critical, UnfenceableNode), (Critical, UnfenceableNode), (Critical, UnfenceableNode), (Warning, FenceDevice), (Warning, OperationFailed)],
-            &["Node bert cannot be fenced", "the start of power on anna failed: Error occurred (disk full) $ understudy drill"]),
+            &["Node bert cannot be fenced", "the start of power on anna failed: Error occurred (disk full). $ understudy drill"]),
         ("the device works elsewhere", |c| c.history.extend([("bert", "power", "start", 1), ("bert", "power", "stop", 0)]),
             &[(Warning, OperationFailed)], &[]),
         ("device disabled", |c| { c.stop("power"); c.meta("power", "target-role", "Stopped") },

@@ -149,20 +149,20 @@ fn adapt(cluster: &Cluster<'_>, finding: &lint::Finding, moves: &[Existing<'_>])
         (Code::FencingDisabled, _) => fencing::disabled(cluster),
         (Code::NoFencing, _) => new("No fence device is configured", message)
             .fix("Add one. List the agents", &[cluster.facts.program, "agent", "list", "stonith:"]),
+        (Code::UnfenceableNode, _) if has_failed_device(cluster) => {
+            new(&format!("Node {subject} cannot be fenced"), &format!("{message}."))
+                .fix("Test the devices", &[cluster.facts.program, "drill"])
+        }
         (Code::UnfenceableNode, _) => new(&format!("Node {subject} cannot be fenced"), message)
-            .fix(
-                "Enable, repair or correct a device, then test it",
-                &test_fencing(cluster, subject),
-            ),
+            .fix("Enable or correct a device, then verify", &["stonith_admin", "--list", subject]),
         _ => new(message, &format!("{remedy} If this is intended, suppress `{code}:{subject}`.")),
     }
 }
 
-fn test_fencing<'w>(cluster: &Cluster<'w>, node: &'w str) -> Vec<&'w str> {
-    match cluster.facts.program {
-        STANDALONE => vec!["stonith_admin", "--list", node],
-        program => vec![program, "drill"],
-    }
+fn has_failed_device(cluster: &Cluster<'_>) -> bool {
+    let mut stopped =
+        cluster.typed.instances().filter(|it| it.is_fence_device() && !it.is_running());
+    stopped.any(|device| super::resources::last_failure(cluster, &device.primitive).is_some())
 }
 
 /// The constraint of a `resource restart` or `resource move`.
