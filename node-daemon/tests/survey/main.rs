@@ -62,7 +62,11 @@ fn resources_fail_one_at_a_time() {
     assert_eq!(outcomes.len(), 7);
     for outcome in outcomes {
         assert_eq!(outcome["ending"], "Stable");
-        assert_eq!(outcome["lost"].as_array().map(Vec::len), Some(0), "{outcome}");
+        // Nothing notices the failure of a resource without a monitor.
+        let is_unmonitored = outcome["scenario"]["faults"][0]["Resource"]["interval_ms"] == 0;
+        let is_service = outcome["scenario"]["faults"][0]["Resource"]["resource"] != "fence";
+        let lost = usize::from(is_unmonitored && is_service);
+        assert_eq!(outcome["lost"].as_array().map(Vec::len), Some(lost), "{outcome}");
     }
 }
 

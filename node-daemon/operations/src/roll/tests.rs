@@ -88,6 +88,15 @@ fn a_step_that_loses_a_resource_is_refused_unless_that_is_allowed() {
 }
 
 #[test]
+fn a_step_that_loses_an_instance_of_a_unique_clone_is_refused() {
+    let meta = r#"<meta_attributes id="u"><nvpair id="uu" name="globally-unique" value="true"/>
+        <nvpair id="un" name="clone-node-max" value="1"/></meta_attributes>"#;
+    let view = cluster(&format!(r#"<clone id="all">{meta}{WEB}</clone>"#), "");
+    let refusal = order(&view, &Options::default(), &NODES).unwrap_err().to_string();
+    assert!(refusal.contains("web:") && refusal.contains("would not be running"), "{refusal}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn clones_and_bundles_may_lose_instances_but_not_their_last_promoted_one() {
     let bundle = r#"<bundle id="box"><podman image="box" replicas="3"/></bundle>"#;
