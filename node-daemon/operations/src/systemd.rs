@@ -14,6 +14,8 @@ pub const REMOTE_UNIT: &str = "understudy-remote.service";
 pub const ARBITER_UNIT: &str = "understudy-arbiter.service";
 /// The transient unit of the listener for joins.
 pub const JOIN_UNIT: &str = "understudy-join.service";
+/// Has a link for each enabled unit.
+pub const STARTED_AT_BOOT: &str = "/etc/systemd/system/multi-user.target.wants";
 
 /// Whether systemd manages this system, which it does not in a chroot or most containers.
 pub fn is_booted() -> bool {

@@ -11,5 +11,5 @@ corosync | pacemaker) set -- understudy.service understudy-messaging.service ;;
 pacemaker_remote) set -- understudy-remote.service ;;
 *) exit 0 ;;
 esac
-# Without the alias, a start of their unit would still stop ours, with which it conflicts.
+# While the name is theirs, a start of their unit would still stop ours, with which it conflicts.
 if [ -L "/etc/understudy/unit-aliases/$name.service" ] || systemctl is-active --quiet "$@" 2>/dev/null; then exit 101; fi

@@ -105,7 +105,7 @@ fn a_running_pacemaker_is_adopted_and_purged() {
     );
     let purge = format!(
         "{DELETE_AGENTS}; {PURGE_PACEMAKER}; {LET_MONITORS_RUN}; crm configure verify; understudy check
-         test -L /usr/lib/systemd/system/corosync.service; test $(systemctl is-enabled understudy) = enabled"
+         for unit in understudy corosync pacemaker; do test $(systemctl is-enabled $unit) = enabled; done"
     );
     for step in ["understudy adopt", "understudy release", "understudy adopt", &replace, &purge] {
         node.run(step);
@@ -113,6 +113,6 @@ fn a_running_pacemaker_is_adopted_and_purged() {
     }
     node.run(
         "dpkg --remove --force-depends understudy-compat
-         test ! -L /usr/lib/systemd/system/corosync.service; systemctl is-active corosync",
+         test ! -e /etc/apt/preferences.d/understudy-compat; systemctl is-active corosync",
     );
 }

@@ -16,8 +16,9 @@ pub const CLUSTER_ALIASES: [(&str, &str); 2] =
     [("corosync.service", MESSAGING_UNIT), ("pacemaker.service", UNIT)];
 /// The same for a remote node.
 pub const REMOTE_ALIAS: (&str, &str) = ("pacemaker_remote.service", REMOTE_UNIT);
-/// Where earlier releases put the aliases, both for [`UNIT`].
-pub const FORMER_ALIASES: &str = "/usr/local/lib/systemd/system";
+/// Where our units of those names go. It precedes [`UNITS`], which may have the old stack's. Early releases put links to
+/// [`UNIT`] there.
+pub const LOCAL_UNITS: &str = "/usr/local/lib/systemd/system";
 pub const UNITS: &str = "/usr/lib/systemd/system";
 /// Where `pcs` and `crmsh` ask Pacemaker's daemons for their options: on Debian, and elsewhere.
 const DAEMONS: [&str; 2] = ["/usr/lib/pacemaker", "/usr/libexec/pacemaker"];
@@ -100,15 +101,19 @@ pub fn item(command: &str, path: impl Into<PathBuf>, content: Content) -> Item {
     Item { part, command: command.to_owned(), path: path.into(), content }
 }
 
-/// The aliases of the units.
-fn aliases() -> impl Iterator<Item = Item> {
-    let current = CLUSTER_ALIASES.into_iter().chain([REMOTE_ALIAS]).map(|(name, unit)| {
-        item(name, Path::new(UNIT_ALIASES).join(name), Content::Link(Path::new(UNITS).join(unit)))
+/// The units under the old stack's names. The links record that a name is ours, in the form that all releases read.
+fn names() -> impl Iterator<Item = Item> {
+    const TEMPLATE: &str = include_str!("../../../packaging/units/classic-name.service");
+    let items = CLUSTER_ALIASES.into_iter().chain([REMOTE_ALIAS]).flat_map(|(name, unit)| {
+        let (record, file) =
+            (Path::new(UNIT_ALIASES).join(name), Path::new(LOCAL_UNITS).join(name));
+        [
+            item(name, record, Content::Link(Path::new(UNITS).join(unit))),
+            item(name, &file, Content::Obsolete(UNIT.into())),
+            item(name, &file, Content::Text(TEMPLATE.replace("@UNIT@", unit).into())),
+        ]
     });
-    let former = CLUSTER_ALIASES.map(|(name, _)| {
-        item(name, Path::new(FORMER_ALIASES).join(name), Content::Obsolete(UNIT.into()))
-    });
-    current.chain(former).map(|item| Item { part: Part::Names, ..item })
+    items.map(|item| Item { part: Part::Names, ..item })
 }
 
 fn text(text: &[u8]) -> Content {
@@ -229,7 +234,7 @@ pub fn all(commands: &Commands, is_debian: bool) -> Vec<Item> {
             Content::Link(program.clone()),
         ));
     }
-    items.extend(aliases());
+    items.extend(names());
     items
 }
 
@@ -239,7 +244,8 @@ mod tests {
 
     #[test]
     fn every_file_has_a_place_of_its_own_and_every_text_the_mark() {
-        let items = all(&crate::install::tests::commands(), true);
+        let mut items = all(&crate::install::tests::commands(), true);
+        items.retain(|item| !matches!(item.content, Content::Obsolete(_)));
         let mut paths: Vec<_> = items.iter().map(|item| &item.path).collect();
         paths.sort_unstable();
         paths.dedup();

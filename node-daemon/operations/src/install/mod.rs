@@ -21,7 +21,9 @@ pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};
 use self::files::Found;
 use crate::roll::Refusal;
 use crate::roll::plan::check_quorum;
-use crate::systemd::{self, ARBITER_UNIT, JOIN_UNIT, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
+use crate::systemd::{
+    self, ARBITER_UNIT, JOIN_UNIT, MESSAGING_UNIT, REMOTE_UNIT, STARTED_AT_BOOT, UNIT,
+};
 
 /// Only the .deb and the RPM have these.
 const PACKAGE_FILES: [&str; 2] =
@@ -121,6 +123,9 @@ pub fn install(
         items.retain(|item| item.part != Part::Names || taken.contains(&item.command.as_str()));
     }
     let outcome = apply(options, &items)?;
+    if !options.dry_run {
+        names::update_boot_links().map_err(FileError::at(Path::new(STARTED_AT_BOOT)))?;
+    }
     let stays_installed = !(changes_node && options.remove);
     if changes_units && !options.dry_run && stays_installed {
         match run_coexistence("update") {
@@ -143,6 +148,7 @@ pub fn install(
             let start = systemd::run(&["start", "--job-mode=ignore-dependencies", MESSAGING_UNIT]);
             start.unwrap_or_else(|error| on_event(Event::MessagingNotStarted(error)));
         }
+        names::activate().unwrap_or_else(|error| on_event(Event::MessagingNotStarted(error)));
     }
     Ok(outcome)
 }

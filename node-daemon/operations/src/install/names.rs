@@ -1,13 +1,14 @@
 //! The names of corosync's and Pacemaker's units. `pcs` and a boot start the stack that has them.
 
-use std::io;
+use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::{fs, io};
 
 use cluster_configuration::directories::UNIT_ALIASES;
 
 use super::Event;
-use super::contents::{CLUSTER_ALIASES, FORMER_ALIASES, REMOTE_ALIAS};
-use crate::systemd;
+use super::contents::{CLUSTER_ALIASES, LOCAL_UNITS, MARK, REMOTE_ALIAS};
+use crate::systemd::{self, STARTED_AT_BOOT};
 
 /// Evidence that Pacemaker has run here.
 const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
@@ -15,7 +16,7 @@ const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 /// The state of one name.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 struct Name {
-    /// It is an alias of one of our units.
+    /// It stands for one of our units.
     is_ours: bool,
     /// Another package has a unit file of this name.
     is_installed: bool,
@@ -34,9 +35,9 @@ impl Name {
         };
         let packaged = ["/lib/systemd/system", "/usr/lib/systemd/system"];
         Name {
-            is_ours: [UNIT_ALIASES, FORMER_ALIASES].into_iter().chain(packaged).any(is_alias),
+            is_ours: [UNIT_ALIASES, LOCAL_UNITS].into_iter().chain(packaged).any(is_alias),
             is_installed: packaged.iter().any(|directory| file(directory).exists()),
-            is_enabled: file("/etc/systemd/system/multi-user.target.wants").is_symlink(),
+            is_enabled: file(STARTED_AT_BOOT).is_symlink(),
             runs: systemd::runs(name),
         }
     }
@@ -85,6 +86,40 @@ pub fn take(
         }
     }
     Ok(taken)
+}
+
+/// Each name that has a unit of ours, with the unit that it stands for.
+fn installed() -> impl Iterator<Item = (&'static str, &'static str)> {
+    CLUSTER_ALIASES.into_iter().chain([REMOTE_ALIAS]).filter(|(name, _)| {
+        let file = Path::new(LOCAL_UNITS).join(name);
+        !file.is_symlink() && fs::read_to_string(file).is_ok_and(|text| text.contains(MARK))
+    })
+}
+
+/// Enables the names of enabled units, and disables those that were given back. A purge of the old stack also disables
+/// its names.
+pub fn update_boot_links() -> io::Result<()> {
+    let link = |name: &str| Path::new(STARTED_AT_BOOT).join(name);
+    for (name, unit) in installed() {
+        if link(unit).is_symlink() && !link(name).is_symlink() {
+            symlink(Path::new(LOCAL_UNITS).join(name), link(name))?;
+        }
+    }
+    for (name, _) in CLUSTER_ALIASES.into_iter().chain([REMOTE_ALIAS]) {
+        if link(name).read_link().is_ok_and(|file| file.starts_with(LOCAL_UNITS) && !file.exists())
+        {
+            fs::remove_file(link(name))?;
+        }
+    }
+    Ok(())
+}
+
+/// Activates the names of running units, as an upgrade must. That starts nothing else, such as sbd.
+pub fn activate() -> io::Result<()> {
+    let mut missing =
+        installed().filter(|(name, unit)| systemd::runs(unit) && !systemd::runs(name));
+    missing
+        .try_for_each(|(name, _)| systemd::run(&["start", "--job-mode=ignore-dependencies", name]))
 }
 
 #[cfg(test)]
