@@ -86,10 +86,17 @@ impl Style {
 
     /// The tag, severity and text for syslog. Each subsystem has the tag of the daemon that it replaces.
     fn for_system(&self, record: &Record<'_>) -> (&'static str, u8, String) {
+        const SUPERVISOR: [&str; 4] = [
+            "node_daemon::supervisor",
+            "cluster_node::supervisor",
+            "cluster_node::lifecycle",
+            "cluster_configuration::dialect",
+        ];
         let subsystem = subsystem(record.target());
         let (level, severity) = reference_level(record.level(), subsystem);
         let (place, text) = (self.place(record), record.args().to_string());
-        let is_supervisor = subsystem == "CLIENTS" || text.starts_with("supervisor: ");
+        let is_supervisor = subsystem == "CLIENTS"
+            || SUPERVISOR.iter().any(|module| record.target().starts_with(module));
         let daemon = detail::daemon(subsystem).or(is_supervisor.then_some("pacemakerd"));
         match daemon {
             _ if self.is_remote => (REMOTE_PROGRAM, severity, format!("{level}: {place}{text}")),

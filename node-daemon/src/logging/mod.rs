@@ -56,34 +56,32 @@ struct Plan {
 }
 
 impl Plan {
+    /// Also returns why destinations are left out. Lines that would have no other then go to standard error.
     fn open(
         logging: &Logging,
         given: &Given,
         journal: bool,
         style: Style,
-    ) -> Result<Plan, LogFileError> {
-        let mut open: Vec<(Destination, Arc<Sink>)> = Vec::new();
-        let mut outlets = |subsystem: &str| -> Result<Vec<Outlet>, LogFileError> {
-            let outlet = |route: Route| {
-                let known = open.iter().find(|(to, _)| *to == route.to);
-                let sink = match known {
-                    Some((_, sink)) => sink.clone(),
-                    None => {
-                        let sink = Arc::new(Sink::open(&route.to)?);
-                        open.push((route.to.clone(), sink.clone()));
-                        sink
-                    }
-                };
-                Ok((route, sink))
-            };
-            routes(logging, subsystem, given, journal).into_iter().map(outlet).collect()
+    ) -> (Plan, Vec<LogFileError>) {
+        let mut tried: Vec<(Destination, Option<Arc<Sink>>)> = Vec::new();
+        let mut errors = Vec::new();
+        let mut outlet = |route: Route| {
+            if tried.iter().all(|(to, _)| *to != route.to) {
+                let sink = Sink::open(&route.to).map_err(|error| errors.push(error));
+                tried.push((route.to.clone(), sink.ok().map(Arc::new)));
+            }
+            let sink = tried.iter().find(|(to, _)| *to == route.to)?.1.clone()?;
+            Some((route, sink))
         };
-        let own: Result<BTreeMap<String, Vec<Outlet>>, LogFileError> = logging
-            .subsystems
-            .keys()
-            .map(|name| outlets(name).map(|outlets| (name.clone(), outlets)))
-            .collect();
-        Ok(Plan { style, zone: TimeZone::system(), own: own?, others: outlets("")?, detail: None })
+        let mut outlets = |subsystem: &str| {
+            let routes = routes(logging, subsystem, given, journal);
+            let fallback = routes.first().map(|it| Route { to: Destination::Stderr, ..*it });
+            let mut open = Vec::from_iter(routes.into_iter().filter_map(&mut outlet));
+            open.extend(fallback.filter(|_| open.is_empty()).and_then(&mut outlet));
+            open
+        };
+        let own = logging.subsystems.keys().map(|name| (name.clone(), outlets(name))).collect();
+        (Plan { style, zone: TimeZone::system(), own, others: outlets(""), detail: None }, errors)
     }
 
     fn outlets(&self, target: &str) -> &[Outlet] {
@@ -122,6 +120,34 @@ static LOGGER: OnceLock<Logger> = OnceLock::new();
 impl Logger {
     fn plan(&self) -> Arc<Plan> {
         self.plan.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn style_of(&self, logging: &Logging) -> Style {
+        Style {
+            reference: self.given.file.is_none(),
+            timestamp: logging.timestamp,
+            fileline: logging.fileline,
+            function_name: logging.function_name,
+            ..self.plan().style.clone()
+        }
+    }
+
+    fn open(&self, logging: &Logging, style: Style) -> (Plan, Vec<LogFileError>) {
+        Plan::open(logging, &self.given, std::env::var_os("JOURNAL_STREAM").is_some(), style)
+    }
+
+    fn replace_plan(&self, mut plan: Plan) {
+        if let Some((path, node)) = self.detail.get() {
+            match detail::open(path) {
+                Ok(file) => plan.detail = Some((Arc::new(Sink::file(file)), node.clone())),
+                Err(error) => log::warn!(
+                    "failed to open log file {}: {error}; continuing without it",
+                    path.display()
+                ),
+            }
+        }
+        log::set_max_level(plan.level());
+        *self.plan.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(plan);
     }
 
     /// Every line passes here, so no message can skip the mask.
@@ -197,7 +223,7 @@ impl Log for Logger {
 /// [`configure`] is called.
 ///
 /// # Errors
-/// When the given file cannot be opened, or logging is already initialized.
+/// When logging is already initialized, or its thread cannot start.
 pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()> {
     let style = Style {
         reference: false,
@@ -213,7 +239,7 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
     let only_stderr =
         LogTarget { to_stderr: Some(true), to_syslog: Some(false), ..LogTarget::default() };
     let logging = Logging { global: only_stderr, ..Logging::default() };
-    let plan = Plan::open(&logging, &given, false, style).map_err(std::io::Error::other)?;
+    let (plan, errors) = Plan::open(&logging, &given, false, style);
     let level = plan.level();
     let logger = Logger {
         given,
@@ -230,7 +256,12 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
     });
     log::set_logger(LOGGER.get().ok_or_else(twice)?).map_err(std::io::Error::other)?;
     log::set_max_level(level);
+    warn_of(&errors);
     Ok(())
+}
+
+fn warn_of(errors: &[LogFileError]) {
+    errors.iter().for_each(|error| log::warn!("{error} Continuing without it."));
 }
 
 /// Applies the `logging` section, except where the command line overrides it. Reopens the log files.
@@ -239,50 +270,39 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
 /// When a file cannot be opened; nothing changes then.
 pub fn configure(logging: &Logging) -> Result<(), LogFileError> {
     let Some(logger) = LOGGER.get() else { return Ok(()) };
-    let style = Style {
-        reference: logger.given.file.is_none(),
-        timestamp: logging.timestamp,
-        fileline: logging.fileline,
-        function_name: logging.function_name,
-        ..logger.plan().style.clone()
-    };
-    replace_plan(logger, logging, style)
+    let (plan, mut errors) = logger.open(logging, logger.style_of(logging));
+    errors.pop().map_or(Ok(()), Err)?;
+    logger.replace_plan(plan);
+    Ok(())
+}
+
+/// As [`configure`], but a file that cannot be opened is left out: a node works without its log.
+pub(crate) fn configure_at_start(logging: &Logging) {
+    let Some(logger) = LOGGER.get() else { return };
+    let (plan, errors) = logger.open(logging, logger.style_of(logging));
+    logger.replace_plan(plan);
+    // `start` has reported the file of the command line.
+    if logger.given.file.is_none() {
+        warn_of(&errors);
+    }
 }
 
 /// A remote node has no `corosync.conf`. It logs where a cluster node does by default, unless the command line names
 /// the only file. Files are reopened.
-///
-/// # Errors
-/// When a file cannot be opened; nothing changes then.
-pub(crate) fn configure_remote(state: &Path, to_syslog: bool) -> Result<(), LogFileError> {
-    let Some(logger) = LOGGER.get() else { return Ok(()) };
+pub(crate) fn configure_remote(state: &Path, to_syslog: bool) {
+    let Some(logger) = LOGGER.get() else { return };
     add_detail_of(state, &rustix::system::uname().nodename().to_string_lossy());
     let global = LogTarget { to_syslog: Some(to_syslog), ..LogTarget::default() };
     let style = Style { is_remote: true, ..logger.plan().style.clone() };
-    replace_plan(logger, &Logging { global, ..Logging::default() }, style)
-}
-
-fn replace_plan(logger: &Logger, logging: &Logging, style: Style) -> Result<(), LogFileError> {
-    let journal = std::env::var_os("JOURNAL_STREAM").is_some();
-    let mut plan = Plan::open(logging, &logger.given, journal, style)?;
-    if let Some((path, node)) = logger.detail.get() {
-        match detail::open(path) {
-            Ok(file) => plan.detail = Some((Arc::new(Sink::file(file)), node.clone())),
-            Err(error) => log::warn!(
-                "failed to open log file {}: {error}; continuing without it",
-                path.display()
-            ),
-        }
-    }
-    log::set_max_level(plan.level());
-    *logger.plan.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(plan);
-    Ok(())
+    let (plan, errors) = logger.open(&Logging { global, ..Logging::default() }, style);
+    logger.replace_plan(plan);
+    warn_of(&errors);
 }
 
 /// Whether [`configure`] could open these destinations. Missing files are created.
 fn check(logging: &Logging) -> Result<(), LogFileError> {
     let Some(logger) = LOGGER.get() else { return Ok(()) };
-    Plan::open(logging, &logger.given, false, logger.plan().style.clone()).map(drop)
+    logger.open(logging, logger.style_of(logging)).1.pop().map_or(Ok(()), Err)
 }
 
 /// From the next [`configure`] on Pacemaker's log file is written too, unless the command line names the only one.

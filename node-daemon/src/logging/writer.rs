@@ -2,9 +2,9 @@
 //!
 //! Each destination counts the lines that it loses, and gets a line with that number as soon as it accepts one.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use rustix::fs::{OFlags, fcntl_setfl};
 
 use super::routes::Destination;
 use super::{LogFileError, journal};
@@ -46,21 +48,9 @@ impl Sink {
     pub fn open(to: &Destination) -> Result<Sink, LogFileError> {
         match to {
             Destination::Stderr => Ok(Sink::new(Target::Stderr)),
-            Destination::File(path) => {
-                // With `create`, it would wait while the file system is frozen.
-                let open =
-                    |create| OpenOptions::new().create(create).append(true).mode(0o640).open(path);
-                match open(false).or_else(|_| open(true)) {
-                    Ok(file) => Ok(Sink::file(file)),
-                    // A node works without its log.
-                    Err(error) if is_of_the_disk(&error) => {
-                        let path = path.display();
-                        eprintln!("failed to open {path}: {error}; logging to standard error");
-                        Ok(Sink::new(Target::Stderr))
-                    }
-                    Err(source) => Err(LogFileError { path: path.clone(), source }),
-                }
-            }
+            Destination::File(path) => open_file(path)
+                .map(Sink::file)
+                .map_err(|source| LogFileError { path: path.clone(), source }),
             Destination::System(_) => {
                 let path =
                     if journal::serves(Path::new(SYSLOG)) { journal::SOCKET } else { SYSLOG };
@@ -134,11 +124,19 @@ impl Sink {
     }
 }
 
-/// Whether the disk is at fault, and not the path.
-fn is_of_the_disk(error: &io::Error) -> bool {
-    use io::ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    matches!(error.kind(), StorageFull | QuotaExceeded | ReadOnlyFilesystem)
-        || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
+/// Creates the file's own directory too, as corosync's package does. A missing parent of that may be a missing mount.
+fn open_file(path: &Path) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    // A FIFO without a reader would block the call.
+    options.append(true).mode(0o640).custom_flags(OFlags::NONBLOCK.bits().cast_signed());
+    // With `create`, it would wait while the file system is frozen.
+    let file = options.open(path).or_else(|_| {
+        // The open reports why this has failed.
+        let _ = path.parent().map(|directory| DirBuilder::new().mode(0o755).create(directory));
+        options.create(true).open(path)
+    })?;
+    fcntl_setfl(&file, OFlags::APPEND)?;
+    Ok(file)
 }
 
 enum Job {
@@ -256,8 +254,8 @@ mod tests {
 
     #[test]
     fn a_file_that_cannot_be_opened_is_told_with_its_path() {
-        let error = Sink::open(&Destination::File("/nowhere/log".into())).unwrap_err();
-        let expected = "Can't open logfile '/nowhere/log' for reason: No such file or directory";
+        let error = Sink::open(&Destination::File("/dev/null/log".into())).unwrap_err();
+        let expected = "Can't open logfile '/dev/null/log' for reason: Not a directory";
         assert!(error.to_string().starts_with(expected), "{error}");
     }
 }

@@ -141,10 +141,6 @@ fn start_log(arguments: &RemoteArguments, environment: &Environment) -> io::Resu
     };
     logging::start(given, "remote", None)?;
     let (state, to_syslog) = (arguments.state.clone(), facility != Some("none"));
-    logging::configure_remote(&state, to_syslog).map_err(io::Error::other)?;
-    logging::on_hangup(move || {
-        if let Err(error) = logging::configure_remote(&state, to_syslog) {
-            log::error!("failed to reopen the log: {error}");
-        }
-    })
+    logging::configure_remote(&state, to_syslog);
+    logging::on_hangup(move || logging::configure_remote(&state, to_syslog))
 }

@@ -88,8 +88,7 @@ fn read_settings(places: &Places, addresses: Option<&str>) -> Result<NodeSetting
     let node = quick.map_or_else(|| NodeSettings::read_when_ready(places), Ok);
     let node = node.map_err(|error| check::with_next_step(&error))?;
     logging::add_detail(&node);
-    logging::configure(&node.cluster().logging)
-        .map_err(|error| format!("parse error in config: {error}"))?;
+    logging::configure_at_start(&node.cluster().logging);
     Ok(node)
 }
 

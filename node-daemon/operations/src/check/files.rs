@@ -31,15 +31,21 @@ pub fn check_log_files(node: &NodeSettings, findings: &mut Findings) {
     for file in files.into_iter().map(Path::new) {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty());
         if file.is_dir() {
-            findings.error(format!("the log file {} is a directory", file.display()));
-        } else if let Some(directory) = directory.filter(|directory| is_missing(directory)) {
-            findings.error(format!(
+            findings.warning(format!("the log file {} is a directory", file.display()));
+        } else if let Some(directory) = directory.filter(|directory| !can_exist(directory)) {
+            findings.warning(format!(
                 "cannot open the log file {}: its directory does not exist. Next step: mkdir -p {}",
                 file.display(),
                 directory.display()
             ));
         }
     }
+}
+
+/// A node creates the directory, but not its parents.
+fn can_exist(directory: &Path) -> bool {
+    let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
+    !is_missing(directory) || !directory.exists() && !parent.is_some_and(is_missing)
 }
 
 /// A user other than root may be unable to tell.

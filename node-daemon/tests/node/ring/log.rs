@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use cluster_lab::Signal;
@@ -81,22 +80,16 @@ fn the_log_is_written_as_the_configuration_says_and_the_command_line_wins() {
 }
 
 #[test]
-fn a_log_file_that_cannot_be_opened_is_told_and_nothing_is_started() {
+fn a_node_creates_the_directory_of_its_log_and_runs_without_a_log_that_it_cannot_open() {
     let bed = Bed::new();
-    bed.write_key(1, 1);
-    let more = section(Path::new("/nowhere/log"), "");
-    bed.write(1, &File { more: &more, ..File::default() });
-    let home = bed.home(1);
-    let output = Command::new(env!("CARGO_BIN_EXE_node-daemon"))
-        .args(["run", "--name", "node1", "--config"])
-        .arg(&home)
-        .arg("--state")
-        .arg(home.join("state"))
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(78));
-    let said = text(&output.stderr);
-    assert!(said.contains("Can't open logfile '/nowhere/log' for reason: No such file"), "{said}");
+    let created = bed.home(1).join("logs/ring.log");
+    for (node, file) in [(1, &*created), (2, Path::new("/dev/null/log"))] {
+        bed.write_key(node, 1);
+        bed.write(node, &File { nodes: 2, more: &section(file, ""), ..File::default() });
+    }
+    let _nodes = [1, 2].map(|node| bed.start_with(node, &["--single-process"]));
+    bed.until("a ring of two", || (1..=2).all(|node| bed.is(node, 2, 2)));
+    bed.until("a line in the new file", || !read(&created).is_empty());
 }
 
 /// Each subsystem is a process of its own; all of them follow, and stop by one order.

@@ -37,11 +37,9 @@ fn with_cib() -> Bed {
 
 #[test]
 fn check_fails_where_run_does() {
-    let log = "logging {\n to_logfile: yes\n logfile: /no/such/directory/log\n}\n";
-    let faults: [(&str, Fault<'_>); 4] = [
+    let faults: [(&str, Fault<'_>); 3] = [
         ("authkey", &|bed| std::fs::remove_file(bed.home(1).join("authkey")).unwrap()),
         ("two_node", &|bed| bed.write(1, &File { quorum: "two_node: x\n", ..File::default() })),
-        ("/no/such/directory", &|bed| bed.write(1, &File { more: log, ..File::default() })),
         ("is not a directory", &|bed| std::fs::write(bed.home(1).join("state"), "").unwrap()),
     ];
     for (reason, fault) in faults {
