@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::agents::AgentKind;
-use crate::settings::Settings;
+use crate::settings::{ClusterOption, MetaAttribute, Settings};
 use crate::{DateTime, Document, Element};
 
-pub const OPTION: &str = "understudy-self-healing";
+pub const OPTION: &str = ClusterOption::SelfHealing.name();
 /// A new value of this transient attribute makes every node send a test to each alert.
 pub const ALERT_TEST: &str = "understudy-alert-test";
 /// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
@@ -136,7 +136,7 @@ impl Kind {
 pub fn has_default_threshold(settings: &Settings<'_>, resource: &str) -> bool {
     settings
         .meta(resource)
-        .source("migration-threshold")
+        .source(MetaAttribute::MigrationThreshold.name())
         .is_some_and(crate::configuration::initial::is_initial_default)
 }
 

@@ -4,7 +4,7 @@ use crate::cluster::presumed;
 use crate::fence_devices::{self, FenceDevice};
 use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Answer, Decision, Delay, FenceRequest, Model, Partition};
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl Estimate {
     }
 
     fn of(cib: &Document, now: DateTime) -> Estimate {
-        let has_watchdog = Settings::at(cib, now).options().is_true("have-watchdog");
+        let has_watchdog = Settings::at(cib, now).options().flag(ClusterOption::HaveWatchdog);
         let names: Vec<&str> = presumed::members(cib).filter_map(presumed::name).collect();
         let mut devices = BTreeMap::new();
         fence_devices::of_nodes(cib, &names, now, |node, usable| {

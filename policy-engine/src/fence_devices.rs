@@ -4,6 +4,7 @@ use crate::cluster::resource::Variant;
 use crate::cluster::{Cluster, input};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
+use cib_model::settings::MetaAttribute;
 use cib_model::{DateTime, Document, Score};
 use std::fmt;
 
@@ -157,7 +158,7 @@ fn describe(cluster: &Cluster<'_>, id: ResourceId, node: NodeId, notes: &mut Not
         id: resource.printable_id().to_owned(),
         agent: resource.agent.to_string(),
         parameters: parameters.iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect(),
-        provides: resource.meta("provides").map(str::to_owned),
+        provides: resource.meta(MetaAttribute::Provides).map(str::to_owned),
     }
 }
 

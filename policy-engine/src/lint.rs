@@ -21,6 +21,5 @@
 pub use crate::explain::checks::{
     Agent, AgentLookup, Agents, Code, Finding, NoAgents, Severity, UnknownCode, lint,
 };
-#[doc(hidden)]
-pub use crate::explain::checks::{Suppression, Urgency, lint_all};
+pub use crate::explain::checks::{Suppression, Urgency, lint_all, lint_for};
 pub use crate::model::assumptions::Assumptions;

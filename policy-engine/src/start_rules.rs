@@ -4,7 +4,7 @@
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Resource;
 use crate::cluster::{Cluster, input};
-use cib_model::settings::Settings;
+use cib_model::settings::{NodeAttribute, Settings};
 use cib_model::{DateTime, Document, schema};
 use std::collections::BTreeMap;
 
@@ -146,7 +146,10 @@ pub fn allows_activity_without_quorum(cib: &Document, now: DateTime) -> bool {
         .iter()
         .filter(|resource| resource.is_primitive() && !resource.flags.fence_device);
     resources.any(|resource| !resource.flags.managed || may_start(resource))
-        || cluster.nodes.iter().any(|node| settings.permanent(&node.name).is_true("maintenance"))
+        || cluster
+            .nodes
+            .iter()
+            .any(|node| settings.permanent(&node.name).flag(NodeAttribute::Maintenance))
 }
 
 /// A copy without the status, which is most of a large CIB.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::date::DateTime;
 use crate::document::{Document, Element};
 use crate::elements::{Access, AclPermission, AclRole, AclSubject};
-use crate::settings::Settings;
+use crate::settings::{ClusterOption, Settings};
 use crate::xpath::XPath;
 
 /// The user for whom access is decided.
@@ -47,7 +47,7 @@ pub(crate) fn effective_user(document: &Document, name: String) -> String {
 
 /// Whether a CIB has access control switched on (cluster option `enable-acl`).
 pub fn is_enabled(document: &Document, now: DateTime) -> bool {
-    Settings::at(document, now).options().is_true("enable-acl")
+    Settings::at(document, now).options().flag(ClusterOption::EnableAcl)
 }
 
 impl Permissions {

@@ -4,6 +4,7 @@ use super::marks::Marks;
 use super::permissions::Permissions;
 use crate::document::{Document, ElementId, NodeId};
 use crate::schema::claimed;
+use crate::settings::ClusterOption;
 use crate::validate::conforms;
 
 /// Whether ACLs have visibly removed something from a cluster's CIB: its schema's name, or a part that the schema requires
@@ -12,7 +13,9 @@ use crate::validate::conforms;
 pub fn is_partial(cib: &Document) -> bool {
     let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
     let may_have_acls = options.is_some_and(|section| {
-        section.descendants().any(|pair| pair.attribute("name") == Some("enable-acl"))
+        section
+            .descendants()
+            .any(|pair| pair.attribute("name") == Some(ClusterOption::EnableAcl.name()))
     });
     cib.root().attribute("validate-with").is_none()
         || may_have_acls && claimed(cib).is_ok_and(|schema| !conforms(cib, schema))

@@ -2,10 +2,11 @@
 
 use super::sets::OPTION_SET;
 use crate::nvpair::BOOTSTRAP_OPTIONS;
+use crate::settings::ClusterOption;
 use crate::{Document, Element, self_healing};
 
 /// Only `init` writes this option, so it identifies the backup of such a cluster.
-const RACE_DELAY: &str = "understudy-fence-race-delay";
+const RACE_DELAY: &str = ClusterOption::FenceRaceDelay.name();
 
 /// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
 /// yields to preferences.
@@ -46,7 +47,6 @@ pub fn missing_in(cib: &Document) -> Document {
 }
 
 /// Whether the cluster has no resources, and no policy was ever applied to it.
-#[doc(hidden)]
 pub fn is_unconfigured(cib: &Document) -> bool {
     let resources = cib.root().child("configuration").and_then(|it| it.child("resources"));
     resources.is_none_or(|section| section.children().next().is_none())
@@ -54,7 +54,6 @@ pub fn is_unconfigured(cib: &Document) -> bool {
 }
 
 /// Turns self-healing on or off. Returns an XPath for the pairs to delete, and the `configuration` to merge then.
-#[doc(hidden)]
 pub fn switch_self_healing(cib: &Document, on: bool) -> (String, Document) {
     let [section, _, _, name, value] = THRESHOLD;
     let obsolete = format!(

@@ -13,6 +13,7 @@ use super::sections::ids_of_children;
 use super::sets::OPTION_SET;
 use super::{Configuration, Error, Suppression, stage, trial};
 use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
+use crate::settings::ClusterOption;
 use crate::validate::{Problem, conforming, validate};
 use crate::{Document, Element};
 
@@ -213,7 +214,7 @@ impl<'d> Reader<'d> {
     pub(super) fn omits(&self, element: Element<'_>) -> bool {
         // The cluster writes its name, but a file needs it to be refused on other clusters.
         let is_state = self.state.as_ref().is_some_and(|state| state.includes(element))
-            && element.attribute("name") != Some("cluster-name");
+            && element.attribute("name") != Some(ClusterOption::ClusterName.name());
         (is_state || run_time::is_bookkeeping(element) || Suppression::stored_in(element).is_some())
             && self.id(element).is_none()
     }

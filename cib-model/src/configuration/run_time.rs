@@ -178,7 +178,7 @@ fn restriction<'d>(
         "target-role" => {
             ["Stopped", "Unpromoted"].iter().any(|role| role.eq_ignore_ascii_case(value))
         }
-        _ => values.is_true(name) == (name == "maintenance"),
+        _ => crate::scalar::is_true(values.get(name)) == (name == "maintenance"),
     };
     Some((value, owner.xml_id()?)).filter(|_| restricts && is_resource(owner))
 }

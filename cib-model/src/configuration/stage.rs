@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::records;
+use crate::settings::ClusterOption;
 use crate::settings::Settings;
 use crate::{Document, Element, ElementId};
 
@@ -63,7 +64,8 @@ pub fn retired(before: &Document, after: &Document) -> BTreeSet<String> {
 
 /// [`retired`], with the options that are in force after the change.
 pub fn retired_by(before: &Document, after: &Settings<'_>) -> BTreeSet<String> {
-    let (leaves_running, after) = (!after.options().is_true("stop-removed-resources"), after.cib());
+    let (leaves_running, after) =
+        (!after.options().flag(ClusterOption::StopRemovedResources), after.cib());
     let (new, [old_values, new_values]) = (agents(after), [before, after].map(parameters));
     let changed = new_values.iter().filter(|(id, values)| old_values.get(*id) != Some(values));
     let taken = BTreeSet::from_iter(changed.map(|(id, values)| (new.get(id), Some(values))));

@@ -10,7 +10,6 @@ impl Suppression {
     pub const OPTION: &str = "understudy-suppress";
 
     /// The code and the subject, if this element of a CIB stores a suppression.
-    #[doc(hidden)]
     pub fn stored_in<'d>(pair: Element<'d>) -> Option<(&'d str, &'d str)> {
         pair.parent().filter(|set| set.name() == OPTION_SET)?;
         pair.attribute("name")?

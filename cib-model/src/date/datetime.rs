@@ -23,10 +23,10 @@ pub struct DateTime {
 }
 
 /// A time zone, in seconds east of UTC.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub enum Zone {
+    /// The offset never changes.
     Fixed(i32),
     /// Gives the offset at a time in seconds since 1970.
     Varying(fn(i64) -> i32),
@@ -82,7 +82,6 @@ impl DateTime {
     }
 
     /// The zone in which to move the clock from this time.
-    #[doc(hidden)]
     pub fn zone(self) -> Zone {
         self.offsets.map_or(Zone::Fixed(self.offset), Zone::Varying)
     }

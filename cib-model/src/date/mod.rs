@@ -19,7 +19,6 @@ mod datetime;
 mod duration;
 mod parse;
 
-#[doc(hidden)]
 pub use datetime::Zone;
 pub use datetime::{DateTime, IsoWeek};
 pub use duration::Duration;

@@ -5,13 +5,14 @@
 
 use super::message::{CibUpdate, Scope};
 use crate::model::CibVersion;
+use crate::settings::ClusterOption;
 use crate::{Document, Element};
 
 /// Cluster options that only controllers write.
 const BOOKKEEPING: [&str; 4] =
     ["dc-version", "cluster-infrastructure", "have-watchdog", "last-lrm-refresh"];
 /// A DC writes this option if it is missing, and an administrator may change it.
-const CLUSTER_NAME: &str = "cluster-name";
+const CLUSTER_NAME: &str = ClusterOption::ClusterName.name();
 /// Attributes of the `cib` element that the cluster maintains.
 const MAINTAINED: [&str; 9] = [
     "epoch",

@@ -7,6 +7,7 @@ use super::{ATTRIBUTES, META, OPTIONS, Settings, Values, is_resource};
 use crate::document::References;
 use crate::operation::Request;
 use crate::scalar::parse_boolean;
+use crate::settings::MetaAttribute;
 use crate::{DateTime, Document, Element, ElementId};
 
 /// The settings that an edit concerns.
@@ -279,7 +280,7 @@ impl Editor {
             || bundle.is_some_and(|resource| resource.name() == "bundle")
             || settings
                 .resources()
-                .any(|guest| settings.meta_of(guest).get("remote-node") == Some(node))
+                .any(|guest| settings.meta_of(guest).text(MetaAttribute::RemoteNode) == Some(node))
     }
 
     /// The owner and the resources in it, from the outside in.

@@ -66,7 +66,6 @@ impl Holder {
 
 impl Editor {
     /// Adds a hold, which expires at the date `end` if there is one. `tag` follows the prefix in its id.
-    #[doc(hidden)]
     pub fn hold(
         &mut self,
         (holder, tag): (Holder, &str),
@@ -104,7 +103,6 @@ impl Editor {
     }
 
     /// Removes the selected sets of a holder, and returns whether there were any.
-    #[doc(hidden)]
     pub fn release(&mut self, holder: Holder, is_meant: impl Fn(&Element<'_>) -> bool) -> bool {
         let sets = Vec::from_iter(holder.sets(&self.cib).filter(is_meant).map(Element::id));
         // crmsh adds its values to any set that it finds.

@@ -5,7 +5,7 @@
 //! what overrides it.
 //!
 //! ```
-//! use cib_model::settings::{Editor, Scope, Settings};
+//! use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
 //! use cib_model::{DateTime, Document};
 //!
 //! let cib = Document::parse(r#"<cib><configuration><crm_config>
@@ -15,11 +15,11 @@
 //!   </cluster_property_set>
 //! </crm_config></configuration></cib>"#)?;
 //! let now = DateTime::from_epoch(1_800_000_000, 0);
-//! assert!(!Settings::at(&cib, now).options().is_true("maintenance-mode"));
+//! assert!(!Settings::at(&cib, now).options().flag(ClusterOption::MaintenanceMode));
 //!
 //! let mut editor = Editor::at(&cib, now);
-//! editor.set(Scope::Cluster, "maintenance-mode", "true")?;
-//! assert!(editor.settings().options().is_true("maintenance-mode"));
+//! editor.set(Scope::Cluster, ClusterOption::MaintenanceMode.name(), "true")?;
+//! assert!(editor.settings().options().flag(ClusterOption::MaintenanceMode));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
@@ -28,6 +28,7 @@ mod editor;
 pub mod hold;
 #[doc(hidden)]
 pub mod inheritance;
+mod keys;
 #[doc(hidden)]
 pub mod options;
 #[cfg(test)]
@@ -36,6 +37,7 @@ mod values;
 mod writes;
 
 pub use editor::{EditError, Editor, Scope};
+pub use keys::{ClusterOption, Key, MetaAttribute, NodeAttribute};
 pub use values::Values;
 
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! The names, former names, valid values and defaults of cluster options.
 
+use super::ClusterOption::{self, *};
 use crate::Score;
 use crate::nvpair::NameValues;
 use crate::scalar::{parse_boolean, parse_integer, parse_interval_ms};
@@ -45,7 +46,7 @@ fn is_health_word(text: &str) -> bool {
 }
 
 /// A known option: its name, its older name, the values that it accepts, its default.
-type Known = (&'static str, &'static str, Kind, &'static str);
+type Known = (ClusterOption, &'static str, Kind, &'static str);
 
 const POLICIES: Kind = Kind::Words(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]);
 const STRATEGIES: Kind =
@@ -55,69 +56,69 @@ const PLACEMENTS: Kind = Kind::Words(&["default", "utilization", "minimal", "bal
 /// In the order of the scheduler's messages.
 #[rustfmt::skip]
 const OF_SCHEDULER: &[Known] = &[
-    ("no-quorum-policy", "", POLICIES, "stop"),
-    ("symmetric-cluster", "", Kind::Boolean, "true"),
-    ("stop-all-resources", "", Kind::Boolean, "false"),
-    ("maintenance-mode", "", Kind::Boolean, "false"),
-    ("start-failure-is-fatal", "", Kind::Boolean, "true"),
-    ("enable-startup-probes", "", Kind::Boolean, "true"),
-    ("fencing-enabled", "stonith-enabled", Kind::Boolean, "true"),
-    ("fencing-action", "stonith-action", Kind::ExactWords(&["reboot", "off"]), "reboot"),
-    ("fencing-timeout", "stonith-timeout", Kind::Duration, "60s"),
-    ("fencing-watchdog-timeout", "stonith-watchdog-timeout", Kind::Any, "0"),
-    ("fencing-reaction", "fence-reaction", Kind::Words(&["stop", "panic"]), "stop"),
-    ("fencing-max-attempts", "stonith-max-attempts", Kind::Positive, "10"),
-    ("have-watchdog", "", Kind::Boolean, "false"),
-    ("concurrent-fencing", "", Kind::Boolean, "true"),
-    ("startup-fencing", "", Kind::Boolean, "true"),
-    ("priority-fencing-delay", "", Kind::Duration, "0"),
-    ("node-pending-timeout", "", Kind::Duration, "0"),
-    ("fence-remote-without-quorum", "", Kind::Boolean, "false"),
-    ("cluster-delay", "", Kind::Duration, "60s"),
-    ("batch-limit", "", Kind::Integer, "0"),
-    ("migration-limit", "", Kind::Integer, "-1"),
-    ("stop-removed-resources", "stop-orphan-resources", Kind::Boolean, "true"),
-    ("cancel-removed-actions", "stop-orphan-actions", Kind::Boolean, "true"),
-    ("pe-error-series-max", "", Kind::Integer, "-1"),
-    ("pe-warn-series-max", "", Kind::Integer, "5000"),
-    ("pe-input-series-max", "", Kind::Integer, "4000"),
-    ("node-health-strategy", "", STRATEGIES, "none"),
-    ("node-health-base", "", Kind::Integer, "0"),
-    ("node-health-green", "", Kind::Integer, "0"),
-    ("node-health-yellow", "", Kind::Integer, "0"),
-    ("node-health-red", "", Kind::Integer, "-INFINITY"),
-    ("placement-strategy", "", PLACEMENTS, "default"),
-    ("shutdown-lock", "", Kind::Boolean, "false"),
-    ("shutdown-lock-limit", "", Kind::Duration, "0"),
+    (NoQuorumPolicy, "", POLICIES, "stop"),
+    (SymmetricCluster, "", Kind::Boolean, "true"),
+    (StopAllResources, "", Kind::Boolean, "false"),
+    (MaintenanceMode, "", Kind::Boolean, "false"),
+    (StartFailureIsFatal, "", Kind::Boolean, "true"),
+    (EnableStartupProbes, "", Kind::Boolean, "true"),
+    (FencingEnabled, "stonith-enabled", Kind::Boolean, "true"),
+    (FencingAction, "stonith-action", Kind::ExactWords(&["reboot", "off"]), "reboot"),
+    (FencingTimeout, "stonith-timeout", Kind::Duration, "60s"),
+    (FencingWatchdogTimeout, "stonith-watchdog-timeout", Kind::Any, "0"),
+    (FencingReaction, "fence-reaction", Kind::Words(&["stop", "panic"]), "stop"),
+    (FencingMaxAttempts, "stonith-max-attempts", Kind::Positive, "10"),
+    (HaveWatchdog, "", Kind::Boolean, "false"),
+    (ConcurrentFencing, "", Kind::Boolean, "true"),
+    (StartupFencing, "", Kind::Boolean, "true"),
+    (PriorityFencingDelay, "", Kind::Duration, "0"),
+    (NodePendingTimeout, "", Kind::Duration, "0"),
+    (FenceRemoteWithoutQuorum, "", Kind::Boolean, "false"),
+    (ClusterDelay, "", Kind::Duration, "60s"),
+    (BatchLimit, "", Kind::Integer, "0"),
+    (MigrationLimit, "", Kind::Integer, "-1"),
+    (StopRemovedResources, "stop-orphan-resources", Kind::Boolean, "true"),
+    (CancelRemovedActions, "stop-orphan-actions", Kind::Boolean, "true"),
+    (PeErrorSeriesMax, "", Kind::Integer, "-1"),
+    (PeWarnSeriesMax, "", Kind::Integer, "5000"),
+    (PeInputSeriesMax, "", Kind::Integer, "4000"),
+    (NodeHealthStrategy, "", STRATEGIES, "none"),
+    (NodeHealthBase, "", Kind::Integer, "0"),
+    (NodeHealthGreen, "", Kind::Integer, "0"),
+    (NodeHealthYellow, "", Kind::Integer, "0"),
+    (NodeHealthRed, "", Kind::Integer, "-INFINITY"),
+    (PlacementStrategy, "", PLACEMENTS, "default"),
+    (ShutdownLock, "", Kind::Boolean, "false"),
+    (ShutdownLockLimit, "", Kind::Duration, "0"),
 ];
 
 #[rustfmt::skip]
 const OF_OTHER_SUBSYSTEMS: &[Known] = &[
-    ("dc-deadtime", "", Kind::Duration, "20s"),
-    ("cluster-recheck-interval", "", Kind::Duration, "15min"),
-    ("election-timeout", "", Kind::Duration, "2min"),
-    ("shutdown-escalation", "", Kind::Duration, "20min"),
-    ("join-integration-timeout", "crmd-integration-timeout", Kind::Duration, "3min"),
-    ("join-finalization-timeout", "crmd-finalization-timeout", Kind::Duration, "30min"),
-    ("transition-delay", "crmd-transition-delay", Kind::Duration, "0s"),
-    ("enable-acl", "", Kind::Boolean, "false"),
-    ("load-threshold", "", Kind::Percentage, "80%"),
-    ("node-action-limit", "", Kind::Integer, "0"),
+    (DcDeadtime, "", Kind::Duration, "20s"),
+    (ClusterRecheckInterval, "", Kind::Duration, "15min"),
+    (ElectionTimeout, "", Kind::Duration, "2min"),
+    (ShutdownEscalation, "", Kind::Duration, "20min"),
+    (JoinIntegrationTimeout, "crmd-integration-timeout", Kind::Duration, "3min"),
+    (JoinFinalizationTimeout, "crmd-finalization-timeout", Kind::Duration, "30min"),
+    (TransitionDelay, "crmd-transition-delay", Kind::Duration, "0s"),
+    (EnableAcl, "", Kind::Boolean, "false"),
+    (LoadThreshold, "", Kind::Percentage, "80%"),
+    (NodeActionLimit, "", Kind::Integer, "0"),
 ];
 
 fn known(name: &str) -> Option<&'static Known> {
     let mut all = OF_SCHEDULER.iter().chain(OF_OTHER_SUBSYSTEMS);
-    all.find(|(present, former, ..)| *present == name || *former == name && !name.is_empty())
+    all.find(|(present, former, ..)| present.name() == name || *former == name && !name.is_empty())
 }
 
 /// The names of the options that the scheduler validates.
 pub fn of_scheduler() -> impl Iterator<Item = &'static str> {
-    OF_SCHEDULER.iter().map(|(name, ..)| *name)
+    OF_SCHEDULER.iter().map(|(option, ..)| option.name())
 }
 
 /// The current name of an option, if `name` is its former one.
 pub fn present_name(name: &str) -> Option<&'static str> {
-    known(name).map(|(present, ..)| *present).filter(|present| *present != name)
+    known(name).map(|(present, ..)| present.name()).filter(|present| *present != name)
 }
 
 /// How an option gets its value.
@@ -141,7 +142,7 @@ pub fn resolve<'n, 'd>(table: &NameValues<'d>, name: &'n str) -> Resolved<'n, 'd
     let Some(&(present, former, kind, default)) = known(name) else {
         return Resolved { configured: under(name), value: table.get(name) };
     };
-    let configured = under(present).or_else(|| under(former));
+    let configured = under(present.name()).or_else(|| under(former));
     let valid = configured.map(|(_, text)| text).filter(|text| kind.admits(text));
     Resolved { configured, value: valid.or(Some(default)) }
 }

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::hold::Holder;
-use super::{EditError, Editor, Scope, Settings};
+use super::{ClusterOption, EditError, Editor, NodeAttribute, Scope, Settings};
 use crate::operation::{Context, process};
 use crate::{DateTime, Document};
 
@@ -76,8 +76,11 @@ fn options_have_rules_precedence_former_names_and_defaults() {
         sets.map(|(id, score, window, text)| set("cluster_property_set", id, score, window, text));
     let cib = cib(&sets.concat(), [""; 4]);
     let options = Settings::at(&cib, now()).options();
-    assert!(!options.is_true("maintenance-mode") && options.is_true("fencing-enabled"));
-    assert_eq!(options.duration("fencing-timeout"), Some(Duration::from_secs(90)));
+    assert!(
+        !options.flag(ClusterOption::MaintenanceMode)
+            && options.flag(ClusterOption::FencingEnabled)
+    );
+    assert_eq!(options.time(ClusterOption::FencingTimeout), Some(Duration::from_secs(90)));
 
     let after =
         edited(&cib, |editor| editor.set(Scope::Cluster, "fencing-enabled", "false")).unwrap();
@@ -141,7 +144,7 @@ fn an_administrators_value_outlasts_a_hold() {
             assert!(editor.release(Holder::Roll, |_| true));
             Ok(())
         });
-        assert!(Settings::at(&released.unwrap(), now()).node("anna").is_true("standby"));
+        assert!(Settings::at(&released.unwrap(), now()).node("anna").flag(NodeAttribute::Standby));
     }
 }
 
@@ -149,7 +152,7 @@ fn an_administrators_value_outlasts_a_hold() {
 fn only_a_remote_node_gets_a_new_entry() {
     let standby =
         |node| edited(&cib("", [""; 4]), |editor| editor.set(Scope::Node(node), "standby", "on"));
-    assert!(Settings::at(&standby("far").unwrap(), now()).node("far").is_true("standby"));
+    assert!(Settings::at(&standby("far").unwrap(), now()).node("far").flag(NodeAttribute::Standby));
     assert_eq!(standby("nobody").unwrap_err(), "node nobody is not configured");
 }
 

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use super::options;
+use super::{Key, options};
 use crate::nvpair::NameValues;
 use crate::scalar::{is_true, parse_interval_ms};
 use crate::{Element, Score};
@@ -15,7 +15,27 @@ pub struct Values<'d> {
 }
 
 impl<'d> Values<'d> {
-    /// The value as text.
+    /// The value of a known setting as text.
+    pub fn text(&self, key: impl Key) -> Option<&'d str> {
+        self.get(key.name())
+    }
+
+    /// Whether a known setting is `true`, `on`, `yes`, `y` or `1`.
+    pub fn flag(&self, key: impl Key) -> bool {
+        is_true(self.text(key))
+    }
+
+    /// The value of a known setting, if it is a duration. A bare number means seconds.
+    pub fn time(&self, key: impl Key) -> Option<Duration> {
+        duration(self.text(key)?)
+    }
+
+    /// The value of a known setting, if it is an integer or `INFINITY`.
+    pub fn number(&self, key: impl Key) -> Option<Score> {
+        Score::parse(self.text(key)?).ok()
+    }
+
+    /// The value as text, for any name, such as that of a parameter.
     pub fn get(&self, name: &str) -> Option<&'d str> {
         match self.are_options {
             true => options::resolve(&self.table, name).value,
@@ -23,17 +43,17 @@ impl<'d> Values<'d> {
         }
     }
 
-    /// Whether the value is `true`, `on`, `yes`, `y` or `1`.
+    /// [`flag`](Values::flag) for any name.
     pub fn is_true(&self, name: &str) -> bool {
         is_true(self.get(name))
     }
 
-    /// The value, if it is a duration. A bare number means seconds.
+    /// [`time`](Values::time) for any name.
     pub fn duration(&self, name: &str) -> Option<Duration> {
-        parse_interval_ms(self.get(name)?).ok().map(Duration::from_millis)
+        duration(self.get(name)?)
     }
 
-    /// The value, if it is an integer or `INFINITY`.
+    /// [`number`](Values::number) for any name.
     pub fn score(&self, name: &str) -> Option<Score> {
         Score::parse(self.get(name)?).ok()
     }
@@ -63,4 +83,8 @@ impl<'d> Values<'d> {
         self.pairs.extend(fallback.pairs);
         self
     }
+}
+
+fn duration(text: &str) -> Option<Duration> {
+    parse_interval_ms(text).ok().map(Duration::from_millis)
 }

@@ -46,8 +46,6 @@ mod uidgid;
 mod watch;
 
 pub use key_file::{KeyFileError, read_key_file};
-#[doc(hidden)]
-#[doc(hidden)]
 pub use load::parse_file;
 pub use load::read_replacement;
 pub use load::{

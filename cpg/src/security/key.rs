@@ -101,7 +101,6 @@ impl Key {
     }
 
     /// A fingerprint of the key and its cipher, for comparing keys without revealing them.
-    #[doc(hidden)]
     pub fn fingerprint(&self) -> u128 {
         u128::from_le_bytes(self.fingerprint)
     }

@@ -12,8 +12,7 @@ pub use metadata::{
 use std::fmt;
 
 /// The standard actions that leave a node running. Compare with [`is_harmless`].
-#[doc(hidden)]
-pub const HARMLESS_ACTIONS: [&str; 14] = [
+const HARMLESS_ACTIONS: [&str; 14] = [
     "enable",
     "help",
     "hostlist",
@@ -30,7 +29,7 @@ pub const HARMLESS_ACTIONS: [&str; 14] = [
     "version",
 ];
 
-/// Whether this is one of [`HARMLESS_ACTIONS`], in any spelling that an agent or plugin accepts.
+/// Whether this is a standard action that leaves a node running, in any spelling that an agent or plugin accepts.
 #[doc(hidden)]
 pub fn is_harmless(action: &str) -> bool {
     let action = normalised(action);

@@ -10,7 +10,6 @@ mod self_fencing;
 
 pub use configuration::ConfigurationError;
 pub use interface::{Configuration, FenceOrder, Input, Notification, Output, Request, Response};
-#[doc(hidden)]
 pub use self_fencing::Host;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -109,7 +109,6 @@ impl Process {
     }
 
     /// What has been read from standard error so far.
-    #[doc(hidden)]
     pub fn error_output(&self) -> &[u8] {
         self.stderr.kept()
     }

@@ -35,7 +35,6 @@ pub use agent_process::User;
 pub use agent_process::reset_signals;
 pub use agent_process::scheduling::{Precedence, run_as_nice, run_first};
 #[cfg(feature = "dbus")]
-#[doc(hidden)]
 pub use bus::diagnosis::unit_timeouts;
 #[cfg(feature = "dbus")]
 pub use bus::{SystemdConfig, describe_unit, list_units};

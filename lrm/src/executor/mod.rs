@@ -36,7 +36,6 @@ pub use output::{
     Alert, Event, EventKind, FenceAction, FenceRequest, Input, Invocation, Now, OperationResult,
     Output, Recipients, RunEnd, RunId, Scope, Signal, Started, Task,
 };
-#[doc(hidden)]
 pub use slow::SlowRun;
 
 use self::checks::Check;

@@ -3,7 +3,6 @@
 mod codes;
 mod interpret;
 
-#[doc(hidden)]
 pub use codes::alert_text;
 pub use codes::{ExecStatus, NoSuchCode, OcfExit, exit_status_text};
 pub use interpret::{

@@ -1,6 +1,6 @@
 //! The resources whose monitors report "degraded".
 
-use cib_model::settings::Settings;
+use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{DateTime, Document, Element};
 
 /// `OCF_DEGRADED` and `OCF_DEGRADED_PROMOTED`.
@@ -30,7 +30,8 @@ pub fn degraded(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>
 pub fn failing_new_checks(before: &Document, cib: &Document, now: DateTime) -> Vec<String> {
     let check = |cib, id| {
         let meta = Settings::at(cib, now).meta(id);
-        meta.get("health-check").map(|target| (target, meta.get("health-check-timeout")))
+        meta.text(MetaAttribute::HealthCheck)
+            .map(|target| (target, meta.text(MetaAttribute::HealthCheckTimeout)))
     };
     let new = degraded(cib)
         .filter(|(id, ..)| check(cib, id).is_some_and(|new| Some(new) != check(before, id)));

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::settings::Settings;
-use cib_model::{Document, Element, self_healing};
+use cib_model::settings::{ClusterOption, Settings};
+use cib_model::{Document, Element};
 
 use crate::controller::{Controller, Request};
 use crate::fencer::element;
@@ -76,7 +76,7 @@ impl Cleanup {
             .collect();
         // A retry erases failed operations, and may keep their fail count. That node needs a probe all the same.
         let heals =
-            Settings::at(before.cib(), crate::now()).options().is_true(self_healing::OPTION);
+            Settings::at(before.cib(), crate::now()).options().flag(ClusterOption::SelfHealing);
         let bans = failure_attributes(before.cib()).filter(|_| heals && !self.refresh);
         let bans = BTreeSet::from_iter(bans.map(|count| (count.resource, count.node)));
         let erases = |history: History<'_>| {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cib_model::settings::{Scope, Settings};
+use cib_model::settings::{MetaAttribute, Scope, Settings};
 use cib_model::{Document, Element};
 
 use crate::attributes::{self, Attributes};
@@ -112,7 +112,8 @@ impl Cluster {
         let mut cib = self.connect_cib()?;
         let document = cib.query()?;
         check_resource(&document, resource)?;
-        let edits = resource::set_meta(&document, resource, "target-role", role)?;
+        let edits =
+            resource::set_meta(&document, resource, MetaAttribute::TargetRole.name(), role)?;
         Ok(cib.apply(&edits)?)
     }
 
@@ -275,14 +276,12 @@ impl Cluster {
     }
 
     /// Updates transient attributes, with every option of `attrd_updater`.
-    #[doc(hidden)]
     pub fn update_transient(&self, update: &attributes::Update<'_>) -> Result<()> {
         self.connect_attributes()?.update(&self.name, update)
     }
 
     /// Queries a transient attribute, and returns the nodes that have it with their values. The node name `localhost`
     /// means the local node.
-    #[doc(hidden)]
     pub fn query_transient(&self, name: &str, node: Option<&str>) -> Result<Vec<(String, String)>> {
         let entries = self.transient_entries(name, node)?.into_iter();
         Ok(entries.filter_map(|(node, value)| Some((node, value?))).collect())

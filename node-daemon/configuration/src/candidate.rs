@@ -84,7 +84,6 @@ impl Loaded {
     ///
     /// # Errors
     /// When no node could start with them.
-    #[doc(hidden)]
     pub fn read_without_conversion(node: NodeSettings) -> Result<Loaded, SettingsError> {
         let slow = node.votes()?.1.filter(Credentials::need_conversion);
         let device = slow.map(|settings| Device { settings, credentials: None });
@@ -220,7 +219,6 @@ impl Loaded {
 
 impl Device {
     /// Whether its certificate has yet to be converted.
-    #[doc(hidden)]
     pub fn lacks_key(&self) -> bool {
         self.credentials.is_none() && self.settings.tls != TlsMode::Off
     }

@@ -65,7 +65,6 @@ pub mod program;
 pub mod understood;
 
 pub mod sbd;
-#[doc(hidden)]
 pub mod service_manager;
 
 pub use settings::{NodeSettings, SettingsError, WatchdogSettings};

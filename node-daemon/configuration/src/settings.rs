@@ -195,7 +195,6 @@ pub fn host_name() -> String {
 ///
 /// # Errors
 /// When it cannot be read, or is malformed.
-#[doc(hidden)]
 pub fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
     read_configuration(path).map_err(settings_error)
 }
@@ -253,13 +252,11 @@ impl NodeSettings {
     ///
     /// # Errors
     /// When it cannot be read or used.
-    #[doc(hidden)]
     pub fn read_resolved(places: &Places, known: &str) -> Result<NodeSettings, SettingsError> {
         NodeSettings::read_with(places, parse_alone, &ResolvedNames(known))
     }
 
     /// The host names in the node list, as in `anna=192.0.2.1 bert=192.0.2.2`.
-    #[doc(hidden)]
     pub fn resolved_names(&self) -> String {
         let pairs = self.cluster.nodes.iter().flat_map(|node| {
             node.written.iter().filter_map(|(link, written)| {
@@ -364,7 +361,6 @@ impl NodeSettings {
 
     /// How long a node may be silent by the file as it is now, which a reload may have changed. If the file is unusable,
     /// that of these settings.
-    #[doc(hidden)]
     pub fn tolerance_now(&self) -> std::time::Duration {
         let file = std::fs::read(self.path()).ok();
         let timing = file.and_then(|file| crate::edit::Document::parse(&file).ok()?.timing().ok());

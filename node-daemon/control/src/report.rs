@@ -130,7 +130,6 @@ const TOLERANCE: &str = "runtime.config.totem.tolerance";
 
 impl RingReport {
     /// How long a node may be silent. Releases that do not report it wait for the token timeout.
-    #[doc(hidden)]
     pub fn tolerance(&self) -> Option<std::time::Duration> {
         let find = |name: &str| self.map.iter().find(|(key, ..)| key == name);
         let (.., ms) = find(TOLERANCE).or_else(|| find("runtime.config.totem.token"))?;

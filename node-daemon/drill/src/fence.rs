@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::{Attempt, Environment, Fencers, Reach as Tested};
 use fencing::agent::Action;
@@ -78,7 +78,8 @@ impl Fences {
 
     fn timeout(&self, device: &Device) -> Duration {
         let own = device.options.timeout(self.action);
-        let general = || Settings::at(&self.cib, self.now).options().duration("fencing-timeout");
+        let general =
+            || Settings::at(&self.cib, self.now).options().time(ClusterOption::FencingTimeout);
         own.map(|timeout| timeout.duration()).or_else(general).unwrap_or_default()
     }
 

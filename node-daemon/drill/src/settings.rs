@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
 use cib_model::{DateTime, Document};
 use policy_engine::{Options, plan};
 
@@ -25,13 +25,15 @@ pub(crate) fn discoverable(cib: &Document, now: DateTime) -> BTreeSet<(String, S
 /// The timeout of an operation that a primitive or its template defines.
 pub(crate) fn timeout(settings: &Settings<'_>, id: &str, operation: &str) -> Option<Duration> {
     let mut defined = settings.operations(id).into_iter().filter(|(name, _)| *name == operation);
-    defined.find_map(|(name, interval)| settings.operation(id, name, interval).duration("timeout"))
+    defined.find_map(|(name, interval)| {
+        settings.operation(id, name, interval).time(MetaAttribute::Timeout)
+    })
 }
 
 pub(crate) fn action_limit(settings: &Settings<'_>) -> Option<usize> {
     settings
         .options()
-        .score("node-action-limit")?
+        .number(ClusterOption::NodeActionLimit)?
         .value()
         .try_into()
         .ok()

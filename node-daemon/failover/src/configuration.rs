@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cib_model::settings::{Editor, Scope, Settings};
+use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
 use cib_model::{Document, Element, schema, validate};
 use cluster_member::Cluster;
 use fencing::fencer::Configuration;
@@ -102,7 +102,7 @@ pub(crate) fn set_option(cib: &mut Document, name: &str, value: &str) {
 }
 
 pub(crate) fn has_fencing(cib: &Document) -> bool {
-    Settings::at(cib, now()).options().is_true("fencing-enabled")
+    Settings::at(cib, now()).options().flag(ClusterOption::FencingEnabled)
 }
 
 /// The warning for a cluster of `count` nodes that cannot fail over, although it looks as if it could.
@@ -112,7 +112,8 @@ pub(crate) fn size_warning(count: usize) -> Option<String> {
 }
 
 fn no_quorum_policy(cib: &Document) -> Option<String> {
-    let (_, policy) = Settings::at(cib, now()).options().configured("no-quorum-policy")?;
+    let (_, policy) =
+        Settings::at(cib, now()).options().configured(ClusterOption::NoQuorumPolicy.name())?;
     Some(policy.to_lowercase())
 }
 

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
+use cib_model::settings::ClusterOption;
 use cluster_member::Cluster;
 use cluster_member::durable::{
     Busy, Event, FencingToken, Node, Pending, RequestError, Role, Stall, Status,
@@ -113,7 +114,7 @@ fn prepare(cib: &mut Document) -> Result<BTreeMap<u32, String>, String> {
     let names = configuration::prepare(cib)?;
     if watchdog::is_enabled(cib) {
         // Without it the scheduler fences only if a device is configured.
-        configuration::set_option(cib, "have-watchdog", "true");
+        configuration::set_option(cib, ClusterOption::HaveWatchdog.name(), "true");
     }
     // Once it is stored, a configuration that the agents refuse would stop every daemon.
     for name in names.values() {

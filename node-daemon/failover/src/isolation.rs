@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use cib_model::settings::ClusterOption;
 use cib_model::status;
 use lrm::outcome::OcfExit;
 use policy_engine::{Options, plan};
@@ -39,7 +40,7 @@ impl Isolation {
         }
         cib.set_attribute(cib.root_id(), "have-quorum", "0");
         // Otherwise the scheduler leaves all other stops to fencing once one has failed.
-        configuration::set_option(&mut cib, "fencing-enabled", "false");
+        configuration::set_option(&mut cib, ClusterOption::FencingEnabled.name(), "false");
         let mut ledger = Ledger::new(cib, shared.names.clone());
         ledger.version = shared.version + VERSION_OFFSET;
         let (run, issued, ready) = Default::default();

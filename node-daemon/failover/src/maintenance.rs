@@ -1,7 +1,7 @@
 //! Lets a node leave while the cluster does not manage its resources. No I/O.
 
 use cib_model::scalar::parse_boolean;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::status::{Instance, Status};
 
 use crate::ledger::Ledger;
@@ -29,7 +29,7 @@ pub(crate) fn may_detach(ledger: &Ledger, node: u32) -> bool {
     let is_here = |instance: &Instance| instance.nodes.contains(&own.name);
     // The next process could not probe a removed resource, so nothing would ever stop it.
     if status.instances().any(|instance| instance.removed && is_here(instance))
-        && Settings::at(&ledger.cib, now()).options().is_true("stop-removed-resources")
+        && Settings::at(&ledger.cib, now()).options().flag(ClusterOption::StopRemovedResources)
     {
         return false;
     }

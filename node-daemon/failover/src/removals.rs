@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{Document, Element};
 
 use crate::ledger::Ledger;
@@ -62,7 +62,7 @@ impl Removals {
             // An old claim that the scheduler knows nothing of would never end.
             && (self.established.contains(primitive(id)) || has_history(&ledger.cib, node, id))
             && (ledger.up().any(|up| up == node) || configuration::has_fencing(&ledger.cib))
-            && Settings::at(&ledger.cib, now()).options().is_true("stop-removed-resources")
+            && Settings::at(&ledger.cib, now()).options().flag(ClusterOption::StopRemovedResources)
     }
 
     /// Whether the resource must not be probed or started yet.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cib_model::scalar::parse_interval_ms;
+use cib_model::settings::ClusterOption;
 use lrm::agent::AgentSpec;
 use lrm::operation::{Action, Interval, OpKey, Parameters, Request, Resource, ResourceId};
 use policy_engine::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
@@ -75,7 +76,7 @@ impl Run {
             removals,
             transition: transition_number(self.basis.version),
             fencing_timeout: Duration::from_millis(
-                parse_interval_ms(option("fencing-timeout")).unwrap_or(60_000),
+                parse_interval_ms(option(ClusterOption::FencingTimeout.name())).unwrap_or(60_000),
             ),
             failed_start_bans: option("failed-start-offset") != "1",
             awaited: &mut self.awaited,

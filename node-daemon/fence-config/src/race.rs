@@ -1,9 +1,7 @@
 //! Decides the fence race of two nodes that both keep quorum in a split.
 
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document, Element};
-
-const OPTION: &str = "understudy-fence-race-delay";
 
 /// The lead of the node whose name sorts first, in seconds.
 #[derive(Debug, Clone, Copy, Default)]
@@ -14,14 +12,14 @@ impl RaceDelay {
     pub fn read(document: &Document, now: DateTime) -> RaceDelay {
         let settings = Settings::at(document, now);
         let options = settings.options();
-        let seconds = |name| options.duration(name).unwrap_or_default().as_secs();
-        if seconds(OPTION) == 0
-            || seconds("priority-fencing-delay") > 0
+        let seconds = |key: ClusterOption| options.time(key).unwrap_or_default().as_secs();
+        if seconds(ClusterOption::FenceRaceDelay) == 0
+            || seconds(ClusterOption::PriorityFencingDelay) > 0
             || has_delay(document, &settings)
         {
             return RaceDelay(0);
         }
-        RaceDelay(seconds(OPTION).try_into().unwrap_or(u16::MAX))
+        RaceDelay(seconds(ClusterOption::FenceRaceDelay).try_into().unwrap_or(u16::MAX))
     }
 
     /// The seconds that `node`, alone with `two_node`, waits before it fences the other cluster node.

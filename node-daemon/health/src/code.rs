@@ -46,7 +46,7 @@ codes! {
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
     ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence AddressLinkDown
     AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing AgentOutage AgentWaiting AgentStuck
-    DiskFailing ServiceDown Unconfirmed
+    DiskFailing ServiceDown Unconfirmed NotEnabled
 }
 
 #[cfg(test)]

@@ -22,7 +22,6 @@ pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
-#[doc(hidden)]
 pub use standalone::STANDALONE;
 
 /// The tolerance in the words that all commands use.

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use cib_model::configuration::watchdog::Setting;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
@@ -93,12 +93,14 @@ impl Fencers {
             }
         });
         let options = Settings::at(cib, now).options();
-        let timeout =
-            options.duration("fencing-timeout").and_then(|time| u32::try_from(time.as_secs()).ok());
+        let timeout = options
+            .time(ClusterOption::FencingTimeout)
+            .and_then(|time| u32::try_from(time.as_secs()).ok());
         let timeout = timeout.filter(|seconds| *seconds > 0);
         let mut common = cluster_fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
         if environment.watchdog == Some(false)
-            || options.configured("have-watchdog").is_some() && !options.is_true("have-watchdog")
+            || options.configured(ClusterOption::HaveWatchdog.name()).is_some()
+                && !options.flag(ClusterOption::HaveWatchdog)
         {
             common.watchdog_timeout = None;
         }

@@ -1,6 +1,7 @@
 //! Parses a CIB for a simulation, which accepts a larger one than a cluster does.
 
 use cib_model::document::ParseLimits;
+use cib_model::settings::MetaAttribute;
 use cib_model::{Document, ParseError};
 
 use crate::LARGEST;
@@ -45,11 +46,13 @@ pub fn parse(bytes: Vec<u8>) -> Result<Document, Error> {
             .filter(|(name, _)| is_copied(name))
             .map(|(_, value)| value.len())
             .sum::<usize>();
-        let count = element.attribute(if element.attribute("name") == Some("clone-max") {
-            "value"
-        } else {
-            "replicas"
-        });
+        let count = element.attribute(
+            if element.attribute("name") == Some(MetaAttribute::CloneMax.name()) {
+                "value"
+            } else {
+                "replicas"
+            },
+        );
         // The scheduler caps each clone at 2000.
         instances += count.and_then(|count| count.parse().ok()).unwrap_or(0_usize).min(2000);
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use cib_model::Document;
 use cib_model::scalar::natural_cmp;
+use cib_model::settings::ClusterOption;
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::files;
 use cluster_infrastructure::Votes;
@@ -239,7 +240,9 @@ impl Input {
         let number = |name| head.root().attribute(name)?.parse().ok();
         input.state = state;
         input.version = ["admin_epoch", "epoch", "num_updates"].map(number);
-        let option = head.elements().find(|it| it.attribute("name") == Some("cluster-name"));
+        let option = head
+            .elements()
+            .find(|it| it.attribute("name") == Some(ClusterOption::ClusterName.name()));
         input.cluster = option.and_then(|it| it.attribute("value")).map(hash);
         input.nodes = head
             .elements()

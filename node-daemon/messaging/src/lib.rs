@@ -54,7 +54,6 @@
 #![doc(hidden)]
 #![forbid(unsafe_code)]
 
-#[doc(hidden)]
 pub mod calls;
 mod device;
 pub mod driver;

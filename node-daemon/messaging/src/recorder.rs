@@ -55,7 +55,6 @@ fn ring_id(ring: cpg::identity::RingId) -> RingId {
 
 impl Messaging {
     /// Continues a stored record. `run` must differ between starts; see [`Event::Started`] for `same_boot`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_journal(mut self, journal: Journal, run: u32, same_boot: bool) -> Messaging {
         self.recorder = Recorder { journal, run, ..Recorder::default() };
@@ -64,7 +63,6 @@ impl Messaging {
     }
 
     /// Adds an event to the record at the next [`Messaging::watch_ring`].
-    #[doc(hidden)]
     pub fn record(&mut self, event: Event) {
         if matches!(event, Event::Link { .. } | Event::SubsystemExited { .. }) {
             self.recorder.watch.disturb();
@@ -73,7 +71,6 @@ impl Messaging {
     }
 
     /// To be called whenever the ring protocol has run. [`Messaging::look`] includes it.
-    #[doc(hidden)]
     pub fn watch_ring(&mut self, node: &Node, time: cpg::Time) {
         let before = self.recorder.has_device_vote;
         let vote = self

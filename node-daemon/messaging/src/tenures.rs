@@ -172,7 +172,6 @@ impl Messaging {
     }
 
     /// All tenures and claims as this node has them.
-    #[doc(hidden)]
     pub fn listing(&self) -> Listing {
         self.tenures.gate.listing()
     }

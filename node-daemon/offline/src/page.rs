@@ -148,8 +148,10 @@ fn show_file(
 }
 
 fn reason(error: &input::InputError) -> String {
-    let text = error.text(VOICE).unwrap_or_default();
-    text.trim_start_matches(VOICE.tool).trim_start_matches(": ").to_owned()
+    match error {
+        input::InputError::Unreadable { reason, .. } => reason.clone(),
+        _ => error.to_string(),
+    }
 }
 
 fn changed_at(path: &Path) -> Option<SystemTime> {

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use cib_model::settings::{EditError, Scope};
+use cib_model::settings::{EditError, MetaAttribute, Scope};
 use cib_model::{Document, Element};
 use cluster_client::edit;
 use policy_engine::status::Instance;
@@ -171,7 +171,11 @@ impl Request<'_> {
                 Scope::Resource(id) => {
                     let edits = edit::settings(cib, |editor| {
                         switch(editor, scope, setting, on)?;
-                        if on { Ok(()) } else { editor.reset(scope, "is-managed", "true") }
+                        if on {
+                            Ok(())
+                        } else {
+                            editor.reset(scope, MetaAttribute::IsManaged.name(), "true")
+                        }
                     });
                     if let Err(EditError::Inherited { from, .. }) = edits {
                         return Err(Error::Part { name: id.to_owned(), whole: from });

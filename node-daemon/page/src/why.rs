@@ -5,7 +5,7 @@ use crate::change::command;
 use crate::picture::{Column, Row};
 use crate::secrets::{MASK, mask_sentence, mask_value};
 use cib_model::configuration::Secrets;
-use policy_engine::explain::{Contribution, NodeStory, Placement};
+use policy_engine::explain::{Contribution, NodeStory, Outcome, Placement};
 use policy_engine::report::profile::{Graph, Primitive, profile};
 use serde::Serialize;
 
@@ -301,8 +301,7 @@ fn trouble(seen: &Seen, asked: &Placement, family: &[&Row]) -> (Vec<String>, Vec
     let tickets = seen.picture.tickets.iter().filter(|ticket| !ticket.granted);
     for ticket in tickets {
         let needed = |c: &&crate::picture::Constraint| {
-            c.kind == "ticket"
-                && c.text.ends_with(&format!(" {}", ticket.id))
+            seen.cib.get_by_id(&c.id).and_then(|it| it.attribute("ticket")) == Some(&ticket.id)
                 && family.iter().any(|row| c.resources.contains(&row.name))
         };
         if seen.picture.constraints.iter().any(|c| needed(&c)) {
@@ -342,11 +341,15 @@ impl Placed {
 impl Ranked {
     fn of(story: &NodeStory) -> Ranked {
         let all = story.contributions.iter().chain(&story.later);
-        let outcome = story.outcome.to_string();
+        let verdict = match &story.outcome {
+            Outcome::Chosen => "chosen".to_owned(),
+            Outcome::NotCompared => String::new(),
+            Outcome::Lost(loss) => format!("not chosen: {loss}"),
+        };
         Ranked {
             node: story.node.clone(),
             score: story.score.to_string(),
-            verdict: outcome.trim_start_matches(", ").to_owned(),
+            verdict,
             parts: all
                 .filter(|part| part.before.is_some() || part.after.value() != 0)
                 .map(Part::of)

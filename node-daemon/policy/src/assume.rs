@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::configuration::Assumptions as Table;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document, Element};
 use cluster_infrastructure::Environment;
 use policy_engine::forecast::{Assumptions, ChangeKind, Forecast, predict, settle};
@@ -51,7 +51,7 @@ impl Assumed {
     ) -> Assumed {
         let has_status =
             current.root().child("status").is_some_and(|it| it.child("node_state").is_some());
-        let version = recorded(current, "dc-version");
+        let version = recorded(current, ClusterOption::DcVersion.name());
         let is_real = has_status && version.is_some_and(|it| !it.ends_with(ASSUMED));
         let mut table = proposal.policy.configuration.assume.clone().unwrap_or_default();
         let mut environment = proposal.environment.clone();
@@ -64,7 +64,9 @@ impl Assumed {
             let running = active(current, now, &table.promotion.keys().cloned().collect());
             table.promotion.retain(|resource, _| !running.contains(resource));
             table.tickets.clear();
-            environment.watchdog.take_if(|_| recorded(current, "have-watchdog").is_some());
+            environment
+                .watchdog
+                .take_if(|_| recorded(current, ClusterOption::HaveWatchdog.name()).is_some());
         }
         // A renamed resource's agent is taken to set the same scores again.
         for (node, pair) in transient(current) {

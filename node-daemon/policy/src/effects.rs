@@ -120,6 +120,8 @@ impl Effects {
         let configured =
             after.root().child("configuration").into_iter().flat_map(Element::descendants);
         let configured = BTreeSet::from_iter(configured.filter_map(Element::xml_id));
+        let sets = policy_engine::related_resources(before, now);
+        let is_related = |id: &str| retired.iter().any(|other| sets.get(other) == sets.get(id));
         for change in &mut first.changes {
             let id = change.resource.split(':').next().unwrap_or_default();
             if retired.contains(id) {
@@ -129,9 +131,7 @@ impl Effects {
                     (None, Some(_)) => "it is replaced".to_owned(),
                     (None, None) => "it is no longer configured".to_owned(),
                 });
-            } else if change.kind == ChangeKind::Demote
-                || change.reason.as_ref().is_some_and(|it| it.contains("target-role"))
-            {
+            } else if change.kind != ChangeKind::Start && is_related(id) {
                 change.reason = Some("it depends on a resource that stops first".to_owned());
             }
         }

@@ -2,6 +2,7 @@
 
 use cib_model::configuration::{Export, ExportOptions, is_secret_name, watchdog};
 use cib_model::scalar::is_true;
+use cib_model::settings::ClusterOption;
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
 use policy_engine::forecast::recorded_attributes;
@@ -33,7 +34,8 @@ pub fn assume_as_recorded(
     if watchdog::is_on(cib) {
         table.watchdog_fencing = Some(true);
     } else if watchdog::wait(cib).is_some() {
-        table.watchdog = recorded(cib, "have-watchdog").map(|value| is_true(Some(value)));
+        table.watchdog =
+            recorded(cib, ClusterOption::HaveWatchdog.name()).map(|value| is_true(Some(value)));
     }
     if !options.omit_run_time_state {
         // Scores are written as attributes, which stay valid if the user renames or deletes their resource.

@@ -10,7 +10,7 @@ use cib_model::configuration::{
     Configuration, Difference, DifferenceKind, ExportOptions, OnConflict, trial, versions,
 };
 use cib_model::model::CibVersion;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use serde::{Serialize, Serializer};
 
 use crate::{Error, Policy};
@@ -158,7 +158,7 @@ impl History {
         let mut cib = revision.cib.clone();
         Settings::unconditional(&revision.cib)
             .options()
-            .source("cluster-name")
+            .source(ClusterOption::ClusterName.name())
             .inspect(|pair| cib.remove(pair.id()));
         let mut restored = Configuration::export(&cib, options)?.configuration;
         let today = Configuration::from_cib(&self.current)?;

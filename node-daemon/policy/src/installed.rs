@@ -72,7 +72,6 @@ fn may_run(placements: &[Placement], id: &str, node: &str) -> bool {
 
 impl Plan {
     /// Adds a finding for each new agent that a node lacks. `ask` is called only if the plan introduces one.
-    #[doc(hidden)]
     pub fn check_installed(&mut self, ask: impl FnOnce(Questions<'_>) -> Answers) {
         let Some(forecast) = &self.forecast else { return };
         let (old, new) = (agents(&self.current), agents(&self.rendered.cib));

@@ -8,11 +8,11 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cluster_census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Condition, Forecast};
-use policy_engine::lint::{self, Code, lint_all};
+use policy_engine::lint::{self, Code};
 use policy_engine::status::Status;
 use serde::Serialize;
 
@@ -166,7 +166,6 @@ impl Plan {
     }
 
     /// Whether the change ends the maintenance of a node or resource, or makes one managed.
-    #[doc(hidden)]
     pub fn ends_maintenance(&self) -> bool {
         let unwatched = |cib: &Document| {
             let status = Status::of(cib, self.proposal.now());
@@ -205,8 +204,7 @@ impl Plan {
         });
         if self.has_changes() {
             let assumptions = policy.assumptions(after, context)?;
-            let known = lint_all(before, context.now, &assumptions, context.agents, &context.ring);
-            let known = target.lint(&self.current, known);
+            let known = target.lint(&self.current, before, &assumptions, context);
             let is_new = |Finding { lint: new, .. }: &mut Finding| {
                 !known.iter().any(|old| {
                     (old.code, &old.subject, &old.message) == (new.code, &new.subject, &new.message)
@@ -306,10 +304,11 @@ fn secrets_left_behind(rendered: &Rendered) -> impl Iterator<Item = lint::Findin
 
 fn other_cluster(before: &Document, after: &Document) -> Option<lint::Finding> {
     let [before, after] = [before, after].map(|cib| Settings::unconditional(cib).options());
-    let (old, new) = (before.get("cluster-name")?, after.get("cluster-name")?);
+    let (old, new) =
+        (before.text(ClusterOption::ClusterName)?, after.text(ClusterOption::ClusterName)?);
     let text = format!("the policy is for the cluster '{new}', but this is '{old}'");
     let mut finding = lint::Finding::new(Code::OtherCluster, "cluster-name", text);
-    finding.element = after.source("cluster-name")?.xml_id().map(str::to_owned);
+    finding.element = after.source(ClusterOption::ClusterName.name())?.xml_id().map(str::to_owned);
     (old != new).then_some(finding)
 }
 

@@ -1,7 +1,7 @@
 use cib_model::configuration::{
     self, Configuration, ExportOptions, KeyPath, OnConflict, Positions, Rendered, SecretLookup,
 };
-use cib_model::settings::{Editor, Scope};
+use cib_model::settings::{ClusterOption, Editor, Scope};
 use cib_model::{Document, schema};
 use cluster_infrastructure::{Environment, Votes};
 use policy_engine::forecast::Assumptions;
@@ -282,7 +282,7 @@ impl Policy {
             self.configuration.assume.as_ref().is_some_and(|assume| assume.watchdog == Some(false));
         if lacks_watchdog && configuration::watchdog::wait(&cib).is_some() {
             let mut editor = Editor::unconditional(&cib);
-            editor.set(Scope::Cluster, "have-watchdog", "false")?;
+            editor.set(Scope::Cluster, ClusterOption::HaveWatchdog.name(), "false")?;
             cib = editor.into_cib();
         }
         Ok((target.for_scheduler(&cib)?, Some(rendered)))

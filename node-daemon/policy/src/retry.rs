@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{DateTime, Document};
 use cluster_census::{failure_attributes, without_failures};
 use policy_engine::status::{NodeState, Status};
@@ -46,11 +46,11 @@ fn definition<'d>(settings: &Settings<'d>, id: &str, node: &str) -> impl Partial
     let implied =
         ["start", "stop", "promote", "demote", "monitor"].map(|name| (name, Duration::ZERO));
     let timeouts = settings.operations(id).into_iter().chain(implied).map(|(name, interval)| {
-        (name, interval, settings.operation(id, name, interval).duration("timeout"))
+        (name, interval, settings.operation(id, name, interval).time(MetaAttribute::Timeout))
     });
     (
         settings.agent(id),
-        settings.meta(id).get("health-check"),
+        settings.meta(id).text(MetaAttribute::HealthCheck),
         BTreeSet::from_iter(settings.parameters(id, Some(node)).iter()),
         BTreeSet::from_iter(timeouts),
     )
@@ -59,7 +59,7 @@ fn definition<'d>(settings: &Settings<'d>, id: &str, node: &str) -> impl Partial
 fn waits_for_operator(settings: &Settings<'_>, id: &str) -> bool {
     let mut operations = settings.operations(id).into_iter();
     operations.any(|(name, interval)| {
-        settings.operation(id, name, interval).get("on-fail") == Some("stop")
+        settings.operation(id, name, interval).text(MetaAttribute::OnFail) == Some("stop")
     })
 }
 

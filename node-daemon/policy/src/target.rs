@@ -5,12 +5,14 @@ use std::fmt;
 
 use cib_model::configuration::{self, Configuration, KeyPath, OnConflict, Rendered, SecretLookup};
 use cib_model::schema::{self, Schema, claimed};
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::validate::validate;
-use cib_model::{Document, Element, Version};
-use policy_engine::lint::{Code, Finding, Severity};
+use cib_model::{DateTime, Document, Element, Version};
+use policy_engine::forecast::Assumptions;
+use policy_engine::lint::{Code, Finding, Severity, lint_for};
 
-use crate::Error;
 use crate::assume::recorded;
+use crate::{Context, Error};
 
 /// Releases of Pacemaker, each with its feature set and its newest schema.
 const RELEASES: [(&str, &str, Schema); 11] = [
@@ -36,7 +38,7 @@ const PARAMETER: &str = "instance_attributes";
 /// As a setting's value, it stands for every list with a value for each node.
 const PER_NODE: &str = "NODE:DELAY";
 /// 3.0.0 lacks it, although 2.1.10 has it. There it is true by default.
-const FENCE_REMOTE: &str = "fence-remote-without-quorum";
+const FENCE_REMOTE: &str = ClusterOption::FenceRemoteWithoutQuorum.name();
 
 /// A name, or one value of it, that not every Pacemaker from 2.0.0 on understands.
 struct Setting {
@@ -116,6 +118,12 @@ fn identity(pair: Element<'_>) -> [Option<&str>; 3] {
     [owner, pair.attribute("name"), pair.attribute("value")]
 }
 
+fn error(subject: &str, text: String) -> Finding {
+    let mut finding = Finding::new(Code::UnsupportedSetting, subject, text);
+    finding.severity = Severity::Error;
+    finding
+}
+
 fn add_option(cib: &mut Document, set_id: &str, name: &str, value: &str) -> Option<()> {
     let set =
         cib.append_element(cib.root().child("configuration")?.child("crm_config")?.id(), OPTION);
@@ -131,6 +139,11 @@ impl Target {
     fn new(version: &str) -> Target {
         let known = RELEASES.iter().rfind(|it| Version(it.0) <= Version(version));
         Target { pacemaker: Some((version.to_owned(), known.unwrap_or(&RELEASES[0]).2)) }
+    }
+
+    /// The release of Pacemaker with a version such as `2.1.5-4.el9`.
+    pub fn of_version(text: &str) -> Option<Target> {
+        release(text).map(Target::new)
     }
 
     /// The software of the CIB's DC. If it names none, the oldest Pacemaker 2 with its feature set.
@@ -149,7 +162,7 @@ impl Target {
     }
 
     fn of_dc(cib: &Document) -> Option<Target> {
-        let version = recorded(cib, "dc-version")?;
+        let version = recorded(cib, ClusterOption::DcVersion.name())?;
         if version.contains("understudy") {
             return Some(Target::default());
         }
@@ -174,7 +187,9 @@ impl Target {
 
     /// Names the target in a simulated CIB.
     pub(crate) fn mark(&self, cib: &mut Document) {
-        if let (Some(version), None) = (self.pacemaker(), recorded(cib, "dc-version")) {
+        if let (Some(version), None) =
+            (self.pacemaker(), recorded(cib, ClusterOption::DcVersion.name()))
+        {
             add_option(cib, "understudy-target", "dc-version", &format!("{version}{ASSUMED}"));
         }
     }
@@ -304,6 +319,45 @@ impl Target {
         edits.into_iter().for_each(|(element, name, text)| cib.set_attribute(element, name, text));
     }
 
+    /// Rewrites a CIB in the target's spellings, and in its schema if that changes nothing else. Describes each change.
+    pub fn convert(&self, cib: &mut Document) -> Vec<String> {
+        let respelt = |cib: &Document| {
+            let all = self.unsupported(cib).into_iter().filter_map(|(pair, setting)| {
+                let (old, new) = (setting.value.unwrap_or(setting.name), setting.older?);
+                Some(format!("{old} in {} becomes {new}", pair.parent()?.xml_id()?))
+            });
+            BTreeSet::from_iter(all)
+        };
+        let before = respelt(cib);
+        self.translate(cib, None);
+        let mut changes = Vec::from_iter(&before - &respelt(cib));
+        if let Some(newest) = self.schema()
+            && claimed(cib).is_ok_and(|used| used > newest && used != Schema::None)
+            && validate(cib, newest).is_empty()
+        {
+            cib.set_attribute(cib.root_id(), "validate-with", newest.name());
+            changes.push(format!("the schema becomes {newest}"));
+        }
+        changes
+    }
+
+    /// What changes if the target takes over a running cluster with this CIB. An error means that it must not.
+    pub fn obstacles(&self, cib: &Document, now: DateTime) -> Vec<Finding> {
+        let mut restricted = cib.clone();
+        self.restrict(&mut restricted);
+        let [ours, theirs] = [cib, &restricted].map(|cib| Settings::at(cib, now).options());
+        let contradicted =
+            self.lacks().filter_map(|Setting { set, name, value, older, .. }| {
+                let older = older.filter(|_| set == OPTION && value.is_none())?;
+                let text =
+                    format!("{self} would read {older}, which contradicts {name}; remove one");
+                (ours.get(name) != theirs.get(name)).then(|| error(name, text))
+            });
+        let too_old = self.too_old().map(|text| error("cluster", text));
+        let known = self.findings(cib).into_iter().chain(self.schema_finding(cib));
+        known.chain(contradicted).chain(too_old).collect()
+    }
+
     /// A finding for each setting of `cib` that the target ignores or rejects.
     pub fn findings(&self, cib: &Document) -> Vec<Finding> {
         let finding = |(pair, Setting { name, value, since, older, .. }): (Element<'_>, _)| {
@@ -343,20 +397,34 @@ impl Target {
 
     /// Fails unless the target can load this rendered CIB.
     pub(crate) fn check(&self, cib: &Document) -> Result<(), Error> {
-        let cause = match self.is_before(RELEASES[0].0) {
-            true => Some(format!("{self} is too old: a policy is written for 2.0.0 or later")),
-            false => self.schema_finding(cib).map(|finding| finding.message),
-        };
+        let cause = self.too_old().or_else(|| Some(self.schema_finding(cib)?.message));
         cause.map_or(Ok(()), |cause| Err(Error::Unsupported(cause)))
     }
 
-    /// Completes the findings of the lint, which has read `source` only as [`Target::for_scheduler`] left it.
-    pub(crate) fn lint(&self, source: &Document, mut findings: Vec<Finding>) -> Vec<Finding> {
-        for setting in self.lacks() {
-            findings
-                .retain(|it| it.code != Code::FormerName || !it.message.ends_with(setting.name));
-            findings.iter_mut().for_each(|it| it.message = setting.unadvised(&it.message));
+    fn too_old(&self) -> Option<String> {
+        let text = || format!("{self} is too old: a policy is written for 2.0.0 or later");
+        self.is_before(RELEASES[0].0).then(text)
+    }
+
+    /// The target's word for the name of a setting, or for a value of it. `None` if it has none.
+    fn spelling(&self, name: &str, value: Option<&str>) -> Option<String> {
+        match self.lacks().find(|it| (it.name, it.value) == (name, value)) {
+            Some(lacked) => lacked.older.map(str::to_owned),
+            None => Some(value.unwrap_or(name).to_owned()),
         }
+    }
+
+    /// Lints `cib`, which is `source` as [`Target::for_scheduler`] has left it.
+    pub(crate) fn lint(
+        &self,
+        source: &Document,
+        cib: &Document,
+        assumptions: &Assumptions,
+        context: &Context<'_>,
+    ) -> Vec<Finding> {
+        let spelling = |name: &str, value: Option<&str>| self.spelling(name, value);
+        let mut findings =
+            lint_for(&spelling, cib, context.now, assumptions, context.agents, &context.ring);
         findings.extend(self.findings(source).into_iter().chain(self.schema_finding(source)));
         let pairs = source.root().child("configuration").filter(|_| self.is_before("2.1.6"));
         for pair in pairs.into_iter().flat_map(Element::descendants) {
@@ -376,23 +444,5 @@ impl Target {
             Finding::new(Code::IneffectiveSetting, "schema", text)
         }));
         findings
-    }
-}
-
-impl Setting {
-    /// A message of the lint that does not recommend this setting.
-    fn unadvised(&self, message: &str) -> String {
-        if !message.contains(self.name) {
-            return message.to_owned();
-        }
-        let new = self.value.unwrap_or(self.name);
-        let hint = |word: &str| format!("; did you mean {word}?");
-        let message = message.replace(&hint(new), &self.older.map(hint).unwrap_or_default());
-        match self.older {
-            Some(older) if self.value.is_none() => {
-                message.replace(&format!(" {new} "), &format!(" {older} "))
-            }
-            _ => message.replace(&format!(", {new}"), ""),
-        }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
+use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element, Version};
 use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
@@ -46,7 +47,7 @@ impl Plan {
         proposed: &Document,
         deadline: i64,
     ) -> Result<Trial, Error> {
-        let version = recorded(current, "dc-version");
+        let version = recorded(current, ClusterOption::DcVersion.name());
         let release = version.and_then(|version| version.split_once("-understudy-"));
         if release.is_none_or(|(_, release)| Version(release) < Version("0.2.0")) {
             return Err(Error::NoTrial("only a DC that runs Understudy 0.2.0 or later reverts it"));

@@ -5,7 +5,7 @@ use std::fmt;
 use cib_model::Document;
 use cib_model::configuration::{Position, Rendered, Secrets};
 use policy_engine::expect::Checked;
-use policy_engine::lint::{self, Severity, Suppression, lint_all};
+use policy_engine::lint::{self, Severity, Suppression};
 use serde::Serialize;
 
 use crate::target::Target;
@@ -57,7 +57,6 @@ impl Verification {
     }
 
     /// The findings and expectations that keep it from [passing](Verification::passes).
-    #[doc(hidden)]
     pub fn errors(&self) -> impl Iterator<Item = String> {
         let findings = self.findings.iter().filter(|it| it.lint.severity == Severity::Error);
         let broken = self.expectations.iter().filter(|it| !it.holds() && !it.is_inconclusive());
@@ -80,9 +79,8 @@ impl Verification {
     ) -> Result<Verification, Error> {
         let unstored = policy.unstored_suppressions()?;
         let assumptions = policy.assumptions(cib, context)?;
-        let found = lint_all(cib, context.now, &assumptions, context.agents, &context.ring);
         let source = rendered.map(|it| &it.cib).or(policy.xml());
-        findings.extend(target.lint(source.unwrap_or(cib), found));
+        findings.extend(target.lint(source.unwrap_or(cib), cib, &assumptions, context));
         // Only a warning, because a program may override a base configuration on purpose.
         findings.extend(rendered.iter().flat_map(|rendered| &rendered.replaced).map(|path| {
             let message = format!("{path} is set more than once; only the last value is used");

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cib_model::model::CibVersion;
-use cib_model::settings::{Editor, Scope, Settings};
+use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
 use cib_model::{DateTime, Document};
 use cluster_census::{Pending, in_flight, scheduled};
 
@@ -96,7 +96,7 @@ pub(crate) fn follow<T, E: From<Error>>(
 }
 
 fn transition_delay(cib: &Document, now: DateTime) -> Duration {
-    Settings::at(cib, now).options().duration("transition-delay").unwrap_or_default()
+    Settings::at(cib, now).options().time(ClusterOption::TransitionDelay).unwrap_or_default()
 }
 
 /// A completed transition starts no other, so the rest of the plan would wait for `cluster-recheck-interval`. If

@@ -1,6 +1,5 @@
 //! The state machine of a Pacemaker Remote node: connections from cluster nodes, local clients, and shutdown. No I/O.
 
-#[doc(hidden)]
 pub mod driver;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -34,6 +34,9 @@ pub struct Arguments {
     /// Print a corosync.conf for three nodes, with explanations
     #[arg(long)]
     example: bool,
+    /// For `adopt`: on success, print a line for each warning and nothing else
+    #[arg(long, hide = true)]
+    only_warnings: bool,
 }
 
 /// Status with which the classic daemon ends when its configuration cannot be used.
@@ -105,6 +108,10 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     else {
         return ExitCode::from(UNUSABLE);
     };
+    if arguments.only_warnings {
+        findings.warnings().iter().for_each(|warning| println!("{}", warning.replace('\n', " ")));
+        return ExitCode::SUCCESS;
+    }
     println!("{}", describe(&node));
     for warning in findings.warnings() {
         println!("Note: {warning}");

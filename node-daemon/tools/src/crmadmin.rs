@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use cib_model::Document;
+use cib_model::settings::MetaAttribute;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use cluster_client::controller::{Request, payload};
 use cluster_client::supervisor::Supervisor;
@@ -194,7 +195,7 @@ fn configured(cib: &Document) -> Vec<(&'static str, &str, &str)> {
     let resources = || configuration.child("resources").into_iter().flat_map(|r| r.descendants());
     let guests = resources().filter(|e| {
         let of_resource = e.parent().is_some_and(|parent| parent.name() == "meta_attributes");
-        of_resource && e.attribute("name") == Some("remote-node")
+        of_resource && e.attribute("name") == Some(MetaAttribute::RemoteNode.name())
     });
     let guests = guests.filter_map(|pair| pair.attribute("value")).map(|n| ("guest", n, n));
     let remotes = resources().filter(|e| {

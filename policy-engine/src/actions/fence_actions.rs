@@ -10,6 +10,7 @@ use crate::cluster::unfencing::DeviceDigests;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::notes::{Level, Notes};
 use crate::model::task::Task;
+use cib_model::settings::ClusterOption;
 use std::borrow::Cow;
 
 impl<'d> Graph<'_, 'd> {
@@ -77,7 +78,8 @@ impl<'d> Graph<'_, 'd> {
     pub(super) fn delay_by_priority(&mut self, fencing: ActionId, node: NodeId) {
         if self.cluster.options.priority_fencing_delay_ms > 0 {
             let seconds = self.priority_fencing_delay(node);
-            self.actions[fencing].set_meta("priority-fencing-delay", seconds.to_string());
+            self.actions[fencing]
+                .set_meta(ClusterOption::PriorityFencingDelay.name(), seconds.to_string());
         }
     }
 

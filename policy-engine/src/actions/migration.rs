@@ -8,6 +8,7 @@ use crate::actions::relations::End;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::task::Task;
+use cib_model::settings::MetaAttribute;
 
 /// May the resource be migrated instead of stopped and started? Orderings may still forbid it.
 pub fn allowed(graph: &Graph<'_, '_>, r: ResourceId, current: Option<NodeId>) -> bool {
@@ -60,6 +61,6 @@ pub fn create(graph: &mut Graph<'_, '_>, r: ResourceId, current: Option<NodeId>)
     if let Some(to) = to
         && !connection
     {
-        graph.actions[to].set_meta("record-pending", "true");
+        graph.actions[to].set_meta(MetaAttribute::RecordPending.name(), "true");
     }
 }

@@ -9,6 +9,7 @@ use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, NotifyPhase, Task};
 use cib_model::Score;
+use cib_model::settings::MetaAttribute;
 
 /// The pseudo-actions that begin and confirm the clone notifications before and after one operation, such as a start.
 #[derive(Debug, Clone, Copy)]
@@ -281,7 +282,7 @@ fn node_variables(graph: &Graph<'_, '_>, clone: ResourceId) -> Vec<(&'static str
         ),
         ("notify_all_uname", names(&|_| true, false)),
     ];
-    let target = graph.resource(clone).meta("container-attribute-target");
+    let target = graph.resource(clone).meta(MetaAttribute::ContainerAttributeTarget);
     if target.is_some_and(|t| t.eq_ignore_ascii_case("host")) {
         out.push(("notify_all_hosts", names(&|_| true, true)));
     }

@@ -44,6 +44,7 @@ use crate::model::score_trace::{Cause, ScoreTrace};
 use crate::model::table::Entry;
 use crate::model::task::Names;
 use cib_model::scalar::natural_cmp;
+use cib_model::settings::ClusterOption;
 use cib_model::{DateTime, Document, Element, Score};
 use foldhash::{HashMap, HashMapExt};
 use smallvec::SmallVec;
@@ -100,7 +101,9 @@ impl Switches {
 /// Whether Understudy's DC has written the CIB.
 pub fn is_native(document: &Document) -> bool {
     let options = cib_model::settings::Settings::unconditional(document).options();
-    options.configured("dc-version").is_some_and(|(_, version)| version.contains("understudy"))
+    options
+        .configured(ClusterOption::DcVersion.name())
+        .is_some_and(|(_, version)| version.contains("understudy"))
 }
 
 /// The cluster's configuration and current state, as read from the CIB.

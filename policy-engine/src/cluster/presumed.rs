@@ -1,6 +1,6 @@
 //! Supplies a default status section, with all cluster nodes online, for a CIB that has no status.
 
-use cib_model::settings::{Editor, Scope, Settings};
+use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
 use cib_model::{Document, Element};
 
 /// The `node` elements of cluster nodes.
@@ -73,11 +73,16 @@ fn without_status(document: &Document) -> Document {
 fn presume_watchdog(cib: &mut Document) -> Option<()> {
     let (_, timeout) = cib_model::configuration::watchdog::wait(cib)?;
     let is_off = cib_model::scalar::parse_interval_ms(timeout).is_ok_and(|ms| ms == 0);
-    if is_off || Settings::unconditional(cib).options().configured("have-watchdog").is_some() {
+    if is_off
+        || Settings::unconditional(cib)
+            .options()
+            .configured(ClusterOption::HaveWatchdog.name())
+            .is_some()
+    {
         return None;
     }
     let mut editor = Editor::unconditional(cib);
-    editor.set(Scope::Cluster, "have-watchdog", "true").ok()?;
+    editor.set(Scope::Cluster, ClusterOption::HaveWatchdog.name(), "true").ok()?;
     *cib = editor.into_cib();
     Some(())
 }

@@ -5,6 +5,7 @@ use crate::model::role::Role;
 use crate::model::table::NodeTable;
 use crate::model::texts::Texts;
 use cib_model::nvpair::NameValues;
+use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 use smallvec::SmallVec;
 use std::borrow::Cow;
@@ -361,8 +362,8 @@ impl<'d> Resource<'d> {
     }
 
     /// The effective value of one of the resource's meta-attributes.
-    pub fn meta(&self, name: &str) -> Option<&str> {
-        self.meta.get(name).map(|v| &**v)
+    pub fn meta(&self, key: MetaAttribute) -> Option<&str> {
+        self.meta.get(key.name()).map(|v| &**v)
     }
 
     /// The resource's id in the operation history: `history_id` if that is set, otherwise `id`.

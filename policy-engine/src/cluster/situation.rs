@@ -11,6 +11,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::table::{NodeTable, ProbeMode};
 use cib_model::Score;
+use cib_model::settings::MetaAttribute;
 
 /// Selects whether node attributes are read from a guest node's current host or its newly assigned host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -149,7 +150,7 @@ pub trait Situation<'d> {
         'd: 's,
     {
         let host_wanted = for_resource.filter(|(r, _)| {
-            let target = self.resource(*r).meta("container-attribute-target");
+            let target = self.resource(*r).meta(MetaAttribute::ContainerAttributeTarget);
             target.is_some_and(|t| t.eq_ignore_ascii_case("host"))
         });
         let from = match host_wanted {

@@ -4,6 +4,7 @@ use super::history::digest;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
+use cib_model::settings::MetaAttribute;
 
 /// Digests of all devices that unfence a node, each as `ID:AGENT:DIGEST,`.
 #[derive(Debug, Clone, Default)]
@@ -32,7 +33,7 @@ impl DeviceDigests {
         for device in at.order().iter().flat_map(|top| at.leaves(*top)).rev() {
             let r = at.resource(device);
             if !r.flags.fence_device
-                || !(r.requires.unfencing || r.meta("provides") == Some("unfencing"))
+                || !(r.requires.unfencing || r.meta(MetaAttribute::Provides) == Some("unfencing"))
             {
                 continue;
             }

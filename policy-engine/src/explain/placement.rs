@@ -266,7 +266,7 @@ impl Comparison<'_, '_> {
         let strategy = self.graph.cluster.options.placement_strategy;
         Outcome::Lost(match winner {
             _ if !self.graph.presence(candidate.node).available() => {
-                Loss::Unavailable(state(self.graph, candidate.node))
+                Loss::Unavailable(state(self.graph, candidate.node).join(", "))
             }
             _ if candidate.score < Score::ZERO => Loss::NegativeScore,
             None => Loss::NegativeScore,
@@ -284,7 +284,7 @@ impl Comparison<'_, '_> {
 }
 
 /// Why a node is not available.
-pub(super) fn state(graph: &Graph<'_, '_>, id: NodeId) -> String {
+pub(super) fn state(graph: &Graph<'_, '_>, id: NodeId) -> Vec<&'static str> {
     let (node, presence) = (graph.node(id), graph.presence(id));
     let mut words = Vec::new();
     if presence.unclean {
@@ -305,5 +305,5 @@ pub(super) fn state(graph: &Graph<'_, '_>, id: NodeId) -> String {
     if node.maintenance {
         words.push("in maintenance");
     }
-    words.join(", ")
+    words
 }

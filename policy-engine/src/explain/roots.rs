@@ -258,7 +258,7 @@ fn of_role_change(
             } else if let Some(node) = current.filter(|n| !graph.presence(*n).available()) {
                 out.push(root(
                     Kind::Node,
-                    format!("{} is {}", graph.node(node).name, state(graph, node)),
+                    format!("{} is {}", graph.node(node).name, state(graph, node).join(", ")),
                 ));
             }
             out
@@ -421,7 +421,7 @@ fn why_not_on(
 ) -> Because {
     let node = candidate.node;
     if !graph.presence(node).available() {
-        return root(Kind::Node, format!("{place} is {}", state(graph, node)));
+        return root(Kind::Node, format!("{place} is {}", state(graph, node).join(", ")));
     }
     match chains.ban(r, node, at) {
         Some(step) if candidate.score < Score::ZERO => {
@@ -470,7 +470,7 @@ pub(super) fn of_unrunnable(
     let n = graph.node(node);
     let can_stop = graph.presence(node).is_sound() && matches!(a.task, Task::Stop | Task::Demote);
     if !graph.presence(node).available() && !can_stop {
-        return vec![root(Kind::Node, format!("{} is {}", n.name, state(graph, node)))];
+        return vec![root(Kind::Node, format!("{} is {}", n.name, state(graph, node).join(", ")))];
     }
     if !graph.is_managed(r) {
         return vec![root(Kind::Configuration, format!("{} is not managed", res.id))];

@@ -223,7 +223,6 @@ impl Forecast {
     }
 
     /// The number of transitions up to the last one that changes or calls anything.
-    #[doc(hidden)]
     pub fn transitions(&self) -> usize {
         let changes = self.changes.iter().map(|it| it.transition + 1);
         changes.chain(self.operations.iter().map(|it| it.transition + 1)).max().unwrap_or(0)
@@ -262,7 +261,6 @@ impl Forecast {
 
 impl Assumptions {
     /// Fails if one names a node, resource or ticket that the CIB does not have.
-    #[doc(hidden)]
     pub fn validate(&self, cib: &Document, now: DateTime) -> Result<(), Error> {
         assume::validate(cib, now, self)
     }

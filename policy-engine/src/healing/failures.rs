@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{Document, Element, ElementId};
 
 use crate::cluster::history::entry::{rc, status};
@@ -33,7 +33,7 @@ impl Failure<'_> {
         self.on_fail.get_or_init(|| {
             let name = if self.operation == "probe" { "monitor" } else { self.operation };
             let values = settings.operation(self.primitive, name, self.interval);
-            values.get("on-fail").unwrap_or_default().to_ascii_lowercase()
+            values.text(MetaAttribute::OnFail).unwrap_or_default().to_ascii_lowercase()
         })
     }
 }

@@ -19,8 +19,8 @@ pub use step::{Decision, Step};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cib_model::self_healing::{Kind, OPTION, Record};
-use cib_model::settings::Settings;
+use cib_model::self_healing::{Kind, Record};
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 
 use view::View;
@@ -104,7 +104,7 @@ impl Review {
 pub fn review(cib: &Document, now: Moment<'_>, memory: &mut Memory) -> Review {
     const OWN: [Kind; 4] = [Kind::Retry, Kind::FailedStop, Kind::NoFailback, Kind::LinkBan];
     let mut review = Review::default();
-    if !Settings::at(cib, now.date).options().is_true(OPTION) {
+    if !Settings::at(cib, now.date).options().flag(ClusterOption::SelfHealing) {
         *memory = Memory::default();
         OWN.into_iter().for_each(|kind| review.record(cib, kind, BTreeSet::new()));
         return review;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cib_model::model::CibVersion;
 use cib_model::self_healing::{Kind, Record};
+use cib_model::settings::MetaAttribute;
 
 use super::attempt::Attempt;
 use super::cleanup::{self, Places, is_clearable};
@@ -123,7 +124,8 @@ impl Retries {
             State::Recovering | State::Recovered => None,
         });
         let records = records.map(|mut record| {
-            let has_check = |id| view.instances(id).any(|part| part.meta("health-check").is_some());
+            let has_check =
+                |id| view.instances(id).any(|part| part.meta(MetaAttribute::HealthCheck).is_some());
             let longest = || view.cluster.longest_failed_start(&record.subject);
             record.lead = has_check(&record.subject).then(longest);
             record

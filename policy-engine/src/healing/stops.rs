@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cib_model::Element;
 use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
+use cib_model::settings::MetaAttribute;
 
 use super::cleanup::{ban, remove};
 use super::view::{Change, Verb, View};
@@ -93,7 +94,12 @@ pub(super) fn limit_fencing(
         view.cib.root().child("configuration").and_then(|all| all.child("constraints"));
     let has_tickets = constraints.is_some_and(|all| all.child("rsc_ticket").is_some());
     let is_limited = |id: &str| {
-        !has_tickets && view.settings.operation(id, "stop", Duration::ZERO).get("on-fail").is_none()
+        !has_tickets
+            && view
+                .settings
+                .operation(id, "stop", Duration::ZERO)
+                .text(MetaAttribute::OnFail)
+                .is_none()
     };
     let epoch = view.now.date.epoch();
     // An earlier DC's clock may be ahead.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::configuration::trial;
-use cib_model::settings::Settings;
+use cib_model::settings::{MetaAttribute, Settings};
 
 use super::{Failure, FailureAttribute, Moment, Occasion, Step, failure_attributes, failures};
 use crate::cluster::dependencies::Dependencies;
@@ -187,7 +187,7 @@ impl<'c> View<'c> {
 
     pub fn is_disabled(&self, id: &str) -> bool {
         self.instances(id).any(|instance| {
-            instance.meta("target-role").and_then(Role::parse) == Some(Role::Stopped)
+            instance.meta(MetaAttribute::TargetRole).and_then(Role::parse) == Some(Role::Stopped)
         })
     }
 

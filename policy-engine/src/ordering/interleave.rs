@@ -9,9 +9,11 @@ use crate::cluster::resource::Variant;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::task::{Key, Task};
+use cib_model::settings::MetaAttribute;
 
 pub fn is_interleaved(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
-    graph.resource(r).meta("interleave").and_then(cib_model::scalar::parse_boolean) == Some(true)
+    graph.resource(r).meta(MetaAttribute::Interleave).and_then(cib_model::scalar::parse_boolean)
+        == Some(true)
 }
 
 /// Returns true if the ordering of the two actions applies instance by instance.

@@ -33,7 +33,7 @@ pub fn setting(
         Purpose::Agent => {
             cluster.parameters(r, None, &mut Notes::default()).get(name).map(str::to_owned)
         }
-        Purpose::Cluster => cluster.resource(r).meta(name).map(str::to_owned),
+        Purpose::Cluster => cluster.resource(r).meta.get(name).map(|value| value.to_string()),
         Purpose::Placement => {
             let all = &cluster.resource(r).utilization;
             all.iter().find(|(known, _)| known == name).map(|(_, value)| value.to_string())

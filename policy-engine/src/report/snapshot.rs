@@ -5,6 +5,7 @@ use crate::cluster::Cluster;
 use crate::cluster::node::NodeKind;
 use crate::cluster::resource::Variant;
 use crate::model::ids::{NodeId, ResourceId};
+use cib_model::settings::MetaAttribute;
 use serde::Serialize;
 
 /// The status of all nodes and resources.
@@ -242,7 +243,7 @@ fn facts(cluster: &Cluster<'_>, r: ResourceId) -> ResourceFacts {
         disabled: disabled(cluster, r),
         failed: res.flags.failed,
         failure_ignored: res.flags.ignoring_failures,
-        target_role: res.meta("target-role").map(str::to_owned),
+        target_role: res.meta(MetaAttribute::TargetRole).map(str::to_owned),
     }
 }
 
@@ -254,7 +255,8 @@ fn resource(cluster: &Cluster<'_>, r: ResourceId, pending: bool) -> Option<Resou
     };
     Some(match &res.variant {
         Variant::Primitive => {
-            let internal = res.meta("internal_rsc").and_then(cib_model::scalar::parse_boolean);
+            let internal =
+                res.meta(MetaAttribute::InternalRsc).and_then(cib_model::scalar::parse_boolean);
             if internal == Some(true) && cluster.bundle_of(r).is_none() {
                 return None;
             }

@@ -11,7 +11,7 @@ use crate::model::impact::{Damage, LeftRunning};
 use crate::model::infrastructure::Isolation;
 use crate::model::role::Role;
 use cib_model::agents::AgentKind;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use std::collections::BTreeSet;
 
 /// The name under which `places` lists a resource of the operation history.
@@ -64,7 +64,7 @@ impl Damage {
         let Some(id) = cluster.find_node(None, Some(node)) else { return };
         // A member is told that it was fenced.
         let options = Settings::at(cluster.document, cluster.now).options();
-        let reaction = options.get("fencing-reaction");
+        let reaction = options.text(ClusterOption::FencingReaction);
         if !self.nodes.contains(node) && reaction.is_some_and(|it| it.eq_ignore_ascii_case("panic"))
         {
             return;

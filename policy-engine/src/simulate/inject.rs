@@ -7,6 +7,7 @@ use crate::cluster::history::digest;
 use crate::model::notes::Notes;
 use crate::report::modification::{Modification, NodeChange, TicketChange};
 use crate::report::step::Step;
+use cib_model::settings::ClusterOption;
 
 /// Events to inject before scheduling. The fields are applied in declaration order, and each list in its own order.
 #[derive(Debug, Clone, Default)]
@@ -70,7 +71,7 @@ pub fn apply(working: &mut Working, events: &Injections) -> Result<Injected, Wor
     }
     if let Some(watchdog) = &events.watchdog {
         out.done.push(Modification::Watchdog(watchdog.clone()));
-        working.set_property("have-watchdog", watchdog);
+        working.set_property(ClusterOption::HaveWatchdog.name(), watchdog);
     }
     for (change, nodes) in [
         (NodeChange::Online, &events.node_up),

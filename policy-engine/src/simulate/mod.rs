@@ -28,7 +28,6 @@ pub use places::{Overload, Place, Places};
 pub use report::{Artifacts, End, Request, RunData, SimulationReport, replay, run};
 pub(crate) use rounds::{Run, Turn, read};
 pub(crate) use story::play;
-#[doc(hidden)]
 pub use story::simulate_with;
 pub use story::{Bounds, Ending, Event, Round, Simulation, simulate, simulate_in};
 pub use unmatched::unmatched_operations;

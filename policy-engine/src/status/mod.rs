@@ -293,7 +293,6 @@ impl Resource {
     }
 
     /// The wanted primitives of each clone instance or bundle replica; a primitive or group is one replica.
-    #[doc(hidden)]
     pub fn replicas(&self) -> Vec<Vec<&Instance>> {
         let mut all = BTreeMap::<_, Vec<&Instance>>::new();
         for one in self.instances().filter(|one| !one.removed) {
@@ -307,7 +306,6 @@ impl Resource {
     }
 
     /// Whether an instance runs in the promoted role.
-    #[doc(hidden)]
     pub fn has_primary(&self) -> bool {
         self.instances().any(|instance| instance.role == Role::Promoted && instance.is_running())
     }
@@ -329,7 +327,6 @@ impl Resource {
 
 impl Instance {
     /// Whether it is active on a node, or was so on one that is lost.
-    #[doc(hidden)]
     pub fn may_be_active(&self) -> bool {
         !self.nodes.is_empty() || !self.lost_on.is_empty()
     }

@@ -10,6 +10,7 @@ use crate::cluster::{Cluster, Switches, has_fail_counts, input};
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role as Recorded;
 use cib_model::elements::{self, Presence};
+use cib_model::settings::MetaAttribute;
 use cib_model::{DateTime, Document, Score};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +43,7 @@ impl Status {
                 for id in BTreeSet::from([&*whole.id, &*whole.base_id]) {
                     let resource = resources.entry(id.to_owned()).or_insert_with(|| Resource {
                         id: id.to_owned(),
-                        target_role: whole.meta("target-role").and_then(Role::parse),
+                        target_role: whole.meta(MetaAttribute::TargetRole).and_then(Role::parse),
                         managed: whole.flags.managed,
                         instances: Vec::new(),
                     });
@@ -74,7 +75,7 @@ fn listed_leaves(cluster: &Cluster<'_>, top: ResourceId) -> Vec<ResourceId> {
     let is_listed = |id: &ResourceId| {
         let leaf = cluster.resource(*id);
         let is_gone = leaf.flags.removed && leaf.active_on.is_empty();
-        !is_gone && !cib_model::scalar::is_true(leaf.meta("internal_rsc"))
+        !is_gone && !cib_model::scalar::is_true(leaf.meta(MetaAttribute::InternalRsc))
     };
     cluster.leaves(top).into_iter().filter(is_listed).collect()
 }
@@ -212,7 +213,7 @@ impl<'c, 'd> Reader<'c, 'd> {
             nodes: nodes.into_iter().map(|node| self.name(node)).collect(),
             lost_on: lost.into_iter().map(|node| self.name(node)).collect(),
             unprobed_on,
-            target_role: resource.meta("target-role").and_then(Role::parse),
+            target_role: resource.meta(MetaAttribute::TargetRole).and_then(Role::parse),
             failed: flags.failed,
             blocked: flags.blocked,
             managed: flags.managed,

@@ -348,7 +348,6 @@ impl TransitionExecutor {
     }
 
     /// The actions that will still be started if all succeed and there is no further abort.
-    #[doc(hidden)]
     pub fn upcoming(&self) -> impl Iterator<Item = &GraphAction> {
         let mut steps = self.steps.clone();
         let in_flight = self.under_way().map(|action| self.step_of[&action.head.id]);

@@ -68,7 +68,9 @@ fn a_file_neither_shows_nor_ends_the_hold_of_a_roll() {
     let held = editor.into_cib();
     assert_eq!(Configuration::from_cib(&held), Configuration::from_cib(&free));
     let applied = render(&format!("{BOTH}node.a.attributes.standby = 'off'"), Some(&held)).cib;
-    assert!(Settings::unconditional(&applied).node("a").is_true("standby"));
+    assert!(
+        Settings::unconditional(&applied).node("a").flag(crate::settings::NodeAttribute::Standby)
+    );
 }
 
 #[test]

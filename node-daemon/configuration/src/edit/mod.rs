@@ -144,7 +144,6 @@ impl Document {
     ///
     /// # Errors
     /// When the file has no place for them.
-    #[doc(hidden)]
     pub fn with_initial_timing(&self, token: Option<u32>) -> Result<Document, EditError> {
         self.with_key("totem.token", Some(&token.unwrap_or(INITIAL_TOKEN).to_string()))?
             // A longer ring loses its token more often. The default of 650 ms per node is far more than that needs.

@@ -1,6 +1,7 @@
 //! Dispatches the controller's incoming messages to their handlers.
 
 use cib_model::Document;
+use cib_model::settings::ClusterOption;
 use cluster_mailbox::internal::{Message, ToController};
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
@@ -294,14 +295,14 @@ impl Controller {
         let former = std::mem::replace(&mut self.cx.options, Options::read(configuration, date));
         reports::configured(&mut self.cx, &former.alerts);
         let values = cib_model::settings::Settings::at(configuration, date).options();
-        let is_on = values.is_true(cib_model::self_healing::OPTION);
+        let is_on = values.flag(ClusterOption::SelfHealing);
         // The executor may have the value of an earlier controller.
         if std::mem::replace(&mut self.cx.self_healing, is_on) != is_on
             || matches!(self.role, Role::Starting(_))
         {
             self.cx.out.send(cluster_mailbox::internal::ToExecutor::SelfHealing(is_on));
         }
-        let limit = values.configured("fencing-max-attempts");
+        let limit = values.configured(ClusterOption::FencingMaxAttempts.name());
         self.cx.fencing_limit = limit.map_or(u32::MAX, |_| self.cx.options.fencing_max_attempts);
         self.cx.arms_watchdogs = cib_model::configuration::watchdog::is_on(configuration);
         let timeout = cluster_fence_config::watchdog_option(configuration);

@@ -143,7 +143,6 @@ impl Controller {
     }
 
     /// Sets a time zone whose offset may change.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
         self.cx.zone = zone;
@@ -159,7 +158,6 @@ impl Controller {
 
     /// Sets the value that the node's permanent attribute `standby` gets when the node first joins; `None` leaves it
     /// unchanged.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_start_state(mut self, standby: Option<bool>) -> Controller {
         self.starts_in_standby = standby;
@@ -167,7 +165,6 @@ impl Controller {
     }
 
     /// Overrides the cluster option `node-action-limit` for this node; 0 keeps the option's value.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_action_limit(mut self, limit: u32) -> Controller {
         self.cx.load.own_limit = limit;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::self_healing::{Kind, Record, dead_links};
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use cluster_incident::event::{Failure, agent_text};
 use cluster_incident::report::Cause;
@@ -251,7 +251,7 @@ impl Watched {
 
 /// Nobody needs a message about what an administrator has stopped or is working on.
 fn is_watched(view: &View<'_>, resource: &Resource) -> bool {
-    !view.settings.options().is_true("stop-all-resources")
+    !view.settings.options().flag(ClusterOption::StopAllResources)
         && resource
             .replicas()
             .into_iter()

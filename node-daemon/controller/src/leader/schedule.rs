@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cib_model::model::CibVersion;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::settings::ClusterOption;
 use cib_model::{Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
@@ -376,7 +377,8 @@ pub fn write_leader_options(cx: &mut Context) {
     let mut changed = false;
     let written = |name: &str| cx.options.written.iter().find(|(_, known, _)| known == name);
     // An administrator may have given it another name than messaging has.
-    let name = cx.cluster_name.as_deref().filter(|_| written("cluster-name").is_none());
+    let name =
+        cx.cluster_name.as_deref().filter(|_| written(ClusterOption::ClusterName.name()).is_none());
     let wanted = [
         ("have-watchdog", if cx.has_watchdog || cx.arms_watchdogs { "true" } else { "false" }),
         ("dc-version", version.as_str()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use cib_model::scalar::parse_boolean;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document, Element};
 
 /// The validated cluster options that the controller uses.
@@ -58,25 +58,30 @@ impl Options {
     /// Reads the options from a `configuration` element. Invalid values are replaced by their defaults.
     pub fn read(configuration: &Document, now: DateTime) -> Options {
         let (root, values) = (configuration.root(), Settings::at(configuration, now).options());
-        let time = |name| values.duration(name).unwrap_or_default();
-        let number =
-            |name| values.score(name).and_then(|score| score.value().try_into().ok()).unwrap_or(0);
-        let word = |name| values.get(name).unwrap_or_default().to_ascii_lowercase();
-        let percent = word("load-threshold").trim().trim_end_matches('%').parse::<f64>().ok();
+        let time = |key: ClusterOption| values.time(key).unwrap_or_default();
+        let number = |key: ClusterOption| {
+            values.number(key).and_then(|score| score.value().try_into().ok()).unwrap_or(0)
+        };
+        let word = |key: ClusterOption| values.text(key).unwrap_or_default().to_ascii_lowercase();
+        let percent =
+            word(ClusterOption::LoadThreshold).trim().trim_end_matches('%').parse::<f64>().ok();
         let mut options = Options {
-            dc_deadtime: time("dc-deadtime"),
-            election_timeout: time("election-timeout"),
-            integration_timeout: time("join-integration-timeout"),
-            finalization_timeout: time("join-finalization-timeout"),
-            shutdown_escalation: time("shutdown-escalation"),
-            shutdown_lock: values.is_true("shutdown-lock"),
-            transition_delay: time("transition-delay"),
-            recheck_interval: time("cluster-recheck-interval"),
-            node_pending_timeout: time("node-pending-timeout"),
-            fencing_max_attempts: number("fencing-max-attempts"),
-            panic_when_fenced: word("fencing-reaction") == "panic",
-            panic_without_quorum: matches!(&*word("no-quorum-policy"), "fence" | "suicide"),
-            node_action_limit: number("node-action-limit"),
+            dc_deadtime: time(ClusterOption::DcDeadtime),
+            election_timeout: time(ClusterOption::ElectionTimeout),
+            integration_timeout: time(ClusterOption::JoinIntegrationTimeout),
+            finalization_timeout: time(ClusterOption::JoinFinalizationTimeout),
+            shutdown_escalation: time(ClusterOption::ShutdownEscalation),
+            shutdown_lock: values.flag(ClusterOption::ShutdownLock),
+            transition_delay: time(ClusterOption::TransitionDelay),
+            recheck_interval: time(ClusterOption::ClusterRecheckInterval),
+            node_pending_timeout: time(ClusterOption::NodePendingTimeout),
+            fencing_max_attempts: number(ClusterOption::FencingMaxAttempts),
+            panic_when_fenced: word(ClusterOption::FencingReaction) == "panic",
+            panic_without_quorum: matches!(
+                &*word(ClusterOption::NoQuorumPolicy),
+                "fence" | "suicide"
+            ),
+            node_action_limit: number(ClusterOption::NodeActionLimit),
             load_threshold: percent.unwrap_or_default() / 100.0,
             alerts: alerts::read(root, now),
             written: Vec::new(),

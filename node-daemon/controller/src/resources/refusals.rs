@@ -65,11 +65,16 @@ impl Resources {
 
 /// The refusal with names in place of node ids.
 fn describe(cx: &Context, refusal: &Refusal) -> String {
+    let name = |node: &NodeId| cx.peers.name(*node);
     match refusal {
-        Refusal::Held { holder: Holder::Node(node), .. }
-        | Refusal::Unfenced(node)
-        | Refusal::NotOpen(node) => {
-            refusal.to_string().replace(&format!("node {node}"), cx.peers.name(*node))
+        Refusal::Held { holder: Holder::Node(node), claim, .. } => {
+            format!("{} may still be {} on {}", claim.resource, claim.role, name(node))
+        }
+        Refusal::Unfenced(node) => {
+            format!("{} is absent, and has neither shut down cleanly nor been fenced", name(node))
+        }
+        Refusal::NotOpen(node) => {
+            format!("{} has not joined the cluster, or is leaving it", name(node))
         }
         _ => refusal.to_string(),
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cib_model::configuration::watchdog;
 use cib_model::scalar::parse_interval_ms;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::report::snapshot::PrimitiveStatus;
 use policy_engine::report::snapshot::leaves;
 
@@ -61,7 +61,8 @@ fn unarmed_peers(cluster: &Cluster<'_>) -> Vec<Finding> {
     let local = cluster.facts.membership.known().map(|ring| &ring.local);
     let online = cluster.status.snapshot.nodes.iter().filter(|node| node.online);
     let unarmed = online.filter(|node| {
-        Some(&node.name) != local && settings.node(&node.name).is_true(watchdog::UNARMED)
+        Some(&node.name) != local
+            && cib_model::scalar::is_true(settings.node(&node.name).get(watchdog::UNARMED))
     });
     let findings = unarmed.filter(|_| watchdog_timeout(cluster).is_some()).map(|node| {
         let title = format!("The watchdog of {} is not armed", node.name);
@@ -79,7 +80,7 @@ fn unarmed_severity(cluster: &Cluster<'_>) -> Severity {
 /// Fencing is enabled without a device or a watchdog.
 pub(super) fn has_no_means(cluster: &Cluster<'_>) -> bool {
     let by_watchdog =
-        watchdog_timeout(cluster).is_some() && cluster.options.is_true("have-watchdog");
+        watchdog_timeout(cluster).is_some() && cluster.options.flag(ClusterOption::HaveWatchdog);
     cluster.status.facts.fencing_enabled && devices(cluster).is_empty() && !by_watchdog
 }
 
@@ -95,8 +96,10 @@ fn devices<'c>(cluster: &'c Cluster<'_>) -> BTreeSet<&'c str> {
 pub(super) fn disabled(cluster: &Cluster<'_>) -> Finding {
     let severity = if cluster.status.facts.nodes > 1 { Warning } else { Note };
     let reason = "After a split brain or a hang, a resource can run twice and corrupt its data.";
-    let name =
-        cluster.options.configured("fencing-enabled").map_or("fencing-enabled", |(name, _)| name);
+    let name = cluster
+        .options
+        .configured(ClusterOption::FencingEnabled.name())
+        .map_or("fencing-enabled", |(name, _)| name);
     Finding::new(severity, Code::FencingDisabled, "fencing", "Fencing is disabled", reason).fix(
         "Configure a fence device, then",
         &["crm_attribute", "--name", name, "--update", "true"],
@@ -120,7 +123,7 @@ fn watchdog(cluster: &Cluster<'_>) -> Option<Finding> {
                  If this node is lost, only a fence device can fence it."
             ),
         ),
-        _ if !cluster.options.is_true("have-watchdog") => (
+        _ if !cluster.options.flag(ClusterOption::HaveWatchdog) => (
             Warning,
             "Watchdog fencing is configured, but the DC has no watchdog",
             format!("fencing-watchdog-timeout is {timeout}, and have-watchdog is false."),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::self_healing::{Kind, OPTION, Record, dead_links};
+use cib_model::settings::ClusterOption;
 use policy_engine::status::{NodeState, Resource, without_number};
 
 use super::resources::last_failure;
@@ -44,7 +45,7 @@ pub(super) fn fencing_retry(cluster: &Cluster<'_>, node: &str) -> Option<String>
     let limit = || {
         Some(format!(
             " The cluster has stopped trying, because of {}.",
-            cluster.options.configured("fencing-max-attempts")?.0
+            cluster.options.configured(ClusterOption::FencingMaxAttempts.name())?.0
         ))
     };
     retry.time.map(|time| next_attempt(cluster, time)).or_else(limit)
@@ -119,7 +120,7 @@ fn links(cluster: &Cluster<'_>) -> Vec<Finding> {
         let (node, name) = (&link.node, &link.subject);
         let mut instances = cluster.typed.resource(id)?.instances().filter(|instance| !instance.is_disabled()).peekable();
         instances.peek()?;
-        let (severity, reason) = match (instances.any(|instance| instance.nodes.contains(node)), cluster.options.is_true(OPTION)) {
+        let (severity, reason) = match (instances.any(|instance| instance.nodes.contains(node)), cluster.options.flag(ClusterOption::SelfHealing)) {
             (false, _) => (Warning, "Clients could not reach the address there."),
             (true, true) => (Critical, "Clients cannot reach the address. It moves once a node with a working link can take it."),
             (true, false) => (Critical, "Clients cannot reach the address. It stays there, because self-healing is off."),
@@ -175,8 +176,8 @@ fn alerts(cluster: &Cluster<'_>) -> Vec<Finding> {
 
 fn offer(cluster: &Cluster<'_>) -> Option<Finding> {
     let program = cluster.facts.program;
-    let is_available =
-        cluster.options.get("dc-version")?.contains("understudy") && program != STANDALONE;
+    let is_available = cluster.options.text(ClusterOption::DcVersion)?.contains("understudy")
+        && program != STANDALONE;
     let has_services = cluster.typed.instances().any(|instance| !instance.is_fence_device());
     (is_available && has_services && cluster.options.get(OPTION).is_none()).then(|| {
         let reason = "With it, a resource that has failed on all nodes is tried again. `self-healing off` hides this note.";

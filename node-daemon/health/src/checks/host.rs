@@ -24,6 +24,12 @@ pub(super) fn check(facts: &Facts) -> Vec<Finding> {
     }
     out.extend(facts.drift.known().into_iter().flat_map(drift));
     out.extend(facts.late_tokens.as_ref().map(|late| late_token(late, facts.program)));
+    out.extend(facts.disabled_nodes.iter().map(|node| {
+        let title = format!("Node {node} does not start at boot");
+        let reason = "After a reboot or fencing it stays out of the cluster until you start it.";
+        Finding::new(Note, Code::NotEnabled, node, title, reason)
+            .fix(format!("On {node}"), &["systemctl", "enable", "understudy"])
+    }));
     out
 }
 
@@ -94,7 +100,7 @@ fn failed<T>(subject: &str, probe: &Probe<T>) -> Option<Finding> {
 }
 
 fn unknown(subject: &str, reason: &str) -> Finding {
-    let article = if subject.ends_with(".conf") { "" } else { "the " };
+    let article = if subject == "corosync.conf" { "" } else { "the " };
     Finding::new(
         Unknown,
         Code::CheckFailed,

@@ -1,7 +1,7 @@
 //! Nodes that cannot run resources.
 
-use cib_model::settings::Settings;
 use cib_model::settings::hold::Holder;
+use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::report::snapshot::NodeStatus;
 use policy_engine::status::{Node, NodeKind, NodeState};
 
@@ -172,7 +172,7 @@ fn mode(cluster: &Cluster<'_>, node: &NodeStatus) -> Option<Finding> {
 
 pub(super) fn summary(facts: &Facts, cluster: Option<&Cluster<'_>>) -> Option<String> {
     let membership = facts.membership.known();
-    let name = cluster.and_then(|cluster| cluster.options.get("cluster-name"));
+    let name = cluster.and_then(|cluster| cluster.options.text(ClusterOption::ClusterName));
     let name = name.or_else(|| membership?.cluster.as_deref());
     let mut parts: Vec<String> = name.map(str::to_owned).into_iter().collect();
     if let Some(cluster) = cluster {

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use cib_model::configuration::stage::{self, Stage};
 use cib_model::configuration::trial;
+use cib_model::settings::ClusterOption;
 use policy_engine::Level;
 use policy_engine::lint::{self, Agents, NoAgents, Suppression, Urgency, lint_all};
 use policy_engine::report::moves::{self, Existing};
@@ -95,7 +96,7 @@ fn unfinished(cluster: &Cluster<'_>, stage: &Stage) -> Finding {
 /// The findings of `verify`.
 pub(super) fn configuration(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     // A reference to something that ACLs hide is no mistake.
-    if cluster.options.is_true("enable-acl")
+    if cluster.options.flag(ClusterOption::EnableAcl)
         && cluster.cib.root().attribute("validate-with") == Some("none")
     {
         let (title, reason) =

@@ -28,7 +28,6 @@ pub type Answer = Result<Vec<u8>, CallError>;
 
 impl Messaging {
     /// Starts a call, which ends with an [`Action::Answer`]. `ticket` must not repeat, even after a restart.
-    #[doc(hidden)]
     pub fn call(&mut self, ticket: u64, request: Request) {
         let to = match self.node_of(&request.node) {
             None => Err(CallError::UnknownNode),
@@ -43,20 +42,17 @@ impl Messaging {
     }
 
     /// Forgets a call whose caller has stopped waiting.
-    #[doc(hidden)]
     pub fn abandon_call(&mut self, ticket: u64) {
         self.calls.abandon(ticket);
     }
 
     /// Completes an [`Action::Run`].
-    #[doc(hidden)]
     pub fn answer_call(&mut self, origin: Origin, answer: Answer) {
         self.calls.finish(origin, answer);
         self.send_calls();
     }
 
     /// The next thing to do for calls. If nobody takes them, calls of other nodes time out.
-    #[doc(hidden)]
     pub fn poll_call(&mut self) -> Option<Action> {
         self.calls.poll_action()
     }

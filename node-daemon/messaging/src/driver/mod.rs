@@ -34,10 +34,8 @@ use quorum::Votes;
 use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
-#[doc(hidden)]
 pub use self::calls::CallHandler;
 use self::calls::CallRunner;
-#[doc(hidden)]
 pub use self::claims_file::{ClaimsFile, has_claims};
 use self::clients::CorosyncClients;
 use self::control::ControlSocket;
@@ -134,7 +132,6 @@ impl RingLoop {
 
     /// With `embedded`, the ring runs in another program than the daemon. That function then answers the calls, and
     /// corosync's clients are not served, because their shared memory needs a handler for SIGBUS.
-    #[doc(hidden)]
     pub fn start_in(
         node: &NodeSettings,
         clock: Clock,

@@ -234,7 +234,6 @@ fn watchdog_time(node: &NodeSettings) -> Option<std::time::Duration> {
 }
 
 /// Whom alert agents run as: the cluster's user, if the machine knows it.
-#[doc(hidden)]
 pub fn alert_user() -> Option<lrm::driver::User> {
     cluster_user().map(|(uid, gid)| lrm::driver::User { uid, gid })
 }
@@ -251,7 +250,6 @@ fn scratch(node: &NodeSettings) -> io::Result<PathBuf> {
 }
 
 /// Where an executor notes the agents that run.
-#[doc(hidden)]
 pub fn journal(state: &Path, place: &Place) -> PathBuf {
     let (before, now) = (
         state.join("executor.journal"),

@@ -33,7 +33,6 @@ pub struct Voice {
 
 impl Voice {
     /// For a subcommand of the host's binary. It leaks the name, because the released field is `'static`.
-    #[doc(hidden)]
     pub fn of(host: &dyn Host, command: &str) -> Voice {
         Voice { tool: format!("{} {command}", host.program()).leak(), classic: false }
     }

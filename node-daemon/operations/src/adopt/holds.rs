@@ -4,6 +4,7 @@
 //! resources of a remote node cannot be probed. So each other resource is put into maintenance on its own, and
 //! maintenance mode is turned off until the connections are up.
 
+use cib_model::settings::MetaAttribute;
 use cib_model::settings::hold::Holder;
 use cib_model::{Document, Element, ElementId};
 
@@ -59,7 +60,7 @@ pub fn add(cib: &mut Document, before: &Snapshot) -> Document {
 
 fn is_guest(primitive: Element<'_>, before: &Snapshot) -> bool {
     primitive.children().flat_map(Element::children).any(|pair| {
-        pair.attribute("name") == Some("remote-node")
+        pair.attribute("name") == Some(MetaAttribute::RemoteNode.name())
             && pair.attribute("value").is_some_and(|node| before.remote.contains(node))
     })
 }
@@ -93,7 +94,7 @@ fn pin(cib: &mut Document, id: &str, node: &str) -> Option<ElementId> {
     Some(append(cib, constraints, "rsc_location", &attributes))
 }
 
-fn append(
+pub fn append(
     document: &mut Document,
     parent: ElementId,
     name: &str,
@@ -105,7 +106,7 @@ fn append(
 }
 
 /// Copies elements, with only the names and ids of their ancestors below `configuration`.
-fn fragment(cib: &Document, elements: &[ElementId]) -> Document {
+pub fn fragment(cib: &Document, elements: &[ElementId]) -> Document {
     let mut fragment = Document::new("configuration");
     for element in elements.iter().map(|id| cib.element(*id)) {
         let above = element.ancestors().skip(1).take_while(|one| one.name() != "configuration");

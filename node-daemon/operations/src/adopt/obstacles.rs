@@ -2,7 +2,7 @@
 
 use cib_model::Document;
 use cib_model::scalar::parse_interval_ms;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 
 use super::hosts::Host;
 use super::migration::Migration;
@@ -50,7 +50,8 @@ fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
     let mut found: Vec<String> = (before.failed.iter())
         .map(|id| format!("{id} has failed and is still active; recover it first"))
         .collect();
-    if !Settings::at(cib, cluster_client::now()).options().is_true("enable-startup-probes") {
+    if !Settings::at(cib, cluster_client::now()).options().flag(ClusterOption::EnableStartupProbes)
+    {
         found.push(
             "enable-startup-probes is off, so running resources would be started again".into(),
         );

@@ -25,7 +25,7 @@ pub struct Stack {
     units: [&'static str; 2],
     /// Succeeds where the stack runs.
     pub runs: &'static str,
-    /// Succeeds where the stack could start, and prints warnings after `Note: `.
+    /// Succeeds where the stack could start, and prints a line for each warning.
     pub check: &'static str,
     /// Gives Pacemaker's unit names to this stack.
     take_names: &'static str,
@@ -38,7 +38,7 @@ pub const PACEMAKER: Stack = Stack {
     check: "for unit in corosync pacemaker; do \
               test -f /lib/systemd/system/$unit.service && test ! -L /lib/systemd/system/$unit.service || \
               { echo \"$unit is not installed\" >&2; exit 1; }; \
-            done; /usr/sbin/corosync -t",
+            done; /usr/sbin/corosync -t >&2",
     take_names: "node-daemon install --remove --only names",
 };
 
@@ -46,7 +46,7 @@ pub const UNDERSTUDY: Stack = Stack {
     name: "Understudy",
     units: ["understudy-messaging.service", "understudy.service"],
     runs: "systemctl is-active --quiet understudy",
-    check: "node-daemon check",
+    check: "node-daemon check --only-warnings",
     take_names: "node-daemon install --only names",
 };
 
@@ -76,8 +76,9 @@ impl Stack {
         };
         let enabled = [is_enabled(self.units[0])?, is_enabled(self.units[1])?];
         let listed = host.run(&format!(
-            "systemctl show --value -p RequiredBy -p BoundBy -p ConsistsOf {}",
-            self.units.join(" ")
+            "systemctl show --value -p RequiredBy -p BoundBy -p ConsistsOf {} {}",
+            self.units.join(" "),
+            PACEMAKER.units.join(" ")
         ))?;
         let mut dependents: Vec<String> = (listed.split_whitespace())
             .filter(|unit| !PARTS.contains(unit))

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use cib_model::scalar::parse_boolean;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
 use cib_model::{Document, Element, schema};
 use cluster_configuration::{NodeSettings, dialect, directories};
 
@@ -114,12 +114,12 @@ fn why_unsupported(element: Element<'_>) -> Option<String> {
 
 fn unsafe_options(cib: &Document, findings: &mut Findings) {
     let options = Settings::at(cib, cluster_client::now()).options();
-    for (name, consequence) in [
-        ("fencing-enabled", "a node that is lost is not fenced"),
-        ("startup-fencing", "a node that was never seen is not fenced"),
-        ("enable-startup-probes", "resources that already run are not detected"),
+    for (key, consequence) in [
+        (ClusterOption::FencingEnabled, "a node that is lost is not fenced"),
+        (ClusterOption::StartupFencing, "a node that was never seen is not fenced"),
+        (ClusterOption::EnableStartupProbes, "resources that already run are not detected"),
     ] {
-        let Some((name, value)) = options.configured(name).filter(|_| !options.is_true(name))
+        let Some((name, value)) = options.configured(key.name()).filter(|_| !options.flag(key))
         else {
             continue;
         };
@@ -134,7 +134,7 @@ fn needs_remote_key(element: Element<'_>) -> bool {
     match element.name() {
         "primitive" => has("provider", "pacemaker") && has("type", "remote"),
         "bundle" => element.child("primitive").is_some(),
-        "nvpair" => has("name", "remote-node"),
+        "nvpair" => has("name", MetaAttribute::RemoteNode.name()),
         _ => false,
     }
 }

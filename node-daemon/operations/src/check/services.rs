@@ -4,9 +4,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use cib_model::Element;
-use cib_model::self_healing::{OPTION, UNIT_LIMIT};
-use cib_model::settings::Settings;
+use cib_model::self_healing::UNIT_LIMIT;
 use cib_model::settings::inheritance::DEFAULT_TIMEOUT_MS;
+use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
 use cluster_configuration::NodeSettings;
 
 /// The operations that time out before their units do, and the alerts that cannot run. It asks systemd, so the start of
@@ -28,14 +28,15 @@ fn short_timeouts(settings: &Settings<'_>, id: &str) -> Vec<String> {
     else {
         return Vec::new();
     };
-    let follows_unit = agent.class == "systemd" && settings.options().is_true(OPTION);
+    let follows_unit =
+        agent.class == "systemd" && settings.options().flag(ClusterOption::SelfHealing);
     let default = if follows_unit {
         UNIT_LIMIT
     } else {
         Duration::from_millis(DEFAULT_TIMEOUT_MS.unsigned_abs())
     };
     let short = crate::bus::timeouts(agent.agent).into_iter().filter_map(|(action, of_unit)| {
-        let configured = settings.operation(id, action, Duration::ZERO).duration("timeout").filter(|time| !time.is_zero());
+        let configured = settings.operation(id, action, Duration::ZERO).time(MetaAttribute::Timeout).filter(|time| !time.is_zero());
         let timeout = configured.unwrap_or(default);
         let allowed = match of_unit {
             Some(time) if timeout < time => format!("{} s", time.as_secs()),

@@ -1,6 +1,5 @@
-//! Observes the demo nodes: status through their client sockets, events from their logs.
+//! Observes the demo nodes: status through their client sockets, events from their records.
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -8,6 +7,8 @@ use cib_model::{DateTime, Document};
 use cluster_client::Place;
 use cluster_client::cib::Cib;
 use cluster_client::controller::{self, Controller};
+use cluster_incident::event::Event;
+use cluster_incident::{files, format};
 use policy_engine::simulate::{self, Request};
 
 const PING_TIMEOUT: Duration = Duration::from_millis(500);
@@ -78,27 +79,23 @@ impl View {
     }
 }
 
-/// A log line that is shown in the demo's timeline.
+/// A line of the demo's timeline.
 pub struct LogLine {
     /// When, in milliseconds since 1970.
     pub at: i64,
-    /// The line without time and level.
     pub text: String,
 }
 
-/// The notable lines that a node logged since `since_ms`.
-pub fn events(log: &Path, since_ms: i64) -> Vec<LogLine> {
-    const WANTED: [&str; 3] = ["messaging: ring", "this node is now the DC", "terminated"];
-    let text = fs::read_to_string(log).unwrap_or_default();
-    let mut lines = Vec::new();
-    for line in text.lines() {
-        let Some((stamp, rest)) = line.split_once(' ') else { continue };
-        let Ok(at) = stamp.parse::<jiff::Timestamp>() else { continue };
-        if at.as_millisecond() >= since_ms && WANTED.iter().any(|wanted| rest.contains(wanted)) {
-            let text = rest.split_once(": ").map_or(rest, |(_, text)| text);
-            let text = text.split_once(" on behalf of").map_or(text, |(text, _)| text);
-            lines.push(LogLine { at: at.as_millisecond(), text: text.to_owned() });
-        }
-    }
-    lines
+/// The changes of membership and the fencing that the node with this state directory has recorded since `since_ms`.
+pub fn events(state: &Path, since_ms: i64) -> Vec<LogLine> {
+    let (texts, _) = files::read(&state.join(files::DIRECTORY));
+    let lines = texts.iter().flat_map(|text| format::decode(text)).filter_map(|entry| {
+        let text = match entry.event {
+            Event::Ring(ring) => format!("the members are now {}", ring.members.join(" and ")),
+            Event::Fenced { target, ok: true, .. } => format!("{target} has been fenced"),
+            _ => return None,
+        };
+        Some(LogLine { at: entry.wall_ms.try_into().ok().filter(|at| *at >= since_ms)?, text })
+    });
+    lines.collect()
 }

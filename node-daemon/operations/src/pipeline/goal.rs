@@ -168,9 +168,14 @@ impl Goal {
         let Some(unmet) = self.unmet(&final_status(forecast)) else { return Ok(()) };
         let mut reason = unmet.reason(forecast);
         let after = final_status(forecast);
+        let sets = policy_engine::related_resources(forecast.cib(), cluster_client::now());
+        let is_needed_and_down = |id: &str| {
+            sets.get(id) == sets.get(&unmet.subject)
+                && instances(&after, id).all(|part| part.nodes.is_empty())
+        };
         if after.fail_counts().keys().any(|(id, _)| {
             instances(&after, &unmet.subject).any(|part| part.name() == id)
-                || reason.split(' ').any(|word| word == id)
+                || is_needed_and_down(id)
         }) {
             reason += ". `resource cleanup` clears the recorded failures";
         }

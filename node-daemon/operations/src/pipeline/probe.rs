@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use cib_model::settings::hold::Holder;
-use cib_model::settings::{Scope, Settings};
+use cib_model::settings::{MetaAttribute, Scope, Settings};
 use cib_model::{Document, Element};
 use cluster_client::edit::{self, Edit, location};
 use cluster_client::{ErrorKind, Pending, now, scheduled, summary, without_number};
@@ -111,7 +111,7 @@ fn candidates(old: &Status, new: &Status, settings: &Settings<'_>) -> Places {
         // Without the history of its VM or container, a guest would count as lost.
         if part.managed
             || part.kind == InstanceKind::Container
-            || settings.meta(&part.primitive).get("remote-node").is_some()
+            || settings.meta(&part.primitive).text(MetaAttribute::RemoteNode).is_some()
         {
             exempt.extend(part.nodes.iter().map(on));
         }

@@ -11,7 +11,7 @@ pub use restart::restart;
 use std::collections::BTreeSet;
 
 use cib_model::Element;
-use cib_model::settings::{EditError, Scope};
+use cib_model::settings::{EditError, MetaAttribute, Scope};
 use cluster_client::edit::{self, location};
 use cluster_client::{Cleanup, without_number};
 use policy_engine::status::{Instance, InstanceKind, Resource, Role, Status};
@@ -19,7 +19,7 @@ use policy_engine::status::{Instance, InstanceKind, Resource, Role, Status};
 use crate::pipeline::goal::{Goal, final_status, instances, is_promotable, places};
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
 
-const TARGET_ROLE: &str = "target-role";
+const TARGET_ROLE: &str = MetaAttribute::TargetRole.name();
 
 /// Enables a resource with all its members, and waits until it runs and, if it is promotable, has a primary.
 pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use cib_model::configuration::watchdog::{ID, MAX_TIMEOUT, Setting};
 use cib_model::operation::Operation;
-use cib_model::settings::{Scope, Settings};
+use cib_model::settings::{ClusterOption, Scope, Settings};
 use cib_model::{Document, Element};
 use cluster_client::control::Control;
 use cluster_client::edit::{self, Edit};
@@ -77,8 +77,9 @@ pub fn on(
         pipeline.commit(&write(pipeline.status.cib(), &setting, Some(wait)))?;
         // Until the DC has set the flag, `apply` would find no means of fencing.
         pipeline.until(|now| {
-            let is_set =
-                Settings::unconditional(now.status.cib()).options().is_true("have-watchdog");
+            let is_set = Settings::unconditional(now.status.cib())
+                .options()
+                .flag(ClusterOption::HaveWatchdog);
             Ok((!is_set).then(|| "the DC".to_owned()))
         })?;
         Ok(Outcome::Reached(format!(
@@ -317,7 +318,7 @@ fn await_nodes(
 /// The change of `have-watchdog` that the DC will make.
 fn dc_flag(pipeline: &Pipeline<'_>, value: &str) -> Result<Vec<Edit>, Error> {
     Ok(edit::settings(pipeline.status.cib(), |editor| {
-        editor.set(Scope::Cluster, "have-watchdog", value)
+        editor.set(Scope::Cluster, ClusterOption::HaveWatchdog.name(), value)
     })?)
 }
 

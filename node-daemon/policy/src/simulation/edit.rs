@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cib_model::document::is_name;
-use cib_model::settings::{EditError, Editor, Scope, Settings};
+use cib_model::settings::{EditError, Editor, MetaAttribute, Scope, Settings};
 use cib_model::validate::{conforms, validate};
 use cib_model::{DateTime, Document, schema};
 use policy_engine::forecast::Event;
@@ -47,12 +47,12 @@ enum Kind {
 impl Edit {
     /// Stops a resource and all its members.
     pub fn disable(resource: &str) -> Edit {
-        Edit::meta(resource, "target-role", "Stopped")
+        Edit::meta(resource, MetaAttribute::TargetRole.name(), "Stopped")
     }
 
     /// Lets a resource and all its members run.
     pub fn enable(resource: &str) -> Edit {
-        Edit::meta(resource, "target-role", "Started")
+        Edit::meta(resource, MetaAttribute::TargetRole.name(), "Started")
     }
 
     /// Keeps a resource off a node.

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::patch::{AttributeOrder, Patch};
+use cib_model::settings::ClusterOption;
 use cib_model::{Document, digest};
 use cluster_mailbox::{
     CibAnswer, CibChanged, CibError, CibOperation, CibRequest, Interest, Outputs, Room, Scope,
@@ -77,7 +78,7 @@ fn may_enable_acls(document: &Document) -> bool {
     let is_off = |value| cib_model::scalar::parse_boolean(value) == Some(false);
     document.root().descendants().any(|element| {
         element.attribute("id-ref").is_some()
-            || element.attribute("name") == Some("enable-acl")
+            || element.attribute("name") == Some(ClusterOption::EnableAcl.name())
                 && !element.attribute("value").is_some_and(is_off)
     })
 }

@@ -199,7 +199,6 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 
     /// Sets a time zone whose offset may change.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
         self.zone = zone;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, NodeAttribute, Settings};
 use cluster_mailbox::internal::{ToFencer, WatchdogReport, WatchdogState};
 use cluster_mailbox::{Membership, NodeId, Now, Outputs};
 use cluster_tenure::{State, Summary};
@@ -50,9 +50,9 @@ impl PeerWatchdogs {
     }
 
     pub fn note_maintenance(&mut self, settings: &Settings<'_>, configuration: &Configuration) {
-        let is_for_all = settings.options().is_true("maintenance-mode");
+        let is_for_all = settings.options().flag(ClusterOption::MaintenanceMode);
         let nodes = configuration.node_ids.iter().filter(|(_, name)| {
-            is_for_all || settings.permanent(name.as_str()).is_true("maintenance")
+            is_for_all || settings.permanent(name.as_str()).flag(NodeAttribute::Maintenance)
         });
         self.in_maintenance = nodes.filter_map(|(id, _)| NodeId::new(*id)).collect();
     }

@@ -12,7 +12,7 @@ pub use policy_engine::transition::read as graph;
 use std::time::Duration;
 
 use cib_model::DateTime;
-use cib_model::settings::Settings;
+use cib_model::settings::{ClusterOption, Settings};
 use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     Body, Ending, Envelope, Now, Outputs, Room, ScheduleAnswer, ScheduleRequest, SharedTransition,
@@ -51,7 +51,6 @@ impl Scheduler {
     }
 
     /// Sets a time zone whose offset may change.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
         self.zone = zone;
@@ -94,7 +93,11 @@ impl Scheduler {
 
 /// How many inputs of a series are kept, as the cluster options say.
 fn series_limit(settings: &Settings<'_>, series: Series) -> i64 {
-    let limit = settings.options().score(&format!("{}-series-max", series.name()));
+    let limit = settings.options().number(match series {
+        Series::Error => ClusterOption::PeErrorSeriesMax,
+        Series::Warning => ClusterOption::PeWarnSeriesMax,
+        Series::Input => ClusterOption::PeInputSeriesMax,
+    });
     limit.unwrap_or_default().value().into()
 }
 

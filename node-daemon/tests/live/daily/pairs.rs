@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::Document;
-use cib_model::settings::Settings;
+use cib_model::settings::{MetaAttribute, NodeAttribute, Settings};
 use cluster_lab::{Daemon, Fault, Signal, TIMEOUT};
 
 use crate::bed::{Bed, Cluster};
@@ -81,8 +81,8 @@ fn holds(cib: &Document, fact: Fact) -> bool {
             .meta("app")
             .get("target-role")
             .is_some_and(|role| role.eq_ignore_ascii_case("stopped")),
-        Fact::Standby => settings.node("node2").is_true("standby"),
-        Fact::Maintenance => settings.meta("app").is_true("maintenance"),
+        Fact::Standby => settings.node("node2").flag(NodeAttribute::Standby),
+        Fact::Maintenance => settings.meta("app").flag(MetaAttribute::Maintenance),
         Fact::Pinned => cib.get_by_id("cli-prefer-app").is_some(),
         Fact::OtherAgent => settings.agent("app").unwrap().agent != "Service",
     }

@@ -1,6 +1,7 @@
 //! Selects the attributes that the options refer to and locates them in the CIB.
 
 use cib_model::operation::Operation;
+use cib_model::settings::MetaAttribute;
 use cluster_client::edit::attribute::{Selector, Setting, query};
 use regex::Regex;
 
@@ -47,7 +48,7 @@ pub fn node_id(source: &mut Source, name: &str) -> Result<Option<(String, String
             {
                 attribute("id").filter(|id| same(Some(id)))
             }
-            "nvpair" if attribute("name") == Some("remote-node") => {
+            "nvpair" if attribute("name") == Some(MetaAttribute::RemoteNode.name()) => {
                 attribute("value").filter(|value| same(Some(value)))
             }
             "node_state" if attribute("remote_node") == Some("true") => {

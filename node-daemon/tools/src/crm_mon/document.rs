@@ -1,5 +1,6 @@
 //! Machine-readable status output: XML and JSON.
 
+use cib_model::settings::ClusterOption;
 use cib_model::{Document, ElementId};
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus, Snapshot};
 use policy_engine::report::tables::date;
@@ -109,7 +110,8 @@ fn summary(view: &View, look: &Look, out: &mut Document, root: ElementId) {
         xml::element(out, summary, "stack", &attributes);
     }
     if shows(Section::Dc) || facts.dc.is_none() {
-        let version = cluster_option(&look.cib, "dc-version").unwrap_or_default();
+        let version =
+            cluster_option(&look.cib, ClusterOption::DcVersion.name()).unwrap_or_default();
         let attributes = match &facts.dc {
             Some(dc) => vec![
                 ("present", "true"),
@@ -225,7 +227,7 @@ pub(super) fn json(view: &View, look: &Look) -> String {
     let mut status = serde_json::json!({
         "stack": cluster_option(&look.cib, "cluster-infrastructure").unwrap_or("unknown"),
         "supervisor": look.supervisor,
-        "dc_version": cluster_option(&look.cib, "dc-version"),
+        "dc_version": cluster_option(&look.cib, ClusterOption::DcVersion.name()),
         "last_written": attribute(&look.cib, "cib-last-written"),
         "summary": seen.facts,
         "details": seen.details,

@@ -1,6 +1,7 @@
 //! The section on the cluster as a whole.
 
 use cib_model::Document;
+use cib_model::settings::ClusterOption;
 use policy_engine::report::monitor::Monitored;
 use policy_engine::report::tables::date;
 use policy_engine::report::text::Entry;
@@ -70,7 +71,7 @@ fn dc(view: &View, look: &Look) -> String {
         true => format!(" ({})", dc.id),
         false => String::new(),
     };
-    let version = cluster_option(&look.cib, "dc-version").unwrap_or("unknown");
+    let version = cluster_option(&look.cib, ClusterOption::DcVersion.name()).unwrap_or("unknown");
     let mixed = if facts.mixed_version { "MIXED-VERSION " } else { "" };
     let quorum = if facts.quorate { "with" } else { "WITHOUT" };
     format!("{}{id} (version {version}) - {mixed}partition {quorum} quorum", dc.name)

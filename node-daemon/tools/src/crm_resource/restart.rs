@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use cib_model::configuration::TimeSpan;
+use cib_model::settings::MetaAttribute;
 use clap::ArgMatches;
 use cluster_client::Place;
 use cluster_client::edit::resource::Settings;
@@ -26,7 +27,7 @@ use crate::{exit, source};
 /// take.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-const ROLE: &str = "target-role";
+const ROLE: &str = MetaAttribute::TargetRole.name();
 /// Pacemaker's spelling for a restart. Other commands write `Stopped`.
 const OWN_STOP: &str = "stopped";
 

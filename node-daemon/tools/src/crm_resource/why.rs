@@ -1,5 +1,6 @@
 //! Why resources run or do not run: `-Y`.
 
+use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element, ElementId};
 use policy_engine::report::snapshot::PrimitiveStatus;
 use policy_engine::{Options, replay};
@@ -28,7 +29,8 @@ impl Checks {
     fn of(work: &Work, name: &str, node: Option<&str>, instances: &[&PrimitiveStatus]) -> Checks {
         let target = instances.iter().find_map(|p| p.facts.target_role.as_deref());
         let target = target.map(str::to_ascii_lowercase);
-        let strategy = cluster_option(&work.cib, "node-health-strategy").unwrap_or("none");
+        let strategy =
+            cluster_option(&work.cib, ClusterOption::NodeHealthStrategy.name()).unwrap_or("none");
         let ill = |health: &str| match strategy {
             "none" => false,
             "migrate-on-red" => health == "red",

@@ -207,12 +207,12 @@ impl Scenario<'_> {
         println!("\n  Milliseconds after the kill:");
         let mut lines = Vec::new();
         for node in self.cluster.nodes.iter().filter(|node| node.name != victim) {
-            lines.extend(observer::events(&node.log(), since));
+            lines.extend(observer::events(&node.state(), since));
         }
         lines.sort_by_key(|line| line.at);
         let mut known = Vec::new();
         for line in lines {
-            // Every node logs it; the first one counts.
+            // Every node records it; the first one counts.
             if !known.contains(&line.text) {
                 println!("  {:>6}  {}", line.at - since, line.text);
                 known.push(line.text);

@@ -16,7 +16,7 @@ const DAEMON: Rows = &[
     ("0", "The node shut down cleanly."),
     ("1", "The node failed, and may be restarted."),
     USAGE,
-    ("74", "The log cannot be opened."),
+    ("74", "Logging cannot be started."),
     ("78", "The configuration cannot be used."),
     ("100", "A restart would fail again, or a node already uses this state directory."),
     ("101", "This host must be rebooted."),

@@ -13,6 +13,7 @@ use crate::model::score_trace::Cause;
 use crate::model::task::Task;
 use cib_model::elements::LrmResource;
 use cib_model::scalar::ms_to_seconds;
+use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 
 /// What is known while the entries of one resource on one node are read.
@@ -77,7 +78,7 @@ fn read_shutdown_lock(
 
 /// Limits the next role by `target-role`, which never raises it.
 fn apply_target_role(cluster: &mut Cluster<'_>, r: ResourceId) {
-    let Some(text) = cluster.resource(r).meta("target-role") else { return };
+    let Some(text) = cluster.resource(r).meta(MetaAttribute::TargetRole) else { return };
     let target = match Role::parse(text) {
         Some(Role::Stopped) => Role::Stopped,
         Some(Role::Unpromoted) if is_promotable(cluster, r) => Role::Unpromoted,

@@ -9,6 +9,7 @@ use crate::cluster::node::NodeKind;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
+use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 
 /// Creates the nodes of connection resources and guests. This comes before any resource is read,
@@ -65,7 +66,10 @@ pub(super) fn link(cluster: &mut Cluster<'_>) {
 }
 
 fn link_launcher(cluster: &mut Cluster<'_>, leaf: ResourceId) {
-    let Some(name) = cluster.resource(leaf).meta("container").map(str::to_owned) else { return };
+    let Some(name) = cluster.resource(leaf).meta(MetaAttribute::Container).map(str::to_owned)
+    else {
+        return;
+    };
     if name == *cluster.resource(leaf).id {
         return;
     }

@@ -9,6 +9,7 @@ use crate::model::role::Role;
 use crate::model::table::ProbeMode;
 use cib_model::Score;
 use cib_model::scalar::is_true;
+use cib_model::settings::MetaAttribute;
 
 /// Creates a constraint for each top-level resource on each node whose health sum is not 0, and
 /// records the health of all nodes for listings.
@@ -26,7 +27,7 @@ pub(super) fn unpack(cluster: &mut Cluster<'_>) {
             continue;
         }
         for top in cluster.order.clone() {
-            let tolerant = is_true(cluster.resource(top).meta("allow-unhealthy-nodes"));
+            let tolerant = is_true(cluster.resource(top).meta(MetaAttribute::AllowUnhealthyNodes));
             if score < Score::ZERO && tolerant {
                 continue;
             }

@@ -10,6 +10,7 @@ use crate::model::role::Role;
 use crate::model::texts::Texts;
 use cib_model::Element;
 use cib_model::elements::Op;
+use cib_model::settings::MetaAttribute;
 
 fn is_promoted(role: Option<&str>) -> bool {
     role.and_then(Role::parse) == Some(Role::Promoted)
@@ -37,7 +38,7 @@ impl<'d> Cluster<'d> {
     ) {
         let is =
             |value: Option<&str>, word: &str| value.is_some_and(|v| v.eq_ignore_ascii_case(word));
-        let value = meta.get("on-fail").map(|v| &**v);
+        let value = meta.get(MetaAttribute::OnFail.name()).map(|v| &**v);
         let on_stop = ["standby", "demote", "stop"].iter().any(|w| is(value, w));
         if task == "stop" && on_stop {
             let text = format!(
@@ -47,17 +48,17 @@ impl<'d> Cluster<'d> {
                 value.unwrap_or_default()
             );
             notes.message(Level::Error, text);
-            meta.remove("on-fail");
+            meta.remove(MetaAttribute::OnFail.name());
             return;
         }
         if task == "demote" && value.is_none() {
             if let Some(value) = self.on_fail_of_promoted_monitors(resource) {
-                meta.insert("on-fail".into(), value.into());
+                meta.insert(MetaAttribute::OnFail.name().into(), value.into());
             }
             return;
         }
         if task == "lrm_delete" {
-            meta.insert("on-fail".into(), "ignore".into());
+            meta.insert(MetaAttribute::OnFail.name().into(), "ignore".into());
             return;
         }
         let allowed = definition.is_some_and(|d| may_demote(d.element, d.interval_ms));
@@ -68,7 +69,7 @@ impl<'d> Cluster<'d> {
                 self.resource(resource).id
             );
             notes.message(Level::Error, text);
-            meta.remove("on-fail");
+            meta.remove(MetaAttribute::OnFail.name());
         }
     }
 
@@ -93,7 +94,7 @@ impl<'d> Cluster<'d> {
     ) -> (OnFail, Role) {
         let meta = self
             .noting(|c, notes| c.operation_meta(resource, task, interval_ms, None, false, notes));
-        let value = meta.get("on-fail").map(|v| v.to_ascii_lowercase());
+        let value = meta.get(MetaAttribute::OnFail.name()).map(|v| v.to_ascii_lowercase());
         let r = self.resource(resource);
         let (managed, launched) = (r.flags.managed, r.launcher.is_some());
         let needs_reset = self.is_remote_node_connection(resource)

@@ -11,6 +11,7 @@ use cib_model::elements::Op;
 use cib_model::nvpair::NameValues;
 use cib_model::rule::{OperationInput, ResourceInput};
 use cib_model::scalar::parse_timeout_ms;
+use cib_model::settings::MetaAttribute;
 use cib_model::settings::inheritance::{self, DEFAULT_TIMEOUT_MS};
 
 const BLOCK: &str = "meta_attributes";
@@ -95,16 +96,20 @@ impl<'d> Cluster<'d> {
 
     fn set_start_delay(&self, interval_ms: u64, meta: &mut Texts<'d>, notes: &mut Notes) {
         let limit = |ms: i64| ms.clamp(0, i64::from(i32::MAX)).to_string();
-        if let Some(delay) = meta.get("start-delay") {
+        if let Some(delay) = meta.get(MetaAttribute::StartDelay.name()) {
             let delay = limit(parse_timeout_ms(delay).unwrap_or(0));
-            meta.insert("start-delay".into(), delay.into());
+            meta.insert(MetaAttribute::StartDelay.name().into(), delay.into());
             return;
         }
-        let Some(origin) = meta.get("interval-origin").filter(|_| interval_ms > 0) else { return };
+        let Some(origin) =
+            meta.get(MetaAttribute::IntervalOrigin.name()).filter(|_| interval_ms > 0)
+        else {
+            return;
+        };
         match DateTime::parse(origin, self.now) {
             Ok(origin) => {
                 let ms = delay_to_next(self.now_epoch() - origin.epoch(), interval_ms);
-                meta.insert("start-delay".into(), limit(ms).into());
+                meta.insert(MetaAttribute::StartDelay.name().into(), limit(ms).into());
             }
             Err(error) => notes.message(Level::Error, format!("Ignoring interval-origin: {error}")),
         }

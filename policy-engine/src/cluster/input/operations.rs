@@ -7,6 +7,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::task::Key;
 use cib_model::nvpair::NameValues;
+use cib_model::settings::MetaAttribute;
 
 impl<'d> Cluster<'d> {
     pub(crate) const WATCH_PARAMETER: &'static str = "CRM_monitor_watch";
@@ -75,7 +76,7 @@ impl<'d> Cluster<'d> {
         {
             return None;
         }
-        Some((Self::WATCH_PARAMETER, r.meta("monitor-watch")?))
+        Some((Self::WATCH_PARAMETER, r.meta(MetaAttribute::MonitorWatch)?))
     }
 
     /// Records when a date-based rule of an operation next changes its result, so that the scheduler runs again at that

@@ -8,7 +8,7 @@ use crate::model::notes::{Level, Notes};
 use cib_model::elements::{Cib, Nvpair};
 use cib_model::nvpair::{BOOTSTRAP_OPTIONS, Blocks, NameValues};
 use cib_model::scalar::{HealthScores, is_true, parse_interval_ms};
-use cib_model::settings::options;
+use cib_model::settings::{ClusterOption, options};
 use cib_model::{Element, Score};
 
 /// Configured values, valid or replaced by the default.
@@ -18,8 +18,8 @@ struct Values<'a> {
 }
 
 impl<'a> Values<'a> {
-    fn text(&self, name: &str) -> &'a str {
-        options::resolve(self.table, name).value.unwrap_or_default()
+    fn text(&self, option: ClusterOption) -> &'a str {
+        options::resolve(self.table, option.name()).value.unwrap_or_default()
     }
 
     fn validate(&mut self, name: &str) {
@@ -39,16 +39,16 @@ impl<'a> Values<'a> {
         }
     }
 
-    fn flag(&self, name: &str) -> bool {
-        is_true(Some(self.text(name)))
+    fn flag(&self, option: ClusterOption) -> bool {
+        is_true(Some(self.text(option)))
     }
 
-    fn score(&self, name: &str) -> Score {
-        Score::parse(self.text(name)).unwrap_or(Score::ZERO)
+    fn score(&self, option: ClusterOption) -> Score {
+        Score::parse(self.text(option)).unwrap_or(Score::ZERO)
     }
 
-    fn ms(&self, name: &str) -> u64 {
-        parse_interval_ms(self.text(name)).unwrap_or(0)
+    fn ms(&self, option: ClusterOption) -> u64 {
+        parse_interval_ms(self.text(option)).unwrap_or(0)
     }
 }
 
@@ -72,8 +72,8 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
 
 fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
     options::of_scheduler().for_each(|name| values.validate(name));
-    let fencing_enabled = values.flag("fencing-enabled");
-    let health_strategy = match lower(values.text("node-health-strategy")).as_str() {
+    let fencing_enabled = values.flag(ClusterOption::FencingEnabled);
+    let health_strategy = match lower(values.text(ClusterOption::NodeHealthStrategy)).as_str() {
         "migrate-on-red" => HealthStrategy::MigrateOnRed,
         "only-green" => HealthStrategy::OnlyGreen,
         "progressive" => HealthStrategy::Progressive,
@@ -83,42 +83,42 @@ fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
     let health = health_words(health_strategy, values);
     let options = Options {
         no_quorum_policy: NoQuorumPolicy::Stop,
-        symmetric: values.flag("symmetric-cluster"),
-        stop_all_resources: values.flag("stop-all-resources"),
-        maintenance_mode: values.flag("maintenance-mode"),
-        self_healing: values.flag(cib_model::self_healing::OPTION),
-        start_failure_is_fatal: values.flag("start-failure-is-fatal"),
-        startup_probes: values.flag("enable-startup-probes"),
+        symmetric: values.flag(ClusterOption::SymmetricCluster),
+        stop_all_resources: values.flag(ClusterOption::StopAllResources),
+        maintenance_mode: values.flag(ClusterOption::MaintenanceMode),
+        self_healing: values.flag(ClusterOption::SelfHealing),
+        start_failure_is_fatal: values.flag(ClusterOption::StartFailureIsFatal),
+        startup_probes: values.flag(ClusterOption::EnableStartupProbes),
         fencing_enabled,
-        fencing_action: values.text("fencing-action").to_owned(),
-        fencing_timeout: values.text("fencing-timeout").to_owned(),
-        have_watchdog: values.flag("have-watchdog"),
-        concurrent_fencing: values.flag("concurrent-fencing"),
-        startup_fencing: fencing_enabled && values.flag("startup-fencing"),
-        priority_fencing_delay_ms: values.ms("priority-fencing-delay"),
-        node_pending_timeout_ms: values.ms("node-pending-timeout"),
-        fence_remote_without_quorum: values.flag("fence-remote-without-quorum"),
-        cluster_delay: values.text("cluster-delay").to_owned(),
-        batch_limit: values.text("batch-limit").to_owned(),
-        migration_limit: values.text("migration-limit").to_owned(),
-        stop_removed_resources: values.flag("stop-removed-resources"),
-        cancel_removed_actions: values.flag("cancel-removed-actions"),
+        fencing_action: values.text(ClusterOption::FencingAction).to_owned(),
+        fencing_timeout: values.text(ClusterOption::FencingTimeout).to_owned(),
+        have_watchdog: values.flag(ClusterOption::HaveWatchdog),
+        concurrent_fencing: values.flag(ClusterOption::ConcurrentFencing),
+        startup_fencing: fencing_enabled && values.flag(ClusterOption::StartupFencing),
+        priority_fencing_delay_ms: values.ms(ClusterOption::PriorityFencingDelay),
+        node_pending_timeout_ms: values.ms(ClusterOption::NodePendingTimeout),
+        fence_remote_without_quorum: values.flag(ClusterOption::FenceRemoteWithoutQuorum),
+        cluster_delay: values.text(ClusterOption::ClusterDelay).to_owned(),
+        batch_limit: values.text(ClusterOption::BatchLimit).to_owned(),
+        migration_limit: values.text(ClusterOption::MigrationLimit).to_owned(),
+        stop_removed_resources: values.flag(ClusterOption::StopRemovedResources),
+        cancel_removed_actions: values.flag(ClusterOption::CancelRemovedActions),
         health_strategy,
-        health_base: values.score("node-health-base"),
+        health_base: values.score(ClusterOption::NodeHealthBase),
         health_red: health.red,
         health_yellow: health.yellow,
         health_green: health.green,
-        placement_strategy: match lower(values.text("placement-strategy")).as_str() {
+        placement_strategy: match lower(values.text(ClusterOption::PlacementStrategy)).as_str() {
             "utilization" => PlacementStrategy::Utilization,
             "minimal" => PlacementStrategy::Minimal,
             "balanced" => PlacementStrategy::Balanced,
             _ => PlacementStrategy::Default,
         },
-        shutdown_lock: values.flag("shutdown-lock"),
-        shutdown_lock_limit_ms: values.ms("shutdown-lock-limit"),
-        cluster_name: values.table.get("cluster-name").map(str::to_owned),
+        shutdown_lock: values.flag(ClusterOption::ShutdownLock),
+        shutdown_lock_limit_ms: values.ms(ClusterOption::ShutdownLockLimit),
+        cluster_name: values.table.get(ClusterOption::ClusterName.name()).map(str::to_owned),
     };
-    let policy = lower(values.text("no-quorum-policy"));
+    let policy = lower(values.text(ClusterOption::NoQuorumPolicy));
     let no_quorum_policy = no_quorum_policy(&policy, fencing_enabled, root, quorate, values);
     if !quorate && no_quorum_policy != NoQuorumPolicy::Ignore {
         let text = "Fencing and resource management disabled due to lack of quorum";
@@ -175,9 +175,9 @@ fn health_words(strategy: HealthStrategy, values: &mut Values<'_>) -> HealthScor
             words.yellow = Score::MINUS_INFINITY;
         }
         HealthStrategy::Progressive | HealthStrategy::Custom => {
-            words.red = values.score("node-health-red");
-            words.yellow = values.score("node-health-yellow");
-            words.green = values.score("node-health-green");
+            words.red = values.score(ClusterOption::NodeHealthRed);
+            words.yellow = values.score(ClusterOption::NodeHealthYellow);
+            words.green = values.score(ClusterOption::NodeHealthGreen);
         }
     }
     words

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cib_model::scalar::parse_timeout_ms;
 use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
+use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 
 use crate::cluster::Cluster;
@@ -21,8 +22,8 @@ use crate::model::texts::Texts;
 pub(crate) const DEAD_LINK: &str = "dead link";
 const HOLD: &str = "\"no failback\" of self-healing";
 /// The times of a health check, with their defaults in milliseconds.
-const TIMEOUT: (&str, i64) = ("health-check-timeout", 5_000);
-const STARTUP: (&str, i64) = ("health-check-startup", 60_000);
+const TIMEOUT: (MetaAttribute, i64) = (MetaAttribute::HealthCheckTimeout, 5_000);
+const STARTUP: (MetaAttribute, i64) = (MetaAttribute::HealthCheckStartup, 60_000);
 const LONGEST_STARTUP: i64 = UNIT_LIMIT.as_millis() as i64;
 
 pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
@@ -129,7 +130,8 @@ impl<'d> Cluster<'d> {
     /// Whether a start may wait for a health check or a unit. The DC can cancel that wait.
     pub(crate) fn start_may_wait(&self, resource: ResourceId) -> bool {
         self.heals_unit(resource)
-            || self.switches.live && self.resource(resource).meta("health-check").is_some()
+            || self.switches.live
+                && self.resource(resource).meta(MetaAttribute::HealthCheck).is_some()
     }
 
     /// Whether a failed stop on this node blocks instead of causing fencing, because all nodes may share the fault.
@@ -173,9 +175,9 @@ impl<'d> Cluster<'d> {
     ) -> i64 {
         let resource = self.resource(resource);
         let applies = task == "start" || task == "monitor" && interval_ms > 0;
-        let target = applies.then(|| resource.meta("health-check")).flatten();
+        let target = applies.then(|| resource.meta(MetaAttribute::HealthCheck)).flatten();
         let Some(target) = target.filter(|_| resource.is_primitive()) else { return 0 };
-        meta.insert("health-check".into(), target.to_owned().into());
+        meta.insert(MetaAttribute::HealthCheck.name().into(), target.to_owned().into());
         let [timeout, startup] = [TIMEOUT, STARTUP].map(|(name, _)| {
             let given = resource.meta(name).and_then(|text| parse_timeout_ms(text).ok());
             given.filter(|millis| *millis > 0).map(|millis| millis.min(i32::MAX.into()))
@@ -188,8 +190,8 @@ impl<'d> Cluster<'d> {
             let longest = self.longest_failed_start(&resource.base_id);
             longest.saturating_mul(2).clamp(STARTUP.1, LONGEST_STARTUP)
         });
-        meta.insert(TIMEOUT.0.into(), timeout.unwrap_or(TIMEOUT.1).to_string().into());
-        meta.insert(STARTUP.0.into(), startup.to_string().into());
+        meta.insert(TIMEOUT.0.name().into(), timeout.unwrap_or(TIMEOUT.1).to_string().into());
+        meta.insert(STARTUP.0.name().into(), startup.to_string().into());
         if task == "start" { startup } else { 0 }
     }
 
@@ -222,11 +224,12 @@ impl<'d> Cluster<'d> {
         let values = has_sets.then(|| {
             self.operation_values(resource, task, interval_ms, definition, &mut Notes::default())
         });
-        let threshold = values.and_then(|values| values.get("failure-threshold"));
+        let threshold =
+            values.and_then(|values| values.get(MetaAttribute::FailureThreshold.name()));
         let meta = |name| self.resource(resource).meta(name);
-        threshold.or(meta("health-check"))?;
-        let settings =
-            [threshold, meta("health-check"), meta(TIMEOUT.0)].map(Option::unwrap_or_default);
+        threshold.or(meta(MetaAttribute::HealthCheck))?;
+        let settings = [threshold, meta(MetaAttribute::HealthCheck), meta(TIMEOUT.0)]
+            .map(Option::unwrap_or_default);
         Some(("CRM_monitor_criteria", cib_model::digest::md5_hex(settings.join("\n"))))
     }
 }

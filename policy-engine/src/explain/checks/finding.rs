@@ -366,6 +366,10 @@ codes! {
     /// A forecast depends on a fact that its input lacks. Suppress it if you know that the fact is true.
     Unconfirmed = "unconfirmed", Note, Note,
         "Supply the fact as the forecast describes.";
+
+    /// A node does not start at boot, so it stays out of the cluster after a reboot or fencing.
+    NotEnabled = "not-enabled", Note, Note,
+        "Enable its unit, unless you start nodes by hand.";
 }
 
 impl Code {
@@ -391,10 +395,9 @@ impl Code {
     }
 
     /// Whether the finding is about the state of a cluster. `lint` reports only the others.
-    #[doc(hidden)]
     pub fn is_run_time(self) -> bool {
         (Code::NotRunning as u8..=Code::ApplyUnfinished as u8).contains(&(self as u8))
-            || matches!(self, Code::LateToken)
+            || matches!(self, Code::LateToken | Code::NotEnabled)
             || (Code::DlmCannotFence as u8..=Code::DiskFailing as u8).contains(&(self as u8))
     }
 }

@@ -47,13 +47,34 @@ pub fn lint_all(
     agents: &dyn Agents,
     ring: &[IpAddr],
 ) -> Vec<Finding> {
+    lint_for(&as_it_is, cib, now, assumptions, agents, ring)
+}
+
+/// The word that some software has for the name of a setting, or for a value of it. `None` if it has none.
+type Spelling<'s> = &'s dyn Fn(&str, Option<&str>) -> Option<String>;
+
+fn as_it_is(name: &str, value: Option<&str>) -> Option<String> {
+    Some(value.unwrap_or(name).to_owned())
+}
+
+/// As [`lint_all`], but it suggests only settings that the cluster's software has.
+#[doc(hidden)]
+pub fn lint_for(
+    spelling: Spelling<'_>,
+    cib: &Document,
+    now: DateTime,
+    assumptions: &Assumptions,
+    agents: &dyn Agents,
+    ring: &[IpAddr],
+) -> Vec<Finding> {
     let mut out = with_cluster(cib, now, |cluster, configuration| {
         let agents = agents::Cache::new(cluster, agents);
         let assumed: Vec<&str> = assumptions.attributes.iter().map(|a| a.name.as_str()).collect();
         let mut out = structure(cluster, configuration, assumptions, &|agent, op| {
             agents.timeout_ms(agent, op)
         });
-        out.extend(settings::check(cluster, configuration));
+        out.extend(settings::former_names(configuration, spelling));
+        out.extend(settings::check(cluster, configuration, spelling));
         out.extend(primitives::check(cluster, &agents, ring));
         out.extend(values::check(cluster, configuration));
         out.extend(constraints::leftovers(cluster));
@@ -81,7 +102,9 @@ pub(super) fn with_topic(
     advised: &dyn Fn(&str, &str) -> Option<u64>,
 ) -> Vec<Finding> {
     let findings = with_cluster(cib, now, |cluster, configuration| {
-        structure(cluster, configuration, assumptions, advised)
+        let mut out = structure(cluster, configuration, assumptions, advised);
+        out.extend(settings::former_names(configuration, &as_it_is));
+        out
     });
     Suppression::split(findings, cib, &[]).0
 }
@@ -109,7 +132,6 @@ fn structure(
     out.extend(circles::check(configuration));
     out.extend(fencing::check(cluster, assumptions));
     out.extend(primitives::short_timeouts(cluster, advised));
-    out.extend(settings::former_names(configuration));
     out
 }
 

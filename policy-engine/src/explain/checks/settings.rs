@@ -1,12 +1,13 @@
 //! Checks cluster options and meta-attributes for unknown names and invalid values.
 
-use super::{Code, Finding, Suppression, pairs, values};
+use super::{Code, Finding, Spelling, Suppression, pairs, values};
 use crate::cluster::options::{NoQuorumPolicy, PlacementStrategy};
 use crate::cluster::{Cluster, presumed};
 use crate::model::nearest::{did_you_mean, nearest};
 use crate::model::role::Role;
 use crate::options::{self, Described, Kind};
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
+use cib_model::settings::MetaAttribute;
 use cib_model::settings::options::present_name;
 use cib_model::{Element, configuration};
 use cib_text::health_check;
@@ -40,7 +41,11 @@ pub(super) fn is_meta_attribute(name: &str) -> bool {
     meta_attributes().contains_key(name)
 }
 
-pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Vec<Finding> {
+pub(super) fn check<'d>(
+    cluster: &Cluster<'d>,
+    configuration: Element<'d>,
+    spelling: Spelling<'_>,
+) -> Vec<Finding> {
     let options = table(options::cluster(), &UNLISTED);
     let (of_resources, of_operations) = (meta_attributes(), table(options::operation(), &[]));
     let mut out = Vec::new();
@@ -48,7 +53,7 @@ pub(super) fn check<'d>(cluster: &Cluster<'d>, configuration: Element<'d>) -> Ve
         let Some(owner) = block.parent() else { continue };
         let mut values = BTreeMap::new();
         for (name, pair) in pairs(cluster, block) {
-            let setting = Setting { name, pair, block, owner };
+            let setting = Setting { name, pair, block, owner, spelling };
             out.extend(match (block.name(), owner.name()) {
                 ("cluster_property_set", _) => setting.as_option(&options, &of_resources),
                 ("meta_attributes", "op" | "op_defaults") if name.starts_with("health-check") => {
@@ -118,6 +123,7 @@ struct Setting<'d> {
     block: Element<'d>,
     /// The element that the block belongs to.
     owner: Element<'d>,
+    spelling: Spelling<'d>,
 }
 
 impl Setting<'_> {
@@ -133,6 +139,11 @@ impl Setting<'_> {
 
     fn finding(&self, code: Code, text: String) -> Finding {
         Finding::new(code, self.subject(), text).at(self.pair.xml_id())
+    }
+
+    /// The known name that this one is a misspelling of.
+    fn meant(&self, known: &Table) -> Option<String> {
+        (self.spelling)(nearest(self.name, known.keys().map(|known| &**known))?, None)
     }
 
     /// Agents and tools keep their own values in further property sets.
@@ -160,11 +171,11 @@ impl Setting<'_> {
                 self.finding(Code::UnknownOption, text + "; it belongs in the resource defaults"),
             );
         }
-        let meant = nearest(name, options.keys().map(|known| &**known));
+        let meant = self.meant(options);
         let is_main_set = self.block.xml_id() == Some(BOOTSTRAP_OPTIONS)
             || self.owner.child("cluster_property_set") == Some(self.block);
         (meant.is_some() || is_main_set && !name.starts_with("understudy-"))
-            .then(|| self.finding(Code::UnknownOption, text).suggesting(meant))
+            .then(|| self.finding(Code::UnknownOption, text).suggesting(meant.as_deref()))
     }
 
     fn as_meta(&self, known: &Table) -> Option<Finding> {
@@ -177,8 +188,9 @@ impl Setting<'_> {
         }
         let text =
             format!("{subject} sets the meta attribute {name}, which the cluster does not read");
-        let meant = nearest(name, known.keys().map(|known| &**known));
-        Some(self.finding(Code::UnknownMetaAttribute, text).suggesting(meant))
+        Some(
+            self.finding(Code::UnknownMetaAttribute, text).suggesting(self.meant(known).as_deref()),
+        )
     }
 
     fn not_a_parameter(&self) -> Finding {
@@ -200,8 +212,13 @@ impl Setting<'_> {
         }
         let expected = match kind {
             Kind::Select(words) => {
-                let hint = did_you_mean(nearest(value, words.iter().copied()));
-                format!("one of {}{hint}", words.join(", "))
+                let spelt = |word: &str| (self.spelling)(self.name, Some(word));
+                let hint = nearest(value, words.iter().copied()).and_then(spelt);
+                let mut known: Vec<String> = Vec::new();
+                for word in words.iter().filter_map(|word| spelt(word)) {
+                    known.extend((!known.contains(&word)).then_some(word));
+                }
+                format!("one of {}{}", known.join(", "), did_you_mean(hint.as_deref()))
             }
             Kind::Boolean => "true or false".to_owned(),
             Kind::BooleanOrPath => "true, false or an absolute path".to_owned(),
@@ -247,7 +264,7 @@ impl Setting<'_> {
         let (name, subject) = (self.name, self.subject());
         let resource = cluster.resource_named(subject).map(|id| cluster.resource(id));
         let problem = if resource.is_some_and(|resource| {
-            resource.is_primitive() && resource.meta("health-check").is_none()
+            resource.is_primitive() && resource.meta(MetaAttribute::HealthCheck).is_none()
         }) {
             "has no effect without a health-check"
         } else {
@@ -328,7 +345,7 @@ fn risky_options(cluster: &Cluster<'_>) -> Vec<Finding> {
     found.map(|(_, code, subject, text)| Finding::new(code, subject, text.to_owned())).collect()
 }
 
-pub(super) fn former_names(configuration: Element<'_>) -> Vec<Finding> {
+pub(super) fn former_names(configuration: Element<'_>, spelling: Spelling<'_>) -> Vec<Finding> {
     let pairs = configuration.descendants().filter(|element| element.name() == "nvpair");
     let renamed = pairs.filter_map(|pair| {
         let (name, block) = (pair.attribute("name")?, pair.parent()?);
@@ -341,7 +358,8 @@ pub(super) fn former_names(configuration: Element<'_>) -> Vec<Finding> {
             ("cluster_property_set", _) => present_name(name)?,
             _ => return None,
         };
-        let setting = Setting { name, pair, block, owner: block.parent()? };
+        spelling(new, None).filter(|known| known == new)?;
+        let setting = Setting { name, pair, block, owner: block.parent()?, spelling };
         Some(setting.finding(Code::FormerName, format!("{name} has been renamed to {new}")))
     });
     renamed.collect()

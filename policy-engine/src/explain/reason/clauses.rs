@@ -9,6 +9,7 @@ use crate::model::role::Role;
 use crate::model::score_trace::Cause;
 use crate::model::table::ProbeMode;
 use cib_model::Score;
+use cib_model::settings::MetaAttribute;
 
 /// Why a resource is not on a node. Nodes with equal objections share a clause.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +23,7 @@ pub(super) enum Objection {
     /// As `Around`, for nodes that the kind of resource or its other instances rule out.
     Structural(&'static str),
     /// The state of a node that is not available.
-    Unavailable(String),
+    Unavailable(Vec<&'static str>),
 }
 
 impl Objection {
@@ -34,7 +35,7 @@ impl Objection {
             Objection::Structural(before) => format!("{before} {names}"),
             Objection::Unavailable(state) => {
                 let verb = if nodes.len() == 1 { "is" } else { "are" };
-                format!("{names} {verb} {}", state.replace(", ", " and "))
+                format!("{names} {verb} {}", state.join(" and "))
             }
         }
     }
@@ -100,9 +101,11 @@ impl Decider<'_, '_> {
             Cause::InstanceLimit | Cause::Bundle => {
                 Objection::Structural("no further instance is allowed on")
             }
-            Cause::Stickiness => {
-                Objection::Plain(origin::of_meta(graph.cluster, r, "resource-stickiness"))
-            }
+            Cause::Stickiness => Objection::Plain(origin::of_meta(
+                graph.cluster,
+                r,
+                MetaAttribute::ResourceStickiness,
+            )),
             Cause::Promotion => around("its promotion score is low on ".to_owned(), ""),
             Cause::Symmetric | Cause::NotManaged | Cause::Undone => {
                 around("the score of ".to_owned(), " is too low")
@@ -124,7 +127,8 @@ impl Decider<'_, '_> {
                 format!("{} prefers {name}", self.dependent(c, it))
             }
             Cause::Stickiness => {
-                let setting = origin::of_meta(self.graph.cluster, r, "resource-stickiness");
+                let setting =
+                    origin::of_meta(self.graph.cluster, r, MetaAttribute::ResourceStickiness);
                 format!("{it} is already there and {setting}")
             }
             Cause::Promotion => format!("its promotion score is highest on {name}"),
@@ -230,8 +234,8 @@ impl Decider<'_, '_> {
     }
 
     fn failure_limit(&self, r: ResourceId) -> String {
-        match self.graph.resource(r).meta("migration-threshold") {
-            Some(_) => origin::of_meta(self.graph.cluster, r, "migration-threshold"),
+        match self.graph.resource(r).meta(MetaAttribute::MigrationThreshold) {
+            Some(_) => origin::of_meta(self.graph.cluster, r, MetaAttribute::MigrationThreshold),
             None => "its fail count is INFINITY".to_owned(),
         }
     }

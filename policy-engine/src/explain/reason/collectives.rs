@@ -8,6 +8,7 @@ use crate::model::role::Role;
 use crate::model::score_trace::Cause;
 use crate::model::task::Task;
 use crate::placement::trace::{RankCause, Refusal, RoleChoice};
+use cib_model::settings::MetaAttribute;
 
 impl<'t> Decider<'t, '_> {
     /// Will the primitive run?
@@ -137,7 +138,7 @@ impl<'t> Decider<'t, '_> {
             }
             Err(Refusal::Priority) => match self.rank_parts(clone, choice).worst() {
                 _ if cluster.is_disabled(choice.instance) => {
-                    origin::of_meta(cluster, choice.instance, "target-role")
+                    origin::of_meta(cluster, choice.instance, MetaAttribute::TargetRole)
                 }
                 Some(Cause::Promotion) | None => self.promotion_score(choice)?,
                 Some(Cause::TargetRole) if !self.graph.is_managed(choice.instance) => {

@@ -10,6 +10,7 @@ use crate::model::role::Role;
 use crate::model::score_trace::Cause;
 use crate::placement::trace::{Candidate, Choice};
 use cib_model::Score;
+use cib_model::settings::MetaAttribute;
 
 /// Objections in one sentence before the rest is left out.
 const OBJECTIONS: usize = 3;
@@ -192,7 +193,7 @@ impl<'t> Decider<'t, '_> {
     pub(super) fn on_no_node(&self, r: ResourceId) -> String {
         let cluster = self.graph.cluster;
         if cluster.target_role(r) == Some(Role::Stopped) {
-            return origin::of_meta(cluster, r, "target-role");
+            return origin::of_meta(cluster, r, MetaAttribute::TargetRole);
         }
         let Some(ballot) = self.ballot(r).filter(|ballot| !ballot.candidates.is_empty()) else {
             return match cluster.options.symmetric {

@@ -6,10 +6,11 @@ use crate::model::ids::{LocationId, NodeId, ResourceId};
 use crate::model::role::Role;
 use cib_model::Element;
 use cib_model::scalar::is_true;
+use cib_model::settings::MetaAttribute;
 
 /// A meta attribute in effect and its source, such as `target-role=Stopped is set on group shop`.
-pub fn of_meta<'d>(cluster: &Cluster<'d>, r: ResourceId, name: &str) -> String {
-    let value = cluster.resource(r).meta(name).unwrap_or_default();
+pub fn of_meta<'d>(cluster: &Cluster<'d>, r: ResourceId, key: MetaAttribute) -> String {
+    let (name, value) = (key.name(), cluster.resource(r).meta(key).unwrap_or_default());
     let resolve = |element| cluster.lookups.references.resolve(element).ok();
     let sets = |owner: &Element<'d>| {
         let blocks = owner.children_named("meta_attributes").filter_map(resolve);
@@ -38,7 +39,7 @@ pub fn of_stop(graph: &Graph<'_, '_>, r: ResourceId) -> String {
     let node =
         cluster.find_node(None, Some(&resource.id)).filter(|_| resource.flags.remote_connection);
     if cluster.target_role(r) == Some(Role::Stopped) {
-        of_meta(cluster, r, "target-role")
+        of_meta(cluster, r, MetaAttribute::TargetRole)
     } else if node.is_some_and(|node| cluster.node(node).shutdown) {
         format!("node {} is shutting down", resource.id)
     } else if resource.flags.removed {
@@ -46,7 +47,10 @@ pub fn of_stop(graph: &Graph<'_, '_>, r: ResourceId) -> String {
     } else if resource.flags.failed || cluster.failed_operations.iter().any(|f| f.resource == r) {
         "it failed, and on-fail or its reconnect interval keeps it stopped".to_owned()
     } else if resource.active_on.len() > 1 {
-        format!("it is active on several nodes, and {}", of_meta(cluster, r, "multiple-active"))
+        format!(
+            "it is active on several nodes, and {}",
+            of_meta(cluster, r, MetaAttribute::MultipleActive)
+        )
     } else {
         "a resource that it depends on must stop".to_owned()
     }
@@ -59,10 +63,10 @@ pub fn of_unmanaged(cluster: &Cluster<'_>, r: ResourceId) -> String {
         resource.active_on.iter().map(|n| cluster.node(*n)).find(|n| n.maintenance);
     if cluster.options.maintenance_mode {
         "the cluster option maintenance-mode is true".to_owned()
-    } else if is_true(resource.meta("maintenance")) {
-        of_meta(cluster, r, "maintenance")
-    } else if resource.meta("is-managed").is_some_and(|text| !is_true(Some(text))) {
-        of_meta(cluster, r, "is-managed")
+    } else if is_true(resource.meta(MetaAttribute::Maintenance)) {
+        of_meta(cluster, r, MetaAttribute::Maintenance)
+    } else if resource.meta(MetaAttribute::IsManaged).is_some_and(|text| !is_true(Some(text))) {
+        of_meta(cluster, r, MetaAttribute::IsManaged)
     } else if let Some(node) = in_maintenance {
         format!("{} is in maintenance", node.name)
     } else if resource.flags.blocked {

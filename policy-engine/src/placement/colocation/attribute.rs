@@ -6,6 +6,7 @@
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::placement::Placement;
+use cib_model::settings::MetaAttribute;
 use foldhash::{HashMap, HashMapExt};
 use std::borrow::Cow;
 use std::rc::Rc;
@@ -99,6 +100,6 @@ fn looks_at_host(placement: &Placement<'_, '_>, node: NodeId, r: ResourceId) -> 
     };
     (placement.cluster.is_bundle_node(node) && in_inner_clone() == Some(true))
         || resource
-            .meta("container-attribute-target")
+            .meta(MetaAttribute::ContainerAttributeTarget)
             .is_some_and(|t| t.eq_ignore_ascii_case("host"))
 }

@@ -12,6 +12,7 @@ use crate::placement::compatible::{Match, compatible_instance};
 use crate::placement::trace::Choice;
 use crate::placement::{Placement, primitive};
 use cib_model::Score;
+use cib_model::settings::MetaAttribute;
 
 pub(super) fn apply(
     placement: &mut Placement<'_, '_>,
@@ -152,7 +153,8 @@ fn is_interleaved(placement: &mut Placement<'_, '_>, c: ColocationId) -> bool {
     let (dependent, primary) = (colocation.dependent, colocation.primary);
     let resource = placement.resource(dependent);
     let wanted = (resource.is_clone() || resource.is_bundle())
-        && resource.meta("interleave").and_then(cib_model::scalar::parse_boolean) == Some(true);
+        && resource.meta(MetaAttribute::Interleave).and_then(cib_model::scalar::parse_boolean)
+            == Some(true);
     if !wanted {
         return false;
     }

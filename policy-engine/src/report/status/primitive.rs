@@ -6,6 +6,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::report::tables;
+use cib_model::settings::MetaAttribute;
 
 /// The role that is shown. In a promotable clone, Started means Unpromoted.
 #[doc(hidden)]
@@ -130,7 +131,10 @@ fn flags_text(
     match resources::target_role(cluster, r) {
         Some(Role::Stopped) => words.push("disabled".to_owned()),
         Some(Role::Unpromoted) if cluster.resource(cluster.top(r)).flags.promotable => {
-            words.push(format!("target-role:{}", res.meta("target-role").unwrap_or_default()));
+            words.push(format!(
+                "target-role:{}",
+                res.meta(MetaAttribute::TargetRole).unwrap_or_default()
+            ));
         }
         _ => {}
     }

@@ -6,6 +6,7 @@ use crate::cluster::resource::Variant;
 use crate::model::ids::ResourceId;
 use crate::model::role::Role;
 use crate::report::text::Entry;
+use cib_model::settings::MetaAttribute;
 
 /// The section with all resources, all active ones or all inactive ones.
 pub fn section(cluster: &Cluster<'_>, display: &Display) -> Option<Entry> {
@@ -54,8 +55,10 @@ fn listing_order(cluster: &Cluster<'_>) -> Vec<ResourceId> {
 
 /// The status listing entries for a primitive, group, clone or bundle.
 pub fn resource(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> Vec<Entry> {
-    let internal =
-        cluster.resource(r).meta("internal_rsc").and_then(cib_model::scalar::parse_boolean);
+    let internal = cluster
+        .resource(r)
+        .meta(MetaAttribute::InternalRsc)
+        .and_then(cib_model::scalar::parse_boolean);
     match &cluster.resource(r).variant {
         Variant::Primitive if internal == Some(true) && !display.implicit => Vec::new(),
         Variant::Primitive => vec![Entry::item(primitive::line(cluster, r, display))],
@@ -107,7 +110,7 @@ pub fn disabled(cluster: &Cluster<'_>, r: ResourceId) -> bool {
 
 /// `target-role` as configured; none if it is absent or invalid.
 pub fn target_role(cluster: &Cluster<'_>, r: ResourceId) -> Option<Role> {
-    cluster.resource(r).meta("target-role").and_then(Role::parse)
+    cluster.resource(r).meta(MetaAttribute::TargetRole).and_then(Role::parse)
 }
 
 /// Attribute `description` of the resource's element.

@@ -7,6 +7,7 @@ pub use results::Recorded;
 use crate::cluster::history::entry::Entry;
 use crate::cluster::published::PRESUMED;
 use cib_model::scalar::{parse_integer, sanitize_id};
+use cib_model::settings::MetaAttribute;
 use cib_model::{Document, Element, ElementId};
 use foldhash::{HashMap, HashSet};
 use std::sync::Arc;
@@ -277,7 +278,8 @@ impl Working {
         let remote = resources.descendants().any(|e| match e.name() {
             "primitive" => e.xml_id() == Some(name) && e.attribute("type") == Some("remote"),
             "nvpair" => {
-                e.attribute("name") == Some("remote-node") && e.attribute("value") == Some(name)
+                e.attribute("name") == Some(MetaAttribute::RemoteNode.name())
+                    && e.attribute("value") == Some(name)
             }
             _ => false,
         });

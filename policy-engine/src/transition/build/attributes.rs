@@ -9,6 +9,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::task::{Key, Task};
 use crate::transition::{Attributes, FEATURE_SET, Values};
+use cib_model::settings::MetaAttribute;
 use foldhash::{HashMap, HashMapExt, HashSet};
 use smallvec::SmallVec;
 use std::borrow::Cow;
@@ -99,10 +100,10 @@ fn is_plain(graph: &Graph<'_, '_>, r: ResourceId) -> bool {
         && !res.flags.fence_device
         && !res.flags.remote_connection
         && res.launcher.is_none()
-        && res.meta("remote-node").is_none()
-        && res.meta("external-ip").is_none()
-        && res.meta("monitor-watch").is_none()
-        && res.meta("health-check").is_none()
+        && res.meta(MetaAttribute::RemoteNode).is_none()
+        && res.meta(MetaAttribute::ExternalIp).is_none()
+        && res.meta(MetaAttribute::MonitorWatch).is_none()
+        && res.meta(MetaAttribute::HealthCheck).is_none()
         && !graph.cluster.heals_unit(r)
         && graph
             .cluster
@@ -392,7 +393,7 @@ fn add_meta(
     let name = definition_name(graph, a);
     let mut meta = graph.cluster.operation_meta(r, &name, interval_ms, node, notify, notes);
     if task == Task::LrmDelete {
-        meta.insert("on-fail".into(), "ignore".into());
+        meta.insert(MetaAttribute::OnFail.name().into(), "ignore".into());
     }
     for (name, value) in meta.iter() {
         if let Some(name) = meta_name(name) {
@@ -422,13 +423,13 @@ fn add_context_of(graph: &Graph<'_, '_>, r: ResourceId, out: &mut Values, shared
             if let Some(instance) = res.instance {
                 set("CRM_meta_clone", &instance.to_string());
             }
-            if let Some(node) = res.meta("remote-node") {
+            if let Some(node) = res.meta(MetaAttribute::RemoteNode) {
                 set("CRM_meta_remote_node", node);
             }
             if let Some(launcher) = res.launcher {
                 set("CRM_meta_container", &graph.resource(launcher).id);
             }
-            if let Some(ip) = res.meta("external-ip") {
+            if let Some(ip) = res.meta(MetaAttribute::ExternalIp) {
                 set("pcmk_external_ip", ip);
             }
         }
@@ -455,7 +456,7 @@ fn guest_context(graph: &Graph<'_, '_>, a: &Action<'_>) -> Vec<(&'static str, Ar
     let Some((r, host)) = resource.zip(remote::physical_host(graph, a)) else {
         return Vec::new();
     };
-    let target = graph.resource(r).meta("container-attribute-target");
+    let target = graph.resource(r).meta(MetaAttribute::ContainerAttributeTarget);
     let target = target.map(|target| ("CRM_meta_container_attribute_target", target.into()));
     let host = (&*graph.node(host).name).into();
     target.into_iter().chain([("CRM_meta_physical_host", host)]).collect()

@@ -8,13 +8,15 @@ mod state;
 mod weakness;
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cib_model::settings::Settings;
+use cib_model::Score;
+use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
 use cluster_incident::refusal::RefusedAction;
+use policy_engine::explain::{Loss, Outcome, Source};
 use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
-use policy_engine::{Options, Plan, replay};
+use policy_engine::{Options, Plan, related_resources, replay};
 
 pub(super) use self::history::last_failure;
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
@@ -30,8 +32,12 @@ const INDIRECT: &str =
 const WAIT: [&str; 2] = ["crm_resource", "--wait"];
 
 pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
-    let checker =
-        Checker { cluster, explained: OnceCell::new(), refused: refusals::read(cluster.cib) };
+    let checker = Checker {
+        cluster,
+        explained: OnceCell::new(),
+        related: OnceCell::new(),
+        refused: refusals::read(cluster.cib),
+    };
     let mut covered = BTreeSet::new();
     for resource in cluster.typed.resources() {
         for (finding, primitive) in checker.faults(resource) {
@@ -54,6 +60,7 @@ struct Checker<'c> {
     cluster: &'c Cluster<'c>,
     /// Recording the reasons is costly, and a healthy cluster needs none.
     explained: OnceCell<Plan>,
+    related: OnceCell<BTreeMap<String, usize>>,
     refused: Vec<RefusedAction>,
 }
 
@@ -115,8 +122,8 @@ impl Checker<'_> {
 
     fn awaited_check(&self, primitive: &Instance) -> &'static str {
         let meta = || Settings::at(self.cluster.cib, self.cluster.facts.now).meta(&primitive.id);
-        let waits =
-            primitive.pending == Some(Action::Start) && meta().get("health-check").is_some();
+        let waits = primitive.pending == Some(Action::Start)
+            && meta().text(MetaAttribute::HealthCheck).is_some();
         if waits { " Its start waits for the health check to pass." } else { "" }
     }
 
@@ -199,25 +206,53 @@ impl Checker<'_> {
         if is_clean && self.refused.is_empty() { finding.fix(advice, &WAIT) } else { finding }
     }
 
-    /// Chooses the command by the ids that the deciding reason names.
+    /// Chooses the command by what bans the resource, or a related one that falls short too, from an available node.
     fn with_fix(&self, finding: Finding, resource: &Resource) -> Finding {
         let cluster = self.cluster;
-        let is_in_id = |c: char| c.is_alphanumeric() || "-_.".contains(c);
-        let words = finding.reason.split(|c| !is_in_id(c)).map(|word| word.trim_end_matches('.'));
-        let named: BTreeSet<String> = words.map(str::to_owned).collect();
-        let constraints = moves::select(cluster.cib, None, None);
-        if let Some(constraint) = constraints.iter().find(|one| named.contains(one.id)) {
-            return settings::clear(cluster, finding, constraint);
-        }
-        let own = |id: &str| resource.instances().any(|one| one.primitive.as_str() == id);
-        let mut failed = cluster.status.details.failures.iter().map(resource_of);
-        if let Some(id) = failed.find(|id| named.contains(*id) || own(id))
-            && finding.reason.contains("fail")
-        {
-            return finding.fix("Once the cause is fixed", &cleanup(self.cluster, id));
+        let sets = self.related.get_or_init(|| related_resources(cluster.cib, cluster.facts.now));
+        let set = sets.get(resource.id.as_str());
+        let related = cluster.typed.resources().filter(|other| {
+            other.id != resource.id
+                && sets.get(other.id.as_str()) == set
+                && shortfall(other).is_some()
+        });
+        for suspect in [resource].into_iter().chain(related) {
+            let bans = self.bans(suspect);
+            let is_ban = |id: &str| bans.iter().any(|ban| ban.constraint.as_deref() == Some(id));
+            let moves = moves::select(cluster.cib, None, None);
+            if let Some(constraint) = moves.iter().find(|one| is_ban(one.id)) {
+                return settings::clear(cluster, finding, constraint);
+            }
+            let own = |id: &&str| suspect.instances().any(|one| one.primitive.as_str() == *id);
+            let failed = cluster.status.details.failures.iter().map(resource_of).find(own);
+            if let Some(id) = failed.filter(|_| bans.iter().any(|ban| ban.kind == "failures")) {
+                return finding.fix("Once the cause is fixed", &cleanup(cluster, id));
+            }
         }
         let explain = [cluster.facts.program, "simulate", "-L", "--explain", &resource.id];
         finding.fix("Show the scores and constraints", &explain)
+    }
+
+    /// The sources of the negative scores of a resource and its parts, on nodes that could run them.
+    fn bans(&self, resource: &Resource) -> Vec<&Source> {
+        let is_own = |id: &str| {
+            resource.id.as_str() == id
+                || resource.instances().any(|one| one.primitive.as_str() == id)
+        };
+        let all = self.explained().record.iter().flat_map(|record| &record.placements);
+        let mut bans = Vec::new();
+        for placement in
+            all.filter(|one| is_own(&one.base_id) || one.parts.iter().any(|it| is_own(it)))
+        {
+            let nodes = placement.nodes.iter();
+            let available =
+                nodes.filter(|it| !matches!(it.outcome, Outcome::Lost(Loss::Unavailable(_))));
+            let scores = available.flat_map(|node| node.contributions.iter().chain(&node.later));
+            bans.extend(scores.filter(|it| it.after < Score::ZERO).map(|it| &it.source));
+            let ranks = placement.promotion.iter().flat_map(|promotion| &promotion.priority);
+            bans.extend(ranks.filter(|it| it.after < Score::ZERO).map(|it| &it.source));
+        }
+        bans
     }
 
     fn transition(&self) -> Option<Finding> {
@@ -237,7 +272,7 @@ impl Checker<'_> {
         if self
             .cluster
             .options
-            .get("dc-version")
+            .text(ClusterOption::DcVersion)
             .is_some_and(|version| version.contains("understudy"))
         {
             let delays = plan.summary.possible_delays(self.cluster.cib);

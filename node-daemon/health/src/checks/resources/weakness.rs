@@ -92,8 +92,10 @@ pub(super) fn without_replica(cluster: &Cluster<'_>) -> Vec<Finding> {
 /// Spares a healthy cluster the forecast: it has a replica with a promotion score, and no ban of that role.
 fn is_suspect(cluster: &Cluster<'_>, settings: &Settings<'_>, resource: &Resource) -> bool {
     let has_score = |replica: &Instance| {
-        let score =
-            |node: &String| settings.node(node).score(&format!("master-{}", replica.name()));
+        let score = |node: &String| {
+            cib_model::Score::parse(settings.node(node).get(&format!("master-{}", replica.name()))?)
+                .ok()
+        };
         replica.runs_as(Role::Unpromoted)
             && replica.nodes.iter().filter_map(score).any(|score| score.value() > 0)
     };

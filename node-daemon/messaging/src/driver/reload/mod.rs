@@ -274,7 +274,6 @@ impl RingLoop {
     }
 
     /// Makes reloads warn about settings that weaken the cluster.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_checks(mut self, checks: ReloadChecks) -> RingLoop {
         self.reloading.checks = Some(checks);

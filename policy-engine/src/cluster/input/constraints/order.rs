@@ -8,6 +8,7 @@ use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use cib_model::Score;
 use cib_model::elements::{Attribute, RscOrder};
+use cib_model::settings::MetaAttribute;
 
 /// Reads one `rsc_order`.
 pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, element: RscOrder<'d>) {
@@ -121,7 +122,7 @@ fn minimum_instances(cluster: &Cluster<'_>, element: RscOrder<'_>, first: Resour
     if !r.is_clone() {
         return 0;
     }
-    if let Some(text) = r.meta("clone-min") {
+    if let Some(text) = r.meta(MetaAttribute::CloneMin) {
         let minimum = cib_model::scalar::parse_integer(text).unwrap_or(0);
         return u32::try_from(minimum.clamp(0, i64::from(i32::MAX))).unwrap_or(0);
     }

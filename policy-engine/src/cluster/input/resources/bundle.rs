@@ -10,6 +10,7 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, NodeTable, ProbeMode};
+use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 
 /// Initial score of an inner instance on the node of its own replica.
@@ -84,11 +85,12 @@ fn prepare_instance(
 ) {
     cluster.resource_mut(child).flags.exclusive_discovery = true;
     let notify = cluster.resource(child).flags.notify;
-    let target = cluster.resource(child).meta.get("container-attribute-target").cloned();
+    let target =
+        cluster.resource(child).meta.get(MetaAttribute::ContainerAttributeTarget.name()).cloned();
     for outer in [Some(bundle), inner].into_iter().flatten() {
         if let Some(target) = &target {
             let meta = &mut cluster.resource_mut(outer).meta;
-            meta.insert("container-attribute-target".into(), target.clone());
+            meta.insert(MetaAttribute::ContainerAttributeTarget.name().into(), target.clone());
         }
     }
     if let Some(inner) = inner {
@@ -131,7 +133,7 @@ fn add_replica<'d>(
         cluster.resource_mut(container).utilization = moved;
         if let Some(address) = &address {
             let meta = &mut cluster.resource_mut(child).meta;
-            meta.insert("external-ip".into(), address.clone().into());
+            meta.insert(MetaAttribute::ExternalIp.name().into(), address.clone().into());
         }
     }
     if let Variant::Bundle(variant) = &mut cluster.resource_mut(bundle).variant {

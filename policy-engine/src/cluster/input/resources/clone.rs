@@ -7,6 +7,7 @@ use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use cib_model::Element;
 use cib_model::scalar::{integer_at_least, is_true};
+use cib_model::settings::MetaAttribute;
 
 /// Limit for the number of instances, unless the cluster has more nodes. A larger `clone-max` is a
 /// mistake that would use up memory: the relations of an ordered clone grow with the square of the
@@ -49,9 +50,9 @@ pub(super) fn unpack<'d>(
     }
     let clone = cluster.resource_mut(id);
     clone.variant = Variant::Clone(variant);
-    clone.meta.insert_if_absent("resource-stickiness".into(), "1".into());
+    clone.meta.insert_if_absent(MetaAttribute::ResourceStickiness.name().into(), "1".into());
     let unique = if unique { "true" } else { "false" };
-    clone.meta.insert("globally-unique".into(), unique.into());
+    clone.meta.insert(MetaAttribute::GloballyUnique.name().into(), unique.into());
     cluster.lookups.cloned.insert(id, child);
     // Read again for each instance: an agent that does not support unique instances lowers
     // `clone-max` while the first one is created.
@@ -63,17 +64,20 @@ pub(super) fn unpack<'d>(
 }
 
 fn read(clone: &Resource<'_>, nodes: u32) -> CloneVariant {
-    let number = |names: &[&str], default: u32| {
-        let text = names.iter().find_map(|name| clone.meta(name));
+    let number = |keys: &[MetaAttribute], default: u32| {
+        let text = keys.iter().find_map(|key| clone.meta(*key));
         text.map_or(default, |text| integer_at_least(0, Some(text)) as u32)
     };
     CloneVariant {
-        clone_max: number(&["clone-max"], nodes),
-        clone_node_max: number(&["clone-node-max"], 1),
-        promoted_max: number(&["promoted-max", "master-max"], 1),
-        promoted_node_max: number(&["promoted-node-max", "master-node-max"], 1),
-        ordered: is_true(clone.meta("ordered")),
-        interleave: is_true(clone.meta("interleave")),
+        clone_max: number(&[MetaAttribute::CloneMax], nodes),
+        clone_node_max: number(&[MetaAttribute::CloneNodeMax], 1),
+        promoted_max: number(&[MetaAttribute::PromotedMax, MetaAttribute::MasterMax], 1),
+        promoted_node_max: number(
+            &[MetaAttribute::PromotedNodeMax, MetaAttribute::MasterNodeMax],
+            1,
+        ),
+        ordered: is_true(clone.meta(MetaAttribute::Ordered)),
+        interleave: is_true(clone.meta(MetaAttribute::Interleave)),
         child: clone.definition,
         next_instance: 0,
     }
@@ -102,7 +106,10 @@ pub(super) fn create_instance(
             surplus.extend(&r.children);
         }
     }
-    cluster.resource_mut(instance).meta.insert("clone-max".into(), max.to_string().into());
+    cluster
+        .resource_mut(instance)
+        .meta
+        .insert(MetaAttribute::CloneMax.name().into(), max.to_string().into());
     cluster.resource_mut(clone).children.push(instance);
     Ok(instance)
 }

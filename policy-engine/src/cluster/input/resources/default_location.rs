@@ -5,6 +5,7 @@ use crate::cluster::node::Node;
 use crate::model::ids::ResourceId;
 use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, ProbeMode};
+use cib_model::settings::MetaAttribute;
 
 /// In a symmetric cluster a resource is allowed on every node, with the node's base score; in an
 /// asymmetric one only connections of guests are. Descendants are created first and have their
@@ -15,7 +16,7 @@ pub(super) fn add(cluster: &mut Cluster<'_>, id: ResourceId) {
         if r.flags.exclusive_discovery {
             return;
         }
-    } else if !r.flags.remote_connection || r.meta("container").is_none() {
+    } else if !r.flags.remote_connection || r.meta(MetaAttribute::Container).is_none() {
         return;
     }
     let Cluster { nodes, node_order, resources, options, trace, .. } = cluster;

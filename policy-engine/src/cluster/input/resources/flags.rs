@@ -8,6 +8,7 @@ use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use cib_model::Score;
 use cib_model::scalar::{is_true, parse_boolean, parse_integer, parse_interval_ms};
+use cib_model::settings::MetaAttribute;
 
 /// Sets what the members or instances inherit, before these are created.
 pub(super) fn set(cluster: &mut Cluster<'_>, id: ResourceId, variant: &str) {
@@ -25,38 +26,38 @@ fn set_facts(cluster: &mut Cluster<'_>, id: ResourceId, variant: &str) {
     let in_clone = is_in_clone(cluster, id);
     let maintenance_mode = cluster.options.maintenance_mode;
     let r = cluster.resource(id);
-    let truth = |name: &str| is_true(r.meta(name));
+    let truth = |key| is_true(r.meta(key));
     let mut flags = r.flags;
-    flags.managed = match r.meta("is-managed") {
+    flags.managed = match r.meta(MetaAttribute::IsManaged) {
         Some(text) if !text.eq_ignore_ascii_case("default") => is_true(Some(text)),
         _ => true,
     };
-    if truth("maintenance") || maintenance_mode {
+    if truth(MetaAttribute::Maintenance) || maintenance_mode {
         flags.managed = false;
         flags.maintenance = true;
     }
-    flags.critical = r.meta("critical").is_none_or(|text| is_true(Some(text)));
-    flags.notify = truth("notify");
+    flags.critical = r.meta(MetaAttribute::Critical).is_none_or(|text| is_true(Some(text)));
+    flags.notify = truth(MetaAttribute::Notify);
     flags.remote_connection = variant != "template" && is_connection(element);
-    flags.migratable = match r.meta("allow-migrate") {
+    flags.migratable = match r.meta(MetaAttribute::AllowMigrate) {
         Some(text) => is_true(Some(text)),
-        None => flags.remote_connection && r.meta("container").is_none(),
+        None => flags.remote_connection && r.meta(MetaAttribute::Container).is_none(),
     };
     flags.fence_device = standard::is_fence_device(r.class);
     flags.unique = match variant {
         "clone" => clone_is_unique(r),
-        _ => !in_clone || truth("globally-unique"),
+        _ => !in_clone || truth(MetaAttribute::GloballyUnique),
     };
-    flags.promotable = (variant == "clone" || in_clone) && truth("promotable");
+    flags.promotable = (variant == "clone" || in_clone) && truth(MetaAttribute::Promotable);
     cluster.resource_mut(id).flags = flags;
 }
 
 /// Unique if `globally-unique` says so; without it, if `clone-node-max` allows several instances on
 /// a node.
 fn clone_is_unique(r: &Resource<'_>) -> bool {
-    match r.meta("globally-unique") {
+    match r.meta(MetaAttribute::GloballyUnique) {
         Some(text) => is_true(Some(text)),
-        None => r.meta("clone-node-max").and_then(parse_integer).is_some_and(|n| n > 1),
+        None => r.meta(MetaAttribute::CloneNodeMax).and_then(parse_integer).is_some_and(|n| n > 1),
     }
 }
 
@@ -75,7 +76,7 @@ fn set_numbers(cluster: &mut Cluster<'_>, id: ResourceId) {
     let r = cluster.resource(id);
     let mut complaints = Vec::new();
     let score = |text: Option<&str>| text.map(|t| cluster.parse_score(t));
-    let priority = match score(r.meta("priority")) {
+    let priority = match score(r.meta(MetaAttribute::Priority)) {
         Some(None) => {
             complaints
                 .push(format!("Using default of 0 for priority of {}, which is invalid", r.id));
@@ -84,11 +85,11 @@ fn set_numbers(cluster: &mut Cluster<'_>, id: ResourceId) {
         other => other.flatten().unwrap_or(Score::ZERO),
     };
     let is_default = |text: &str| text.eq_ignore_ascii_case("default");
-    let stickiness = score(r.meta("resource-stickiness").filter(|t| !is_default(t)));
+    let stickiness = score(r.meta(MetaAttribute::ResourceStickiness).filter(|t| !is_default(t)));
     if stickiness == Some(None) {
         complaints.push(format!("Using default of 0 for stickiness of {}, which is invalid", r.id));
     }
-    let threshold = match r.meta("migration-threshold").filter(|t| !is_default(t)) {
+    let threshold = match r.meta(MetaAttribute::MigrationThreshold).filter(|t| !is_default(t)) {
         None => Score::INFINITY,
         Some(text) => match cluster.parse_score(text).filter(|s| *s >= Score::ZERO) {
             Some(score) => score,
@@ -99,7 +100,7 @@ fn set_numbers(cluster: &mut Cluster<'_>, id: ResourceId) {
             }
         },
     };
-    let multiple_active = match r.meta("multiple-active") {
+    let multiple_active = match r.meta(MetaAttribute::MultipleActive) {
         None => MultipleActive::StopStart,
         Some(text) => multiple_active(text).unwrap_or_else(|| {
             complaints
@@ -132,7 +133,7 @@ fn multiple_active(text: &str) -> Option<MultipleActive> {
 fn set_timeouts(cluster: &mut Cluster<'_>, id: ResourceId) {
     let r = cluster.resource(id);
     let mut failure_timeout = 0;
-    if let Some(text) = r.meta("failure-timeout") {
+    if let Some(text) = r.meta(MetaAttribute::FailureTimeout) {
         match parse_interval_ms(text) {
             Ok(ms) => failure_timeout = ms,
             Err(error) => {
@@ -142,7 +143,7 @@ fn set_timeouts(cluster: &mut Cluster<'_>, id: ResourceId) {
         }
     }
     let r = cluster.resource(id);
-    let remote = r.flags.remote_connection && r.meta("container").is_none();
+    let remote = r.flags.remote_connection && r.meta(MetaAttribute::Container).is_none();
     let mut reconnect = 0;
     if remote
         && let Some(text) =

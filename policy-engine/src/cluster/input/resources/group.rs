@@ -6,6 +6,7 @@ use crate::cluster::Cluster;
 use crate::cluster::resource::{GroupVariant, Variant};
 use crate::model::ids::ResourceId;
 use cib_model::Element;
+use cib_model::settings::MetaAttribute;
 
 /// Adds the members. Those of a cloned group get the instance number of their group.
 pub(super) fn unpack<'d>(
@@ -16,8 +17,8 @@ pub(super) fn unpack<'d>(
 ) -> Result<(), String> {
     let group = cluster.resource_mut(id);
     group.variant = Variant::Group(GroupVariant {
-        ordered: unless_false(group.meta("ordered")),
-        colocated: unless_false(group.meta("collocated")),
+        ordered: unless_false(group.meta(MetaAttribute::Ordered)),
+        colocated: unless_false(group.meta(MetaAttribute::Collocated)),
     });
     for member in element.children_named("primitive") {
         let place = Place { parent: Some(id), instance, ..Place::default() };

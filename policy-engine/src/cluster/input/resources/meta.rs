@@ -83,7 +83,7 @@ mod tests {
             let seen: Vec<_> =
                 ["a", "b", "c", "d", "priority", "globally-unique", "resource-stickiness", "clone"]
                     .iter()
-                    .map(|n| r.meta(n).unwrap_or("-"))
+                    .map(|n| r.meta.get(n).map_or("-", |value| value))
                     .collect();
             assert_eq!(seen, ["group", "clone", "own", "default", "7", "false", "1", "0"]);
             assert_eq!(r.stickiness.value(), 1);

@@ -5,6 +5,7 @@ use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Requires;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
+use cib_model::settings::MetaAttribute;
 
 const NOTHING: Requires = Requires { quorum: false, fencing: false, unfencing: false };
 const QUORUM: Requires = Requires { quorum: true, ..NOTHING };
@@ -13,7 +14,7 @@ const UNFENCING: Requires = Requires { unfencing: true, ..FENCING };
 
 /// Reads `requires`, or chooses the default.
 pub(super) fn set(cluster: &mut Cluster<'_>, id: ResourceId) {
-    let text = cluster.resource(id).meta("requires").map(str::to_ascii_lowercase);
+    let text = cluster.resource(id).meta(MetaAttribute::Requires).map(str::to_ascii_lowercase);
     let fencing_enabled = cluster.options.fencing_enabled;
     let name = cluster.resource(id).id.clone();
     let requires = match text.as_deref() {

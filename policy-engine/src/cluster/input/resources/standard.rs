@@ -4,6 +4,7 @@ use super::flags::is_in_clone;
 use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
+use cib_model::settings::MetaAttribute;
 
 pub(super) fn is_fence_device(class: &str) -> bool {
     class.eq_ignore_ascii_case("stonith")
@@ -56,7 +57,7 @@ fn force_anonymous(cluster: &mut Cluster<'_>, clone: ResourceId, primitive: Reso
     while let Some(id) = affected.pop() {
         let r = cluster.resource_mut(id);
         r.flags.unique = false;
-        r.meta.insert("globally-unique".into(), "false".into());
+        r.meta.insert(MetaAttribute::GloballyUnique.name().into(), "false".into());
         affected.extend(&r.children);
     }
 }

@@ -4,10 +4,13 @@ use crate::cluster::Cluster;
 use crate::model::ids::ResourceId;
 use crate::model::notes::Level;
 use crate::model::role::Role;
+use cib_model::settings::MetaAttribute;
 
 /// Sets the resource's next role if `target-role` limits it.
 pub(super) fn apply(cluster: &mut Cluster<'_>, id: ResourceId) {
-    let Some(text) = cluster.resource(id).meta("target-role").map(str::to_owned) else { return };
+    let Some(text) = cluster.resource(id).meta(MetaAttribute::TargetRole).map(str::to_owned) else {
+        return;
+    };
     let name = cluster.resource(id).id.clone();
     let complaint = match Role::parse(&text) {
         _ if text.eq_ignore_ascii_case("default") => {
@@ -36,7 +39,7 @@ fn top_is_promotable(cluster: &Cluster<'_>, id: ResourceId) -> bool {
 impl Cluster<'_> {
     /// The role to which `target-role` limits the resource; `None` if it allows all.
     pub fn target_role(&self, id: ResourceId) -> Option<Role> {
-        match Role::parse(self.resource(id).meta("target-role")?)? {
+        match Role::parse(self.resource(id).meta(MetaAttribute::TargetRole)?)? {
             Role::Stopped => Some(Role::Stopped),
             Role::Unpromoted if top_is_promotable(self, id) => Some(Role::Unpromoted),
             _ => None,
