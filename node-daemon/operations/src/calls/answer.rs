@@ -39,6 +39,7 @@ pub(super) fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::cibsecret::Store>(),
         entry::<crate::self_healing::Supported>(),
         entry::<crate::watchdog::inspect::Inspect>(),
+        entry::<crate::status::boot::IsDisabled>(),
         entry::<crate::unit_log::Read>(),
     ];
     let known = CALLS.iter().find(|(known, _)| *known == name);

@@ -1,5 +1,6 @@
 //! Collects the facts from a file, or from the daemons of this node.
 
+pub(crate) mod boot;
 pub(crate) mod host;
 pub(crate) mod processes;
 
@@ -26,6 +27,7 @@ use cluster_incident::report::NearMiss;
 use cluster_incident::{analysis, files, format};
 use policy_engine::lint::Agents;
 
+pub use self::boot::disabled_nodes;
 use crate::fencing_events::{self, FencingEvent, State};
 use crate::installed::InstalledAgents;
 

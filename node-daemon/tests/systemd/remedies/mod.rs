@@ -126,6 +126,7 @@ fn of_hosts() -> Vec<Case> {
             .then("understudy init --name shop --address 10.78.0.1; device n1,n2,n3"),
         case("not-running node", "systemctl", "stop"),
         case("not-running node", "systemctl", "systemctl stop understudy"),
+        case("not-enabled n1", "systemctl", "systemctl disable understudy"),
         case("reload-due corosync.conf", "reload", r"sed -i '/^totem {/a max_messages: 20' /etc/corosync/corosync.conf"),
         case("restart-due corosync.conf", "systemctl", r"systemctl reset-failed; sed -i '/^totem {/a ip_dscp: 10' /etc/corosync/corosync.conf"),
         case("restart-due binary", "systemctl", "cd /usr/sbin && cp node-daemon new && echo >>new && mv new node-daemon"),
