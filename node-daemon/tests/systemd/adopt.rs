@@ -140,3 +140,52 @@ fn sbd_still_fences_and_dlm_is_refused() {
     wait_until("sbd has reset n2", || !n2.is_on());
     assert_eq!(lab.fence_device().history(), []);
 }
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn release_refuses_or_converts_what_pacemaker_lacks() {
+    let (_lab, nodes) = setup::boot(["n1"]);
+    setup::install_binary(&nodes);
+    setup::configure(&nodes, &setup::encrypted_ring(&nodes));
+    let [node] = &nodes;
+    node.write(
+        "/etc/systemd/system/app.service",
+        "[Service]\nExecStart=/bin/sleep infinity\nTimeoutStopSec=50\n",
+    );
+    node.write(
+        "/root/policy.toml",
+        "[options]\nunderstudy-self-healing = true\nstonith-enabled = false\n\
+         [resource.app]\nagent = 'systemd:app'\nmonitor = '5s'\n",
+    );
+    // Without Pacemaker's tools, the node claims a newer feature set than theirs.
+    node.run(
+        "understudy install --only names; mv /usr/sbin/cibadmin /root; systemctl start understudy",
+    );
+    node.until_online("n1");
+    node.run(
+        "mv /root/cibadmin /usr/sbin; understudy apply --yes --force /root/policy.toml
+         crm_attribute -n fencing-action -v off; crm_resource -r app --meta -p health-check -v 1",
+    );
+    let configuration = || node.run("cibadmin -Q -o configuration");
+    let before = configuration();
+    node.exits(
+        1,
+        "understudy release",
+        "(?s)nothing was changed.*health-check of app.*feature set",
+    );
+    assert_eq!(configuration(), before);
+
+    node.run("crm_resource -r app --meta -d health-check; systemctl restart understudy-messaging");
+    node.until_online("n1");
+    node.settle();
+    let invocation = || node.run("systemctl show -p InvocationID app");
+    let before = invocation();
+    node.exits(
+        0,
+        "understudy release",
+        "(?s)stop of app gets a timeout of 60 s.*ignores understudy-self-healing",
+    );
+    assert_eq!(invocation(), before);
+    node.exits(0, "crm_attribute -n stonith-action -Gq", "off");
+    node.exits(0, "crm_verify -L && cibadmin -Q --xpath '//op[@name=\"stop\"]'", "timeout=.60s");
+}

@@ -8,6 +8,7 @@ mod holds;
 mod hosts;
 mod migration;
 mod obstacles;
+mod pacemaker;
 mod snapshot;
 mod stacks;
 
@@ -16,11 +17,13 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use cib_model::Document;
+use cib_model::settings::ClusterOption;
 use cluster_configuration::settings::{LogSettings, Places, default_state};
 use cluster_configuration::{NodeSettings, SettingsError};
 
 use self::hosts::{Host, for_all};
 use self::migration::Migration;
+use self::pacemaker::Conversion;
 use self::snapshot::Snapshot;
 use self::stacks::{PACEMAKER, Stack, UNDERSTUDY};
 use crate::shell;
@@ -29,7 +32,7 @@ use crate::shell;
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const VERSION: &str = concat!("node-daemon ", env!("CARGO_PKG_VERSION"));
-const MAINTENANCE: &str = "maintenance-mode";
+const MAINTENANCE: &str = ClusterOption::MaintenanceMode.name();
 
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
@@ -45,6 +48,8 @@ pub enum Event {
         nodes: Vec<String>,
         text: String,
     },
+    /// A setting that is converted for Pacemaker, or that Pacemaker ignores.
+    Setting(String),
     /// An earlier migration was interrupted.
     Resuming,
     Found {
@@ -182,13 +187,21 @@ fn migrate(
     let units = for_all(&hosts, |one| Ok((one.name.clone(), from.units_on(one, has_device)?)))?;
     let cib = cib(here)?;
     let mut planned = Migration::plan(before, &cib, units.into_iter().collect());
-    let obstacles = obstacles::find(&planned, &cib, &hosts)?;
+    let conversion = (*to == PACEMAKER).then(|| Conversion::plan(&cib, &hosts)).transpose()?;
+    let read = conversion.as_ref().map(Conversion::as_pacemaker_reads_it);
+    let mut obstacles = obstacles::find(&planned, read.as_ref().unwrap_or(&cib), &hosts)?;
+    if let Some(conversion) = &conversion {
+        let notes = conversion.changes.iter().chain(&conversion.losses);
+        notes.for_each(|text| on_event(Event::Setting(text.clone())));
+        obstacles.extend(conversion.obstacles.iter().cloned());
+    }
     if !obstacles.is_empty() {
         return Err(Error::Refused(obstacles));
     }
     if options.dry_run {
         return Ok(Outcome::Ready(to.name));
     }
+    conversion.map_or(Ok(()), |conversion| conversion.apply(&cib, here))?;
     planned.begin(here, on_event)?;
     planned.execute(&hosts, here, from, to, on_event).map(|()| Outcome::Migrated)
 }
@@ -234,7 +247,7 @@ fn check_all(hosts: &[Host], stack: &Stack, on_event: &mut dyn FnMut(Event)) -> 
     })?;
     let mut warnings: Vec<(&str, Vec<String>)> = Vec::new();
     for (host, output) in hosts.iter().zip(&outputs) {
-        for warning in output.lines().filter_map(|line| line.strip_prefix("Note: ")) {
+        for warning in output.lines() {
             match warnings.iter_mut().find(|(known, _)| *known == warning) {
                 Some((_, nodes)) => nodes.push(host.name.clone()),
                 None => warnings.push((warning, vec![host.name.clone()])),
