@@ -16,6 +16,12 @@ fn the_manual_lists_the_intended_differences() {
     assert_eq!(rows, listed.collect::<Vec<_>>());
 }
 
+/// Each entry excuses histories, so a new one must be a deliberate choice.
+#[test]
+fn the_lists_of_differences_have_not_grown() {
+    assert_eq!((INTENDED.len(), KNOWN_FAULTS.len()), (34, 0));
+}
+
 #[test]
 fn each_known_fault_has_a_scenario() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/known-faults");

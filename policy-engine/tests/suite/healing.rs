@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use cib_model::self_healing::{Kind, OPTION, Record};
+use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::{Assumptions, Event, Forecast, settle};
-use policy_engine::healing::{Decision, Memory, Moment, Occasion, Step, review};
+use policy_engine::healing::{Decision, Memory, Moment, Occasion, Step, backoff, review};
 use policy_engine::{Options, plan_live, simulate};
 
 const EPOCH: i64 = 1_790_000_000;
@@ -179,4 +180,48 @@ fn a_hold_of_release_0_4_cancels_only_the_preference_for_its_node() {
     let preference =
         format!("<rsc_location id='new' rsc='g' node='{third}' score='60'/></constraints>");
     assert!(moves(&Document::parse(&cib.to_xml().replace("</constraints>", &preference)).unwrap()));
+}
+
+#[test]
+fn the_first_retry_follows_a_short_pause_and_later_pauses_are_bounded() {
+    let cib = failed_everywhere(&["app"]);
+    assert_eq!(first_decision(cib.cib(), &[]).map(|(time, _)| time), Some(1));
+    assert_eq!([1, 2, 4, u32::MAX].map(|attempts| backoff(attempts).as_secs()), [3, 6, 15, 15]);
+}
+
+#[test]
+fn nothing_is_retried_that_is_disabled_or_in_maintenance_or_without_the_option() {
+    let failed = failed_everywhere(&["app"]);
+    for (scope, name, value) in [
+        (Scope::Resource("g"), "target-role", "Stopped"),
+        (Scope::Resource("g"), "is-managed", "false"),
+        (Scope::Cluster, "maintenance-mode", "true"),
+        (Scope::Cluster, OPTION, "false"),
+    ] {
+        let mut editor = Editor::unconditional(failed.cib());
+        editor.set(scope, name, value).unwrap();
+        let steps = first_decision(&editor.into_cib(), &[]).map(|(_, steps)| steps);
+        let is_retry = |step: &Step| matches!(step, Step::Report(Decision::Retry { .. }));
+        assert!(!steps.iter().flatten().any(is_retry), "{name}: {steps:?}");
+    }
+}
+
+#[test]
+fn an_address_leaves_a_dead_link_only_for_a_live_one() {
+    let address = "<instance_attributes id='p'><nvpair id='ip' name='ip' value='192.0.2.9'/></instance_attributes>";
+    let text = running(&["IPaddr2"]).cib().to_xml().replacen(
+        "<operations>",
+        &format!("{address}<operations>"),
+        1,
+    );
+    let cluster = settled(&Document::parse(&text).unwrap());
+    let is_banned = |dead: &[&str]| {
+        let mut cib = cluster.cib().clone();
+        let links = dead.iter().map(|node| Record::new("eth0", node, None, "192.0.2.0/24"));
+        Kind::DeadLink.write(&mut cib, &Vec::from_iter(links));
+        let (_, steps) = first_decision(&cib, &[]).unwrap_or_default();
+        steps.iter().for_each(|step| step.apply(&mut cib));
+        Kind::LinkBan.read(&cib).any(|ban| ban.node == "n1")
+    };
+    assert_eq!([is_banned(&["n1"]), is_banned(&["n1", "n2", "n3"])], [true, false]);
 }

@@ -225,3 +225,6 @@ fn describe(Unfinished { action, has_same_configuration, .. }: &Unfinished) -> S
         None => format!("fencing of {node}{reason}"),
     }
 }
+
+#[cfg(test)]
+mod tests;
