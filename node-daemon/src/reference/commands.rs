@@ -31,7 +31,9 @@ pub(super) fn overview() -> Page {
                         Each has a manual page, such as `man understudy-status`. Bash, zsh and fish complete options,\n\
                         and the names of resources, nodes and agents.\n\n\
                         A `DURATION` is written as in a policy file: `500ms`, `90s`, `5m` or `1h30m`. A bare number is\n\
-                        seconds, or milliseconds for the token timeout.";
+                        seconds, or milliseconds for the token timeout.\n\n\
+                        A command exits with 0 on success, with 1 on a failure, whose reason is on standard error, and\n\
+                        with 2 for an invalid command line, unless its page says otherwise. See also [the files](files.md).";
     let mut page = Page::new("commands.md", "Commands", introduction);
     let program = program();
     let link = |part: &Command| [format!("[`{0}`](commands/{0}.md)", part.get_name()), about(part)];
@@ -66,11 +68,24 @@ fn page(command: &Command) -> Page {
         &(about(command) + "."),
     );
     page.paragraph(&format!("```text\n{}\n```", command.clone().render_usage()));
-    options(&mut page, command.get_arguments());
+    // With the default, which may differ between subcommands.
+    let identity = |argument: &Arg| {
+        (argument.to_string(), argument.get_help().cloned(), argument.get_default_values().to_vec())
+    };
+    let is_shared = |argument: &&Arg| {
+        let has =
+            |part: &Command| part.get_arguments().any(|it| identity(it) == identity(argument));
+        !argument.is_positional()
+            && subcommands(command).count() > 1
+            && subcommands(command).all(has)
+    };
+    let own = |part| Command::get_arguments(part).filter(|argument| !argument.is_global_set());
+    let shared = subcommands(command).take(1).flat_map(own).filter(is_shared);
+    options(&mut page, command.get_arguments().chain(shared));
     for part in subcommands(command) {
         page.heading(&format!("{name} {}", part.get_name()));
         page.paragraph(&(about(part) + "."));
-        options(&mut page, part.get_arguments().filter(|argument| !argument.is_global_set()));
+        options(&mut page, own(part).filter(|argument| !is_shared(argument)));
     }
     let sections = Sections::of(&words(command), command);
     page.heading("Examples");
@@ -78,13 +93,13 @@ fn page(command: &Command) -> Page {
         ["purpose", "command"],
         sections.examples.into_iter().map(|(purpose, line)| [purpose, code([line])]),
     );
-    page.heading("Exit status");
-    page.table(["status", "meaning"], sections.exit_statuses.into_iter().map(Into::into));
-    page.heading("Files");
-    page.table(
-        ["path", "content"],
-        sections.files.into_iter().map(|(path, content)| [code([path]), content]),
-    );
+    let usual = Sections::of(&[LINK, "resource"], command).exit_statuses;
+    let mut statuses = sections.exit_statuses;
+    statuses.retain(|status| !usual.contains(status));
+    if !statuses.is_empty() {
+        page.heading("Exit status");
+        page.table(["status", "meaning"], statuses.into_iter().map(Into::into));
+    }
     page
 }
 

@@ -26,7 +26,7 @@ struct Page {
 
 impl Page {
     fn new(file: &str, title: &str, introduction: &str) -> Page {
-        let text = format!("{MARK} by `{UPDATE}`. Do not edit. -->\n# {title}\n");
+        let text = format!("{MARK}; see docs/reference/README.md -->\n# {title}\n");
         let mut page = Page { file: file.to_owned(), title: title.to_owned(), text };
         page.paragraph(introduction);
         page

@@ -193,7 +193,7 @@ fn the_manual_lists_the_catalogue_of_findings() {
         let (severity, urgency, meaning) = code.entry();
         let severity = if code.is_run_time() { "-".to_owned() } else { severity.to_string() };
         let urgency = format!("{urgency:?}").to_lowercase();
-        format!("| `{code}` | {severity} | {urgency} | {meaning} | {} |\n", code.remedy())
+        format!("| `{code}` | {severity} | {urgency} | {meaning} |\n")
     };
     let table = String::from_iter(Code::ALL.iter().map(row));
     let page = include_str!("../../../docs/reference/findings.md");
