@@ -12,8 +12,8 @@ const FILES: &str =
     "md5sum /etc/corosync/{corosync.conf,authkey} /etc/pacemaker/authkey /etc/default/pacemaker
      ls -d /var/lib/pacemaker/{cib/cib.xml,pengine} /var/log/{corosync,pacemaker}";
 /// Changes if the node is stopped, restarted or enabled.
-const UNITS: &str = "systemctl show -p ActiveState,InvocationID understudy understudy-messaging
-     find /etc/systemd/system -path '*.wants/*'";
+const UNITS: &str = "systemctl show -p ActiveState,MainPID understudy understudy-messaging
+     find /etc/systemd/system -path '*.wants/*' | sort";
 /// What an installation changes outside its own files.
 const HOST: &str = "dpkg-divert --list | sort; md5sum /usr/bin/deb-systemd-*
      find /etc/{alternatives,dpkg,logrotate.d} -name '*understudy*' -o -name policy-rc.d
@@ -186,8 +186,11 @@ fn the_package_replaces_the_last_one_and_back() {
     let before = node.run(HOST);
     is_harmless(&node, INSTALL);
     assert_eq!(node.run(FORMER_EDITS), "");
+    node.run("systemctl is-active corosync; systemctl is-active pacemaker");
     is_harmless(&node, old);
     assert_eq!(node.run(HOST), before);
+    node.run("systemctl stop corosync; test -z \"$(pidof pacemakerd corosync)\"; systemctl start pacemaker");
+    node.until_online("n1");
 }
 
 #[test]

@@ -166,6 +166,7 @@ fn debian() -> Vec<Item> {
     let script = include_bytes!("../../../packaging/debian/coexistence");
     let policy = include_bytes!("../../../packaging/debian/policy-rc.d");
     let needrestart = include_bytes!("../../../packaging/debian/needrestart.conf");
+    let preset = include_bytes!("../../../packaging/debian/old-names.preset");
     let service = include_bytes!("../../../packaging/units/understudy-coexistence.service");
     let watch = include_bytes!("../../../packaging/units/understudy-coexistence.path");
     let drop_in = include_bytes!("../../../packaging/units/coexistence.conf");
@@ -173,6 +174,7 @@ fn debian() -> Vec<Item> {
         item(PROGRAM, COEXISTENCE, Content::Script(script)),
         item(PROGRAM, "/usr/libexec/understudy/policy-rc.d", Content::Script(policy)),
         item(PROGRAM, "/etc/needrestart/conf.d/understudy.conf", text(needrestart)),
+        item(PROGRAM, "/usr/lib/systemd/system-preset/80-understudy.preset", text(preset)),
         unit("understudy-coexistence.service", service),
         unit(COEXISTENCE_UNIT, watch),
         item(
