@@ -10,7 +10,8 @@ disk=$lab/.disks/$name root=$lab/.disks/$name/root
 umask 022
 
 mkdir -p "$disk/changes" "$disk/work" "$root"
-mount -t overlay -o "lowerdir=/,upperdir=$disk/changes,workdir=$disk/work" disk "$root"
+base=$(readlink "$lab/.base-$name" || echo /)
+mount -t overlay -o "lowerdir=$base,upperdir=$disk/changes,workdir=$disk/work" disk "$root"
 cd "$root"
 for path; do
     mkdir -p ".$path"
@@ -42,7 +43,7 @@ mount --bind dev/.boot_id proc/sys/kernel/random/boot_id
 
 pivot_root . .host
 umount --lazy /.host
-[ -e /.provisioned ] || sh /share/.scripts/provision.sh "$name" "$kind"
+[ -e /.provisioned ] || sh /share/.scripts/provision.sh "$name" "$kind" "$base"
 
 echo "$pid"
 read -r _

@@ -1,13 +1,14 @@
 #!/bin/sh
-# provision.sh NAME KIND: at a machine's first boot, turns its copy of the host's disk into a new installation.
+# provision.sh NAME KIND BASE: at a machine's first boot, turns its copy of the disk at BASE into a new installation.
 set -eu
-name=$1 kind=$2
+name=$1 kind=$2 base=$3
 # Only a machine has this mount; on the host, the script would delete the cluster's configuration.
 mountpoint -q /share
 
 rm -rf /etc/hosts /etc/resolv.conf /etc/corosync/* /etc/pacemaker/* /var/lib/corosync/* /var/lib/understudy \
     /var/lib/pacemaker/cib/* /var/lib/pacemaker/pengine/*
-mkdir -p /etc/corosync /etc/pacemaker /var/lib/pacemaker/cib /usr/lib/ocf/resource.d
+[ "$base" != / ] || mkdir -p /etc/corosync /etc/pacemaker /var/lib/pacemaker/cib
+mkdir -p /usr/lib/ocf/resource.d
 ln -s /share/hosts /etc/hosts
 : >/etc/resolv.conf
 echo "$name" >/etc/hostname

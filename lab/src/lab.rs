@@ -80,6 +80,12 @@ impl Lab {
         machine
     }
 
+    /// Adds a machine with systemd whose disk is a view of the installation in `root`, instead of the host's.
+    pub fn add_installed(&self, name: &str, root: &Path) -> Machine {
+        std::os::unix::fs::symlink(root, self.folder().join(format!(".base-{name}"))).unwrap();
+        self.add(name, Kind::Systemd)
+    }
+
     /// All machines, also those that are off.
     pub fn machines(&self) -> Vec<Machine> {
         lock(&self.machines).clone()

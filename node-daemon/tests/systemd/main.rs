@@ -8,6 +8,7 @@ mod adopt;
 mod arbiter;
 mod dpkg;
 mod drill;
+mod fresh;
 mod names;
 mod nodes;
 mod package;
