@@ -108,15 +108,16 @@ fn write(cx: &mut Context) {
     let tests = completed.map(|(id, _)| {
         (Kind::AlertTest, Record::new(&cx.options.alerts.len().to_string(), node, None, id))
     });
-    let removals =
-        KINDS.map(|kind| delete_all(format!("/cib/status/{}[@node='{node}']", kind.tag())));
-    let additions = links
-        .chain(agents)
-        .chain(cx.reports.is_disk_failing.then_some(disk))
-        .chain(failures)
-        .chain(tests)
-        .map(|(kind, record)| modify_status(kind.element(&record)));
+    let disk = cx.reports.is_disk_failing.then_some(disk);
+    let current = Vec::from_iter(links.chain(agents).chain(disk).chain(failures).chain(tests));
+    // Unchanged records must cause no patch: a DC of 0.4.0 repeats a node's join for each.
+    let removals = KINDS.map(|kind| {
+        let own = current.iter().filter(|(other, _)| *other == kind);
+        let kept = String::from_iter(own.map(|(_, it)| format!("[@id!='{}']", kind.id(it))));
+        delete_all(format!("/cib/status/{}[@node='{node}']{kept}", kind.tag()))
+    });
+    let additions = current.iter().map(|(kind, record)| modify_status(kind.element(record)));
     let updates = Vec::from_iter(removals.into_iter().chain(additions));
-    *cx.reports.has_written.get_or_insert_default() |= updates.len() > KINDS.len();
+    *cx.reports.has_written.get_or_insert_default() |= !current.is_empty();
     cx.cib(CibOperation::Transaction(updates), None);
 }

@@ -317,7 +317,7 @@ impl Leader {
         self.announced(cx, node);
     }
 
-    /// A node's controller has recorded something in the status section.
+    /// A node's controller has recorded something in a `node_state`.
     pub(super) fn recorded(&mut self, node: NodeId) {
         if let Some(is_outdated) = self.join.written.get_mut(&node) {
             *is_outdated = true;

@@ -81,7 +81,11 @@ impl Leader {
         let patch = &changed.patch;
         let client = changed.origin.client.as_str();
         let internal = OWN.contains(&client);
-        if client == "controller" && changed.origin.node != cx.me && patch.touches("/cib/status") {
+        let is_history = |change: &Change| {
+            change.path().starts_with("/cib/status/node_state") || creates(change, "node_state")
+        };
+        let is_of_peer = client == "controller" && changed.origin.node != cx.me;
+        if is_of_peer && patch.changes.iter().any(is_history) {
             self.recorded(changed.origin.node);
         }
         if !internal && !CAREFUL.contains(&client) {

@@ -80,23 +80,31 @@ fn a_change_that_no_disk_takes_is_refused_and_one_of_the_status_is_not() {
 
 #[test]
 fn a_service_moves_though_all_disks_are_full() {
-    each_seed(|seed| {
-        let mut scene = Bed::three().settled(seed);
-        for node in [1, 2, 3].map(id) {
-            scene.world.fill_disk(node, true);
-        }
-        let place = scene.place("d");
-        scene.world.kill(place);
-        scene.until("the service elsewhere", |world| {
-            let reality = world.reality.lock().unwrap();
-            reality.active.iter().any(|(node, set)| *node != place && set.contains("d"))
-        });
-        for node in [1, 2, 3].map(id) {
-            scene.world.fill_disk(node, false);
-        }
-        scene.world.start(place);
-        scene.run(5.0);
-        scene.settle();
-        scene.finish();
+    each_seed(lose_a_node_with_full_disks);
+}
+
+/// With this seed the DC is lost. A node repeats the record of its failing disk at each join.
+#[test]
+fn a_report_during_a_join_does_not_repeat_the_join() {
+    lose_a_node_with_full_disks(4);
+}
+
+fn lose_a_node_with_full_disks(seed: u64) {
+    let mut scene = Bed::three().settled(seed);
+    for node in [1, 2, 3].map(id) {
+        scene.world.fill_disk(node, true);
+    }
+    let place = scene.place("d");
+    scene.world.kill(place);
+    scene.until("the service elsewhere", |world| {
+        let reality = world.reality.lock().unwrap();
+        reality.active.iter().any(|(node, set)| *node != place && set.contains("d"))
     });
+    for node in [1, 2, 3].map(id) {
+        scene.world.fill_disk(node, false);
+    }
+    scene.world.start(place);
+    scene.run(5.0);
+    scene.settle();
+    scene.finish();
 }

@@ -114,7 +114,7 @@ fn a_node_that_has_come_back_under_another_id_is_not_fenced_for_its_former_one()
         // Its next join would remove the entry.
         scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
         scene.run(0.2);
-        assert_eq!(scene.select("//node[@uname='node2']", "id"), ["2", "7"]);
+        assert_eq!(scene.select_at(id(1), "//node[@uname='node2']", "id"), ["2", "7"]);
         (1..=3).for_each(|node| scene.world.kill(id(node)));
         // Somebody who never was there was fenced already.
         let before = scene.fenced().len();
