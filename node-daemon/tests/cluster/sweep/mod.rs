@@ -19,8 +19,9 @@ use crate::{chronicle, failure_of, variable};
 use player::Player;
 
 const PAIRS_PER_CALL: usize = 2;
-/// Without `SWEEP`: so many operations, and this percentage of their histories.
-const DEFAULT_PART: (usize, u64) = if cfg!(debug_assertions) { (12, 10) } else { (40, 10) };
+/// Without `SWEEP`: so many operations, this percentage of their histories, and how many of those are excused.
+const DEFAULT_PART: (usize, u64, usize) =
+    if cfg!(debug_assertions) { (12, 10, 1) } else { (40, 10, 0) };
 
 struct Failure {
     kind: String,
@@ -77,6 +78,13 @@ impl Summary {
         player
     }
 
+    /// The list's patterns would also excuse a new fault, which then changes the count.
+    fn assert_excused(&self, count: usize) {
+        if env::var_os("SWEEP_SEED").is_none() {
+            assert_eq!(self.shared, count, "histories that shared-with-pacemaker.txt excuses");
+        }
+    }
+
     fn finish(&self) {
         let Summary { played, failed, shared, not_set_up, groups } = self;
         groups.iter().for_each(|(kind, layouts)| println!("{kind}: {layouts:?}"));
@@ -116,6 +124,9 @@ fn named_histories() {
     }
     summary.finish();
     assert_eq!(summary.not_set_up, 0);
+    if env::var_os("SWEEP_HISTORY").is_none() {
+        summary.assert_excused(0);
+    }
 }
 
 #[test]
@@ -147,4 +158,9 @@ fn each_fault_during_each_call() {
         }
     }
     summary.finish();
+    match (variable("SWEEP"), only) {
+        (None, None) => summary.assert_excused(DEFAULT_PART.2),
+        (Some(100), None) => summary.assert_excused(26),
+        _ => {}
+    }
 }

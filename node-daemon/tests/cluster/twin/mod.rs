@@ -53,6 +53,9 @@ impl Feature {
     }
 }
 
+/// The seeds of `.ci/run` and `.ci/long`, with the number of their exceptions. A new fault may look like one of those.
+const EXCUSED: [(Range<u64>, usize); 2] = [(1..5, 1), (1..2001, 0)];
+
 fn seeds() -> Range<u64> {
     if let Some(seed) = variable("CLUSTER_SEED") {
         chronicle::start();
@@ -79,10 +82,14 @@ fn self_healing_harms_nothing_in_random_histories() {
     }
     println!(
         "{} histories, {} with harm; seeds with exceptions: {exceptions:?}",
-        seeds.count(),
+        seeds.clone().count(),
         harmful.len()
     );
     assert_eq!(harmful, [0; 0]);
+    let excused = exceptions.values().map(Vec::len).sum::<usize>();
+    if let Some((_, count)) = EXCUSED.iter().find(|(known, _)| *known == seeds) {
+        assert_eq!(excused, *count, "exceptions");
+    }
 }
 
 #[track_caller]
