@@ -73,7 +73,8 @@ fn name(process: &Path) -> String {
     }
 }
 
-pub(crate) fn mebibytes(rollup: &str, what: &str) -> f64 {
+/// A line of `smaps_rollup`.
+pub fn mebibytes(rollup: &str, what: &str) -> f64 {
     let line = rollup.lines().find_map(|line| line.strip_prefix(what));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
     kib.unwrap_or(0.0) / 1024.0
@@ -85,7 +86,7 @@ fn cpu(cluster: &Cluster) -> f64 {
 }
 
 /// The same of these processes, each given by its directory in `/proc`.
-pub(crate) fn cpu_of(daemons: impl Iterator<Item = impl AsRef<Path>>) -> f64 {
+pub fn cpu_of(daemons: impl Iterator<Item = impl AsRef<Path>>) -> f64 {
     let mut nanos = 0.0;
     for daemon in daemons {
         for thread in fs::read_dir(daemon.as_ref().join("task")).into_iter().flatten().flatten() {
