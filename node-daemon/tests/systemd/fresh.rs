@@ -59,7 +59,9 @@ fn pcs_makes_a_cluster(suite: &str) {
     let [n1, n2] = &hosts;
     setup::run_on_all(
         &hosts,
-        &format!("{INSTALL} pcs; systemctl enable --now pcsd; echo hacluster:only-a-test | chpasswd"),
+        &format!(
+            "{INSTALL} pcs; systemctl enable --now pcsd; echo hacluster:only-a-test | chpasswd"
+        ),
     );
     n1.until("pcs host auth n1 n2 -u hacluster -p only-a-test");
     n1.run("pcs cluster setup shop n1 n2 --start --wait");
