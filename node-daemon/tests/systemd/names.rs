@@ -85,3 +85,35 @@ fn what_the_old_names_require_precedes_the_node_and_outlasts_its_crash() {
     node.until("systemctl is-failed corosync || journalctl -u corosync | grep signal");
     node.run("sleep 3; systemctl is-active guard; ! grep unguarded /run/order");
 }
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn the_settings_and_orderings_of_both_names_apply_to_the_node_once() {
+    let (_lab, node) = node();
+    let log = |word: &str| {
+        format!("/bin/sh -c 'sleep 1; pidof -q pacemakerd && echo {word} >>/run/order'")
+    };
+    let write = |path: &str, text: &str| node.write(format!("/etc/systemd/system/{path}"), text);
+    node.run("mkdir /etc/systemd/system/understudy.service.d; echo 'x /srv none noauto,x-systemd.before=pacemaker.service' >/etc/fstab");
+    write(
+        "understudy.service.d/override.conf",
+        &format!("[Unit]\nBefore=ours.service\n[Service]\nExecStop={}\n", log("hook")),
+    );
+    write(
+        "pacemaker.service.d/override.conf",
+        "[Service]\nLimitNOFILE=7777\nExecStart=\nExecStart=@/usr/sbin/node-daemon /usr/sbin/pacemakerd run\n",
+    );
+    for (name, after) in [("ours", "theirs"), ("theirs", "pacemaker")] {
+        let service = format!("ExecStart=/bin/sleep infinity\nExecStop={}", log(name));
+        write(
+            &format!("{name}.service"),
+            &format!("[Unit]\nAfter={after}.service\n[Service]\n{service}\n"),
+        );
+    }
+    node.run("systemctl daemon-reload; systemctl start pacemaker ours theirs");
+    node.until_online("n1");
+    node.exits(0, "systemctl show -p After -p LimitNOFILE understudy", "(?s)7777.*srv.mount");
+    let order =
+        node.run("systemctl stop ours theirs pacemaker; xargs </run/order; ! pidof pacemakerd");
+    assert_eq!(order.trim(), "guard node ours theirs hook");
+}
