@@ -94,7 +94,7 @@ impl Conversion {
         if Version(claimed) > Version(feature_set) {
             obstacles.push(format!(
                 "the CIB has the feature set {claimed}, and {target} accepts at most {feature_set}. A node adapts to \
-                 Pacemaker's tools when it starts: run `understudy roll -- systemctl restart understudy-messaging`"
+                 Pacemaker's tools when it starts: in maintenance mode, restart understudy-messaging on each node"
             ));
         }
         Ok(Conversion { converted, target, changes, losses, obstacles })
