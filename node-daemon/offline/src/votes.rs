@@ -13,7 +13,7 @@ use crate::host::Host;
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct VotesArguments {
-    /// Take the votes from this file, instead of from a report, the running node or the policy's assumptions
+    /// Take the votes from this file, not from the input or the running node
     #[arg(long, value_name = "FILE")]
     corosync_conf: Option<PathBuf>,
     #[arg(skip)]

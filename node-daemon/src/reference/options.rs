@@ -92,6 +92,12 @@ fn fencing() -> Page {
          parameters besides\nthose of its agent, which `stonith_admin --metadata --agent NAME` lists. See also\n\
          [the default of `pcmk_host_check`](../../fencing/DESIGN.md#which-device-can-fence-whom).",
     );
-    tables(&mut page, &options::fencing());
+    let (mut per_action, others): (Vec<_>, Vec<_>) =
+        options::fencing().into_iter().partition(|option| {
+            ["_action", "_timeout", "_retries"].iter().any(|suffix| option.name.ends_with(suffix))
+        });
+    per_action.retain(|option| option.name.starts_with("pcmk_reboot_"));
+    tables(&mut page, &[others, per_action].concat());
+    page.paragraph("The last three also exist for `off`, `on`, `list`, `monitor` and `status`, as in `pcmk_off_timeout`.");
     page
 }

@@ -11,7 +11,7 @@ pub use understudy_policy::duration::{DurationError, duration};
 // The option `--state`. A doc comment would become the description of the commands that include it.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct StateDirectory {
-    /// State directory of the node on this host [default: $UNDERSTUDY_STATE_DIRECTORY, or /var/lib/understudy]
+    /// The local node's state directory [default: $UNDERSTUDY_STATE_DIRECTORY, or /var/lib/understudy]
     #[arg(long, value_name = "DIR", global = true, default_value_os_t = local_state(), hide_default_value = true)]
     pub state: PathBuf,
 }

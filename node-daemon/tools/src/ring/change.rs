@@ -78,7 +78,7 @@ pub(super) enum Command {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Args)]
 pub(super) struct Options {
-    /// Validate on every node and show the changes, but apply nothing
+    /// Only validate and show the changes
     #[arg(long)]
     pub dry_run: bool,
 }
