@@ -100,6 +100,8 @@ pub struct Reality {
     pub delays: BTreeMap<(String, String), Delay>,
     /// When the last agent exits that `delays` has slowed down.
     pub delayed_until: Duration,
+    /// When the last start began to wait for a peer. It waits until its timeout.
+    pub peer_awaited_since: Option<Duration>,
     /// Actions that run until they are killed.
     pub endless: BTreeSet<(NodeId, String, String)>,
     /// One action in eight takes seconds.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::history::{Event, History, SERVICES};
-use super::player::{Episode, Outcome, Span};
+use super::player::{Episode, Outcome, START_TIMEOUT, Span};
 
 /// The twins' agents, elections and fence devices draw different random delays.
 const JITTER: Duration = Duration::from_secs(2);
@@ -29,15 +29,21 @@ fn bursts(outages: &[Span]) -> usize {
     outages.chunk_by(|one, next| next.began < one.began + one.length + JITTER / 4).count()
 }
 
-/// Whether the twin is down during each of these outages too, and for longer in all.
+/// Whether these outages form periods that each fit into an outage of the twin, which is down for longer in all.
+/// One slow start may delay such a period.
 fn are_within(on: &[Span], off: &[Span]) -> bool {
-    let contains = |outer: &Span, inner: &Span| {
-        outer.began < inner.began + JITTER
-            && inner.began + inner.length < outer.began + outer.length + JITTER
-    };
+    let mut rest = on;
+    for outer in off {
+        let begins =
+            outer.began.saturating_sub(JITTER)..outer.began + outer.length.max(START_TIMEOUT);
+        let Some(first) = rest.first().filter(|first| begins.contains(&first.began)) else {
+            continue;
+        };
+        let end = first.began + first.allowance + outer.length + 2 * JITTER;
+        rest = &rest[rest.partition_point(|inner| inner.began + inner.length < end)..];
+    }
     let total = |spans: &[Span]| spans.iter().map(|span| span.length).sum::<Duration>();
-    on.iter().all(|inner| off.iter().any(|outer| contains(outer, inner)))
-        && total(on) + JITTER < total(off)
+    rest.is_empty() && total(on) + JITTER < total(off)
 }
 
 fn outages(episodes: &[Episode], service: &str) -> Vec<Span> {

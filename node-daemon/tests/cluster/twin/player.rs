@@ -11,8 +11,10 @@ use crate::scene::Scene;
 use crate::world::{Fault, id};
 
 const TICK: Duration = Duration::from_millis(100);
+/// Agent calls that begin so soon after an outage or a command count as running when it began.
+const SIMULTANEOUS: Duration = Duration::from_millis(500);
 const BOOT: Duration = Duration::from_secs(10);
-const START_TIMEOUT: Duration = Duration::from_secs(40);
+pub const START_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long `api` runs before it passes its health check.
 const WARM_UP: Duration = Duration::from_secs(20);
 /// How long a command may take. A service may have to fail its health check on each node first.
@@ -134,8 +136,11 @@ impl Player {
     }
 
     fn begin_span(&self) -> Span {
-        let allowance = self.scene.reality().delayed_until.saturating_sub(self.scene.world.now);
-        Span { began: self.scene.world.now, length: Duration::ZERO, allowance }
+        let (reality, began) = (self.scene.reality(), self.scene.world.now);
+        let timeout = reality.peer_awaited_since.map(|since| since + START_TIMEOUT);
+        let allowance =
+            reality.delayed_until.max(timeout.unwrap_or_default()).saturating_sub(began);
+        Span { began, length: Duration::ZERO, allowance }
     }
 
     fn tick(&mut self) {
@@ -174,7 +179,7 @@ impl Player {
                     self.episodes[*episode].outages.get_mut(service).unwrap().last_mut().unwrap();
                 outage.length += elapsed;
                 // The calls of the transition that has stopped it begin in a random order.
-                if outage.length <= 5 * TICK {
+                if outage.length <= SIMULTANEOUS {
                     outage.allowance = outage.allowance.max(running);
                 }
             }
@@ -197,10 +202,12 @@ impl Player {
     }
 
     fn await_command(&mut self, is_done: impl Fn(&Scene) -> bool) {
-        let (began, span) = (self.scene.world.now, self.begin_span());
-        self.wait(COMMAND_LIMIT, |player| is_done(&player.scene));
-        self.episodes.last_mut().unwrap().command =
-            Span { length: self.scene.world.now - began, ..span };
+        let mut span = self.begin_span();
+        self.wait(SIMULTANEOUS, |player| is_done(&player.scene));
+        span.allowance = span.allowance.max(self.begin_span().allowance);
+        self.wait(COMMAND_LIMIT - SIMULTANEOUS, |player| is_done(&player.scene));
+        span.length = self.scene.world.now - span.began;
+        self.episodes.last_mut().unwrap().command = span;
     }
 
     fn modify(&mut self, section: &str, xml: &str) {
@@ -259,17 +266,25 @@ impl Player {
     fn execute(&mut self, event: Event) {
         match event {
             Event::Break(service, defect, nodes) => {
-                let began = self.scene.world.now;
+                let Span { began, allowance, .. } = self.begin_span();
+                let has_served = !self.servers(service).is_empty();
                 nodes.iter().for_each(|node| self.inject(service, defect, *node));
-                // The twins' monitors are out of phase. The fault's duration counts from its detection, so that a
-                // repair comes after equally many failed starts in both.
-                self.wait(Duration::from_secs(6), |player| {
+                // The twins' monitors are out of phase, and a slow agent may delay the recovery in only one. The fault's
+                // duration counts from the stop, so that a repair comes after equally many failed starts in both.
+                let has_died = has_served && self.servers(service).is_empty();
+                let delay = if has_died { allowance } else { Duration::ZERO };
+                self.wait(Duration::from_secs(6) + delay, |player| {
                     let reality = player.scene.reality();
                     let mut calls = reality.deeds.iter().rev().take_while(|call| call.at > began);
                     calls.any(|call| call.resource == service && call.action == "stop")
                 });
             }
             Event::Repair(service, nodes) => {
+                // A slow start that ends at about this time must fail in both twins.
+                let remaining = self.begin_span().allowance;
+                if remaining <= SIMULTANEOUS {
+                    self.wait(remaining, |_| false);
+                }
                 nodes.iter().for_each(|node| self.repair(service, *node))
             }
             Event::Unplug(nodes, seconds) => {
