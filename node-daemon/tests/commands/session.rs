@@ -260,6 +260,7 @@ static LIVE: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
     [
         (r"[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}", "NOW"),
         (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?( ?[+-]\d\d:\d\d|Z)?", "NOW"),
+        (r"-understudy-\d+\.\d+\.\d+", "-understudy-VERSION"),
         (r"\b1[789]\d{8}\b", "EPOCH"),
         (r"\bstonith_admin((?:\.[a-z]+)?)\.\d+", "stonith_admin$1.PID"),
         (r#"\b((?:exec|queued|exec-time|queue-time)="?)\d+"#, "${1}T"),
