@@ -12,7 +12,8 @@ pub use metadata::{
 use std::fmt;
 
 /// The standard actions that leave a node running. Compare with [`is_harmless`].
-const HARMLESS_ACTIONS: [&str; 14] = [
+#[doc(hidden)]
+pub const HARMLESS_ACTIONS: [&str; 14] = [
     "enable",
     "help",
     "hostlist",
@@ -30,7 +31,6 @@ const HARMLESS_ACTIONS: [&str; 14] = [
 ];
 
 /// Whether this is a standard action that leaves a node running, in any spelling that an agent or plugin accepts.
-#[doc(hidden)]
 pub fn is_harmless(action: &str) -> bool {
     let action = normalised(action);
     HARMLESS_ACTIONS.iter().any(|harmless| normalised(harmless) == action)

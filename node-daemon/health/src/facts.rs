@@ -63,8 +63,6 @@ pub struct Facts {
     pub drill_alarm: Option<i64>,
     /// This node's recent near misses of the token timeout.
     pub late_tokens: Option<NearMiss>,
-    /// The nodes that do not start at boot.
-    pub disabled_nodes: Vec<String>,
     /// What forecasts need besides the CIB.
     pub environment: Environment,
     /// The metadata of the configured agents, by their full names.
@@ -93,7 +91,6 @@ impl Facts {
             tolerance: None,
             drill_alarm: None,
             late_tokens: None,
-            disabled_nodes: Vec::new(),
             environment: Environment::default(),
             agents: Probe::Skipped,
             ring_addresses: Vec::new(),

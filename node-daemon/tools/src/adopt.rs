@@ -26,8 +26,8 @@ pub fn release(&Arguments { dry_run }: &Arguments) -> ExitCode {
 
 fn print_event(event: Event) {
     match event {
+        Event::Warning { nodes, text } if nodes.is_empty() => println!("Note: {text}"),
         Event::Warning { nodes, text } => println!("Note ({}): {text}", nodes.join(", ")),
-        Event::Setting(text) => println!("Note: {text}"),
         Event::Resuming => println!("An earlier move was interrupted."),
         Event::Found { stack, nodes, resources } => {
             println!("{nodes} nodes run {stack}, with {resources} resources.")

@@ -43,13 +43,11 @@ pub struct Options {
 /// A stack is given by its name.
 #[derive(Debug)]
 pub enum Event {
-    /// From the preflight checks of the new stack.
+    /// From the preflight checks of the new stack. Without nodes: a setting that Pacemaker ignores, or that is converted.
     Warning {
         nodes: Vec<String>,
         text: String,
     },
-    /// A setting that is converted for Pacemaker, or that Pacemaker ignores.
-    Setting(String),
     /// An earlier migration was interrupted.
     Resuming,
     Found {
@@ -192,7 +190,7 @@ fn migrate(
     let mut obstacles = obstacles::find(&planned, read.as_ref().unwrap_or(&cib), &hosts)?;
     if let Some(conversion) = &conversion {
         let notes = conversion.changes.iter().chain(&conversion.losses);
-        notes.for_each(|text| on_event(Event::Setting(text.clone())));
+        notes.for_each(|text| on_event(Event::Warning { nodes: Vec::new(), text: text.clone() }));
         obstacles.extend(conversion.obstacles.iter().cloned());
     }
     if !obstacles.is_empty() {
