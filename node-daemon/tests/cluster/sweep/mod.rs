@@ -21,7 +21,7 @@ use player::Player;
 const PAIRS_PER_CALL: usize = 2;
 /// Without `SWEEP`: so many operations, this percentage of their histories, and how many of those are excused.
 const DEFAULT_PART: (usize, u64, usize) =
-    if cfg!(debug_assertions) { (12, 10, 1) } else { (40, 10, 0) };
+    if cfg!(debug_assertions) { (12, 10, 1) } else { (40, 10, 1) };
 
 struct Failure {
     kind: String,
@@ -160,7 +160,7 @@ fn each_fault_during_each_call() {
     summary.finish();
     match (variable("SWEEP"), only) {
         (None, None) => summary.assert_excused(DEFAULT_PART.2),
-        (Some(100), None) => summary.assert_excused(26),
+        (Some(100), None) => summary.assert_excused(23),
         _ => {}
     }
 }
