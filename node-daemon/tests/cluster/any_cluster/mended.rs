@@ -31,6 +31,15 @@ fn nothing_migrates_to_a_remote_node_that_stays_off() {
     );
 }
 
+#[test]
+fn self_healing_comes_to_rest_when_a_fenced_remote_node_is_on_again() {
+    play(
+        r#"{"seed":956,"nodes":3,"features":["Remote","Guest","Topology","InitDefaults"],"faults":[
+          [35648,{"FencingLingers":33}],
+          [42236,{"Reboot":[3,101]}]]}"#,
+    );
+}
+
 /// Some exclude the node as silent while others already hear it again.
 #[test]
 fn a_node_that_starts_anew_at_once_does_not_split_the_others() {

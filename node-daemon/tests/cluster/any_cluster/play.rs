@@ -119,6 +119,12 @@ fn make_peace(story: &Story, world: &mut World) {
     if story.shape.has(Feature::Ticket) {
         world.fault(Fault::Ticket(id(1), true));
     }
+    // Self-healing never stops trying to connect to a machine that was fenced after the repairs.
+    if story.shape.has(Feature::InitDefaults) {
+        for machine in world.machines.clone() {
+            world.start_remote(machine);
+        }
+    }
     let is_refreshed = needs_refresh(story, world);
     if is_refreshed {
         world.fault(Fault::Admin(id(1), Command::RefreshAll));
