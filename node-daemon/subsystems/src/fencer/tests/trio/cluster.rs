@@ -125,6 +125,10 @@ pub struct Trio {
     fed: Option<u64>,
     pub resets: u32,
     pub is_fenced: bool,
+    /// Whether the target has had no quorum since it lost power or was reset.
+    is_alone_since_boot: bool,
+    /// Whether the history has one of the limits of watchdog-only fencing that `fencing/DESIGN.md` states.
+    pub has_met_limit: bool,
     second: u64,
     last_ring: u64,
 }
@@ -147,6 +151,8 @@ impl Trio {
             fed: None,
             resets: 0,
             is_fenced: false,
+            is_alone_since_boot: false,
+            has_met_limit: false,
             second: 0,
             last_ring: 0,
         };
@@ -390,7 +396,7 @@ impl Trio {
         (self.nodes[at].fencer, self.nodes[at].has_messaging) = (None, false);
         if at == TARGET {
             self.set_resource(false);
-            (self.fed, self.is_awaited) = (None, false);
+            (self.fed, self.is_awaited, self.is_alone_since_boot) = (None, false, true);
             self.mark.0.clear();
         }
     }
@@ -400,8 +406,12 @@ impl Trio {
         self.has_claim.store(is_active, Ordering::Relaxed);
     }
 
+    fn has_quorum(&self) -> bool {
+        self.is_running(TARGET) && self.partition(TARGET).len() > 1
+    }
+
     fn is_possible(&self, step: Step) -> bool {
-        let has_quorum = self.is_running(TARGET) && self.partition(TARGET).len() > 1;
+        let has_quorum = self.has_quorum();
         let is_managed = !self.nodes[TARGET].is_in_maintenance;
         match step {
             // 0.4.0 loses its reports when it restarts, which is a stated limit.
@@ -429,6 +439,12 @@ impl Trio {
         if !self.is_possible(step) {
             return false;
         }
+        self.is_alone_since_boot &= !self.has_quorum();
+        self.has_met_limit |= match step {
+            Step::StartByHand => self.is_alone_since_boot,
+            Step::PowerOff(at) => self.nodes[at].has_seen_stop && !self.is_running(at),
+            _ => false,
+        };
         let restarting = self.restarting.take();
         match step {
             Step::StartResource => {
