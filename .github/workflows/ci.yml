@@ -10,7 +10,7 @@ on:
       long:
         description: Run this part of .ci/long instead of .ci/run
         type: choice
-        options: [seeds, twins, mutations, clusters, releases, crates, packages, machines, differential, soaks]
+        options: [seeds, twins, mutations, clusters, releases, crates, packages, machines, watchdog, differential, soaks]
 
 permissions:
   contents: read
