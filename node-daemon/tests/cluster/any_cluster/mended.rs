@@ -32,7 +32,7 @@ fn nothing_migrates_to_a_remote_node_that_stays_off() {
 }
 
 #[test]
-fn self_healing_comes_to_rest_when_a_fenced_remote_node_is_on_again() {
+fn self_healing_settles_when_a_fenced_remote_node_is_on_again() {
     play(
         r#"{"seed":956,"nodes":3,"features":["Remote","Guest","Topology","InitDefaults"],"faults":[
           [35648,{"FencingLingers":33}],
