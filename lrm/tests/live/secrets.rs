@@ -2,6 +2,7 @@
 //! or process list, whether it is kept in the configuration or in a file of its own. An OCF agent
 //! gets its parameters in its environment, which only its own user may read.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, Once};
 use std::time::{Duration, Instant};
 
@@ -93,7 +94,8 @@ fn places(parameters: &[(&str, &str)], secret: &str) -> Vec<&'static str> {
         }
     }
     // The agent had it.
-    assert_eq!(rig.read("token").trim(), secret);
+    let received = rig.read("token");
+    assert_eq!(received.lines().collect::<BTreeSet<_>>(), BTreeSet::from([secret]));
     rig.cancel("r_monitor_200").unwrap();
     rig.unregister("r");
     rig.seen.iter().for_each(|event| see("event", &format!("{event:?}")));
