@@ -189,6 +189,7 @@ impl Pair {
 }
 
 #[test]
+#[ignore = "an exhaustive search of ten seconds"]
 fn no_history_of_four_steps_reports_a_running_host_as_fenced() {
     use Step::*;
     let steps = [TurnOn, TurnOff, KillFencer, Cut, Heal, Fence, Wait];

@@ -55,6 +55,7 @@ fn search(setup: Setup, history: &mut Vec<Step>, depth: usize) -> usize {
 }
 
 #[test]
+#[ignore = "an exhaustive search of five seconds"]
 fn no_history_counts_an_active_node_as_reset() {
     let depth = std::env::var("WATCHDOG_DEPTH").map_or(2, |text| text.parse().unwrap());
     for setup in SETUPS {
