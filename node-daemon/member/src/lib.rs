@@ -58,6 +58,8 @@ mod node_lists;
 mod progress_file;
 pub mod replica;
 pub mod replication;
+#[cfg(test)]
+mod stored;
 
 pub use assembly::{Event, MAX_MESSAGE, Standing};
 pub use cluster::{Cluster, Unusable};

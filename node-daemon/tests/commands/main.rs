@@ -33,6 +33,7 @@ mod policy;
 mod secrets;
 mod session;
 mod status;
+mod stored;
 mod surroundings;
 
 use std::path::{Path, PathBuf};

@@ -12,6 +12,8 @@ pub mod logging;
 mod reload;
 mod ring_floor;
 mod ring_time;
+#[cfg(test)]
+mod stored;
 mod view;
 mod votes_file;
 

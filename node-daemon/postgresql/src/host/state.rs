@@ -191,3 +191,6 @@ impl State<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod stored;

@@ -12,6 +12,8 @@ mod peer_watchdogs;
 mod reports;
 mod request;
 #[cfg(test)]
+mod stored;
+#[cfg(test)]
 mod tests;
 mod tickets;
 
