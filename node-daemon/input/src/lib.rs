@@ -8,6 +8,7 @@
 pub mod archive;
 pub mod cib;
 mod compression;
+pub mod failover;
 mod file;
 mod members;
 pub mod report;

@@ -34,6 +34,7 @@ mod secrets;
 mod session;
 mod status;
 mod stored;
+mod stored_failover;
 mod surroundings;
 
 use std::path::{Path, PathBuf};

@@ -11,7 +11,7 @@ use crate::duration::duration;
 /// Options of `export`.
 #[derive(Debug, Clone, Args)]
 pub struct ExportArguments {
-    /// A CIB or a report, which may be compressed; - is standard input [default: the running cluster]
+    /// A CIB or a report, which may be compressed, or the directory of a stopped cluster-failover daemon; - is standard input [default: the running cluster]
     pub(super) file: Option<PathBuf>,
     /// Export the running cluster
     #[arg(short = 'L', long, conflicts_with = "file")]

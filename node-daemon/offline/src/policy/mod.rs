@@ -203,12 +203,21 @@ pub fn show(plan: &Plan) {
     plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
 }
 
+/// As [`open`], and also the directory of a stopped `cluster-failover` daemon.
+fn open_for_export(path: &Path) -> Result<File, CommandError> {
+    let recovered = cluster_input::failover::read(path).map_err(|error| about(path, error))?;
+    let Some(recovered) = recovered else { return open(path) };
+    recovered.notes.iter().for_each(|note| eprintln!("note: {note}"));
+    recovered.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    Ok(File { form: Form::Xml, bytes: recovered.cib.to_xml().into_bytes(), corosync_conf: None })
+}
+
 /// Prints a configuration as TOML.
 pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
         let (votes, cib) = match &arguments.file {
             Some(path) => {
-                let file = open(path)?;
+                let file = open_for_export(path)?;
                 let cib = parse_saved(&file)
                     .and_then(|it| it.to_cib())
                     .map_err(|error| about(path, error))?;
