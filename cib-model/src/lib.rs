@@ -63,9 +63,6 @@ pub mod operation;
 
 pub mod manager;
 
-#[deprecated(since = "0.2.0", note = "use `cib_model::manager`, which the daemon runs")]
-pub mod replica;
-
 pub mod attribute_table;
 
 pub use date::DateTime;

@@ -90,7 +90,6 @@ pub use message::{
 };
 pub use shared::{SharedDocument, SharedPatch};
 pub use state::{MAX_UNDER_WAY, Manager};
-pub(crate) use state::{prepare_stored, remove_status};
 
 #[cfg(test)]
 mod tests;

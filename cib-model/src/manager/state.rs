@@ -366,14 +366,14 @@ impl<H: Host> Manager<H> {
     }
 }
 
-pub(crate) fn remove_status(document: &mut Document) {
+fn remove_status(document: &mut Document) {
     while let Some(status) = document.root().child("status").map(Element::id) {
         document.remove(status);
     }
 }
 
 /// Gives a CIB from disk a status section and a version if it lacks them, and forgets its DC.
-pub(crate) fn prepare_stored(document: &mut Document) {
+fn prepare_stored(document: &mut Document) {
     let root = document.root_id();
     if document.root().child("status").is_none() {
         document.append_element(root, "status");

@@ -1,5 +1,4 @@
-//! The state machines, by scripts: what happens, and what they want done.
+//! Scripted tests of the attribute table: inputs, and the outputs that they must cause.
 
 mod attribute_table;
-mod replica;
 mod script;

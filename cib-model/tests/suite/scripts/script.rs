@@ -48,19 +48,15 @@ fn replay<S>(text: &str, subject: &mut S, step: fn(&mut S, &Command<'_>) -> Vec<
     replayed
 }
 
-/// A command: words, `name=value` arguments, and perhaps an XML element at the end. Quotes keep spaces
-/// together.
+/// A command: words and `name=value` arguments. Quotes keep spaces together.
 pub struct Command<'t> {
     words: Vec<&'t str>,
     arguments: Vec<(&'t str, &'t str)>,
-    /// The element, or nothing.
-    pub data: &'t str,
 }
 
 impl<'t> Command<'t> {
     pub fn read(line: &'t str) -> Command<'t> {
-        let (line, data) = line.split_at(line.find('<').unwrap_or(line.len()));
-        let mut command = Command { words: Vec::new(), arguments: Vec::new(), data };
+        let mut command = Command { words: Vec::new(), arguments: Vec::new() };
         let mut rest = line.trim();
         while !rest.is_empty() {
             let mut quoted = false;
