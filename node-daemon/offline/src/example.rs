@@ -10,7 +10,6 @@ const RECIPES: &[(&str, &str)] = &[
     ("service", include_str!("../recipes/service.toml")),
     ("web", include_str!("../recipes/web.toml")),
     ("postgresql", include_str!("../recipes/postgresql.toml")),
-    ("redis", include_str!("../recipes/redis.toml")),
     ("shared-disk", include_str!("../recipes/shared-disk.toml")),
     ("nfs", include_str!("../recipes/nfs.toml")),
     ("gfs2", include_str!("../recipes/gfs2.toml")),

@@ -1,9 +1,9 @@
-//! The guides of the recipes web, redis and shared-disk, with Debian's agents and as a client sees them.
+//! The guides of the recipes web and shared-disk, with Debian's agents and as a client sees them.
 
 use std::fs::File;
 use std::process::Command;
 
-use cluster_lab::recipe::{FLOATING_ADDRESS, NODES, Site, listings};
+use cluster_lab::recipe::{FLOATING_ADDRESS, Site};
 use cluster_lab::{FenceMode, Machine, Outcome, Status, run_on_all, wait_until};
 
 use crate::setup::BINARY;
@@ -62,55 +62,6 @@ fn the_web_address_follows_a_working_server() {
     let broken = site.address_holder();
     broken.run("echo nonsense >/etc/nginx/nginx.conf; systemctl kill --signal KILL nginx");
     assert_ne!(fetch(&site, "node").trim(), broken.name());
-}
-
-const REDIS_CLI: &str = "REDISCLI_AUTH=sesame timeout 10 redis-cli -e";
-
-#[test]
-#[ignore = "needs root and systemd"]
-fn redis_keeps_replicated_writes() {
-    let site = site();
-    run_on_all(&site.nodes, "echo sesame >/root/redis-password");
-    site.follow("redis", "Set up");
-    for node in &site.nodes {
-        site.client.exits(1, &format!("redis-cli -e -h {} ping", node.address()), "NOAUTH");
-    }
-    // Adds a key, and waits until every running node has all keys so far.
-    let mut keys = 0;
-    let mut write = || {
-        keys += 1;
-        site.client.until(&format!("{REDIS_CLI} -h {FLOATING_ADDRESS} set key{keys} value"));
-        for node in site.nodes.iter().filter(|node| node.is_on()) {
-            node.until(&format!("{REDIS_CLI} dbsize | grep -x {keys}"));
-        }
-    };
-    fail_over_and_move(&site, "redis", |_| write());
-
-    let emptied = site.address_holder();
-    emptied.run("rm -r /var/lib/redis/*; kill -KILL $(cat /run/redis/redis-server.pid)");
-    wait_until("a replica is promoted", || site.address_holder().name() != emptied.name());
-    emptied.run("understudy resource cleanup redis");
-    write();
-    assert_eq!(site.lab.fence_device().targets().len(), 1);
-
-    // All nodes lose power, and the last primary stays off. A full copy reaches the disk in the background.
-    for node in &site.nodes {
-        node.until(&format!(
-            "{REDIS_CLI} info | grep -cE '^aof_rewrite_(in_progress|scheduled):0' | grep -x 2"
-        ));
-    }
-    let gone = site.address_holder().name();
-    site.nodes.iter().for_each(Machine::cut_power);
-    let others = Vec::from_iter(NODES.into_iter().filter(|name| *name != gone));
-    others.iter().for_each(|name| site.lab.machine(name).power_on());
-    site.any_node().until_online(&others.join(" "));
-    let status = Status::of(site.any_node()).unwrap();
-    assert_eq!(status.places("redis"), others);
-    assert!(status.promoted("redis").is_empty());
-    site.run_listing(
-        &listings("redis", "If the last primary is gone")[0].replace("bert", others[0]),
-    );
-    write();
 }
 
 const DISK: &str = "/dev/disk/by-id/SHARED-DISK";

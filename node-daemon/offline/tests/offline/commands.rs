@@ -83,7 +83,8 @@ fn every_recipe_is_listed_and_passes_a_strict_check() {
         fs::write(files.0.path().join("recipe.toml"), printed.stdout).unwrap();
         files.expect("verify --strict --no-agents recipe.toml", 0, "survives any 1 node failure");
     }
-    files.expect("example reddis", 2, "'redis'");
+    files.expect("example postgres", 2, "'postgresql'");
+    files.expect("example redis", 2, "possible values: service, web, postgresql, shared-disk");
 }
 
 #[test]
