@@ -134,13 +134,6 @@ impl Process {
         Ok(kill_process_group(self.pid, signal)?)
     }
 
-    /// Reaps the process and returns how it terminated, or `None` if it is still running. If it was reaped elsewhere,
-    /// its status is lost and exit status 1 is returned.
-    #[deprecated = "use `try_reap`, which reports a lost exit status as an error"]
-    pub fn reap(&self, left: LeftBehind) -> Option<End> {
-        self.try_reap(left).unwrap_or(Some(End::Exited(1)))
-    }
-
     /// Reaps the process and returns how it terminated, or `None` if it is still running.
     ///
     /// # Errors

@@ -147,13 +147,6 @@ impl Board {
         Board { program: cluster_health::STANDALONE, ..self }
     }
 
-    #[doc(hidden)]
-    #[deprecated = "use `standalone`"]
-    #[must_use]
-    pub fn without_daemon(self, _: fn(&str) -> String) -> Board {
-        self.standalone()
-    }
-
     /// Where the state comes from: `live`, `file` or `report`.
     pub(crate) fn source(&self) -> &'static str {
         match (&self.incident, self.is_file) {

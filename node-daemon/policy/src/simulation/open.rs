@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 
 use cib_model::validate::{conforms, validate};
 use cib_model::{DateTime, Document, schema};
-use cluster_infrastructure::Environment;
 use cluster_input::{Input, time};
 use policy_engine::simulate::Request;
 
@@ -102,12 +101,6 @@ impl Simulation {
     pub fn with_corosync_conf(mut self, path: impl AsRef<Path>) -> Result<Simulation, Error> {
         self.environment = Facts(self.environment).with_corosync_conf(path)?.0;
         Ok(Simulation { rest: OnceLock::new(), ..self })
-    }
-
-    #[doc(hidden)]
-    #[deprecated = "use `Simulation::new`"]
-    pub fn of_current(cib: Document, now: DateTime, environment: Environment) -> Simulation {
-        Simulation::new(cib, now, environment)
     }
 
     /// The cluster of a CIB that has the current schema, such as the upgraded CIB of a running cluster. Unlike
