@@ -35,6 +35,7 @@ use cib_model::configuration::Secrets;
 use cluster_health::Assessment;
 use policy_engine::explain::advice::advise_with;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const JSON: &str = "application/json";
@@ -58,8 +59,14 @@ struct State<'s> {
     #[serde(flatten)]
     contact: &'s crate::Contact,
     cluster: Option<&'s crate::picture::Picture>,
-    #[serde(flatten)]
-    annex: Option<&'s crate::picture::Annex>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    guests: Option<&'s BTreeMap<String, String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replicas: Option<&'s BTreeMap<String, Vec<Vec<String>>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    masked: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mixed_version: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     transition: Option<Step>,
 }
@@ -127,13 +134,17 @@ impl Answers {
             transition = Some(incident.step(index).map_err(unreadable)?);
             glance.seen = Some(incident.seen(index).map_err(unreadable)?);
         }
+        let cluster = glance.seen.as_ref().map(|seen| &seen.picture);
         Ok(json(&State {
             title: self.board.title(),
             source: self.board.source(),
             number: glance.number,
             contact: &glance.contact,
-            cluster: glance.seen.as_ref().map(|seen| &seen.picture),
-            annex: glance.seen.as_ref().map(|seen| &seen.annex),
+            cluster,
+            guests: cluster.map(|it| &it.guests),
+            replicas: cluster.map(|it| &it.replicas),
+            masked: cluster.map(|it| it.masked),
+            mixed_version: cluster.map(|it| it.mixed_version),
             transition,
         }))
     }
@@ -177,9 +188,9 @@ impl Answers {
                 let unknown =
                     || Response::error(404, &format!("no resource or node is called '{id}'"));
                 let answer = if question.changes.is_empty() {
-                    why::detailed(&seen, &id, &secrets())
+                    why::why(&seen, &id, &secrets())
                 } else {
-                    why::detailed(
+                    why::why(
                         &whatif::after(&seen, &question.changes).map_err(refused)?,
                         &id,
                         &secrets(),

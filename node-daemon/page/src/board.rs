@@ -2,7 +2,7 @@
 
 use crate::incident::Incident;
 use crate::metrics::Ring;
-use crate::picture::{Annex, Picture, is_masked};
+use crate::picture::{Picture, is_masked};
 use crate::secrets::mask;
 use cib_model::configuration::Secrets;
 use cib_model::{DateTime, Document};
@@ -43,7 +43,6 @@ pub struct Seen {
     pub now: DateTime,
     /// The view model that the web UI renders for this CIB snapshot.
     pub picture: Picture,
-    pub(crate) annex: Annex,
     pub(crate) environment: Environment,
     explained: OnceLock<Plan>,
     /// The health that this CIB alone shows.
@@ -52,9 +51,9 @@ pub struct Seen {
 
 impl Seen {
     pub(crate) fn new(number: u64, cib: Document, now: DateTime, environment: Environment) -> Seen {
-        let (picture, annex) = Picture::with_annex(&cib, now);
+        let picture = Picture::of(&cib, now);
         let (explained, assessed) = Default::default();
-        Seen { number, cib, now, picture, annex, environment, explained, assessed }
+        Seen { number, cib, now, picture, environment, explained, assessed }
     }
 
     /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.

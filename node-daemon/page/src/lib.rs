@@ -53,8 +53,7 @@ mod cache;
 
 pub mod metrics;
 
-#[doc(hidden)]
-pub use cluster_incident::secrets;
+use cluster_incident::secrets;
 
 #[doc(hidden)]
 pub mod credentials;

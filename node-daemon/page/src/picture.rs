@@ -40,6 +40,18 @@ pub struct Picture {
     pub next: Summary,
     /// Errors and warnings about the configuration.
     pub findings: Vec<Finding>,
+    /// The resource that launches each guest node, by node name.
+    #[serde(skip)]
+    pub(crate) guests: BTreeMap<String, String>,
+    /// The ids of the parts of each replica, by bundle.
+    #[serde(skip)]
+    pub(crate) replicas: BTreeMap<String, Vec<Vec<String>>>,
+    /// `crm_report` has masked the passwords.
+    #[serde(skip)]
+    pub(crate) masked: bool,
+    /// The online nodes have different feature sets.
+    #[serde(skip)]
+    pub(crate) mixed_version: bool,
 }
 
 /// A node, shown as one column of the web UI's table of resources and nodes.
@@ -118,69 +130,23 @@ pub struct Finding {
     pub text: String,
 }
 
-/// The rest of the view model; [`Picture`] is released and cannot gain fields.
-#[derive(Debug, Clone, Serialize)]
-pub(crate) struct Annex {
-    /// The resource that launches each guest node, by node name.
-    guests: BTreeMap<String, String>,
-    /// The ids of the parts of each replica, by bundle.
-    pub replicas: BTreeMap<String, Vec<Vec<String>>>,
-    /// `crm_report` has masked the passwords.
-    masked: bool,
-    /// The online nodes have different feature sets.
-    mixed_version: bool,
-}
-
-impl Annex {
-    fn of(status: &Monitored, masked: bool) -> Annex {
-        let guest = |node: &NodeStatus| Some((node.name.clone(), node.id_as_resource.clone()?));
-        let ids = |parts: &Vec<ResourceStatus>| parts.iter().map(|part| Row::of(part).id).collect();
-        let bundles = status.snapshot.resources.iter().filter_map(|resource| match resource {
-            ResourceStatus::Bundle { facts, replicas, .. } => {
-                Some((facts.id.clone(), replicas.iter().map(ids).collect()))
-            }
-            _ => None,
-        });
-        Annex {
-            guests: status.snapshot.nodes.iter().filter_map(guest).collect(),
-            replicas: bundles.collect(),
-            masked,
-            mixed_version: status.facts.mixed_version,
-        }
-    }
-}
-
 impl Picture {
     /// Builds the view model from a CIB of the current schema.
     pub fn of(cib: &Document, now: DateTime) -> Picture {
-        Picture::with_annex(cib, now).0
-    }
-
-    pub(crate) fn with_annex(cib: &Document, now: DateTime) -> (Picture, Annex) {
         let sanitized = is_masked(cib);
         let options = Options { sanitized, ..Options::default() };
-        let status = monitor_with_status(cib, now);
-        let annex = Annex::of(&status.0, sanitized);
-        let mut picture = Picture::of_status(cib, now, status, plan(cib, now, &options).summary);
+        let mut picture = Picture::before(cib, now, plan(cib, now, &options).summary);
         if sanitized {
             let notice =
                 "passwords are masked: a restart for a changed definition may come from that alone";
             picture.notices.push(notice.to_owned());
         }
-        (picture, annex)
+        picture
     }
 
     /// Like [`Picture::of`], but with a next transition that is already known.
     pub fn before(cib: &Document, now: DateTime, next: Summary) -> Picture {
-        Picture::of_status(cib, now, monitor_with_status(cib, now), next)
-    }
-
-    fn of_status(
-        cib: &Document,
-        now: DateTime,
-        (status, typed): (Monitored, Status),
-        next: Summary,
-    ) -> Picture {
+        let (status, typed) = monitor_with_status(cib, now);
         let Monitored { facts, snapshot, details, messages, .. } = status;
         let notices = [
             (
@@ -196,6 +162,14 @@ impl Picture {
         ];
         let configuration = cib.root().child("configuration");
         let section = |name| configuration.and_then(|c| c.child(name));
+        let guest = |node: &NodeStatus| Some((node.name.clone(), node.id_as_resource.clone()?));
+        let ids = |parts: &Vec<ResourceStatus>| parts.iter().map(|part| Row::of(part).id).collect();
+        let bundles = snapshot.resources.iter().filter_map(|resource| match resource {
+            ResourceStatus::Bundle { facts, replicas, .. } => {
+                Some((facts.id.clone(), replicas.iter().map(ids).collect()))
+            }
+            _ => None,
+        });
         Picture {
             version: version(cib),
             dc: facts.dc.map(|dc| dc.name),
@@ -221,6 +195,10 @@ impl Picture {
                 .collect(),
             next,
             findings: messages.into_iter().filter_map(Finding::of).collect(),
+            guests: snapshot.nodes.iter().filter_map(guest).collect(),
+            replicas: bundles.collect(),
+            masked: is_masked(cib),
+            mixed_version: facts.mixed_version,
         }
     }
 

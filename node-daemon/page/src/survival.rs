@@ -4,7 +4,7 @@
 
 use crate::board::Seen;
 use crate::change::Change;
-use crate::picture::Annex;
+use crate::picture::Picture;
 use crate::whatif::{self, WhatIfError};
 use policy_engine::forecast::{Affected, Basis, Impact};
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
@@ -172,7 +172,7 @@ impl Survey {
         let began = Instant::now();
         for scenario in surveyor.scenarios().iter().skip(self.result.failures.len()) {
             let (mut outcome, basis) = surveyor.run_with_basis(scenario);
-            fold_bundles(&mut outcome.lost, &self.seen.annex);
+            fold_bundles(&mut outcome.lost, &self.seen.picture);
             self.result.failures.push(Failure::of(outcome, &basis));
             self.result.assumed.extend(basis.assumed.iter().map(ToString::to_string));
             if began.elapsed() >= SLICE {
@@ -203,10 +203,10 @@ impl Survey {
 }
 
 /// Names a lost bundle instead of all its parts.
-fn fold_bundles(lost: &mut Vec<String>, annex: &Annex) {
+fn fold_bundles(lost: &mut Vec<String>, picture: &Picture) {
     // The instances of an anonymous clone are listed without their number.
     let names = |part: &String, id: &String| part == id || part.split(':').next() == Some(id);
-    for (bundle, replicas) in &annex.replicas {
+    for (bundle, replicas) in &picture.replicas {
         let before = lost.len();
         lost.retain(|id| !replicas.iter().flatten().any(|part| names(part, id)));
         if lost.len() < before {

@@ -29,6 +29,10 @@ pub struct Why {
     pub steps: Vec<Step>,
     /// Suggested commands to restore normal operation.
     pub remedies: Vec<Remedy>,
+    /// The scheduler's deciding reason, in one sentence; none for a node.
+    reason: Option<String>,
+    primitives: Vec<Primitive>,
+    graph: Option<Graph>,
 }
 
 /// The placement of one resource, with its node scores.
@@ -94,38 +98,12 @@ fn remedy(text: impl Into<String>, words: &[&str]) -> Remedy {
 }
 
 /// Explains the state of a node or resource; `None` if none has this name.
-pub fn why(seen: &Seen, id: &str) -> Option<Why> {
+/// The values of parameters that `secrets` names are masked.
+pub fn why(seen: &Seen, id: &str, secrets: &Secrets) -> Option<Why> {
     match seen.picture.nodes.iter().find(|node| node.name == id) {
         Some(node) => Some(of_node(seen, node)),
-        None => of_resource(seen, id),
+        None => of_resource(seen, id, secrets),
     }
-}
-
-/// A [`Why`] with the fields that the released type cannot gain.
-#[derive(Debug, Serialize)]
-pub(crate) struct Detailed {
-    #[serde(flatten)]
-    why: Why,
-    /// The scheduler's deciding reason, in one sentence; none for a node.
-    reason: Option<String>,
-    primitives: Vec<Primitive>,
-    graph: Option<Graph>,
-}
-
-pub(crate) fn detailed(seen: &Seen, id: &str, secrets: &Secrets) -> Option<Detailed> {
-    let why = why(seen, id)?;
-    if why.kind == "node" {
-        return Some(Detailed { why, reason: None, primitives: Vec::new(), graph: None });
-    }
-    let reason = seen.explained().record.as_ref().and_then(|record| record.reason(id));
-    let profile = profile(&seen.cib, seen.now, id);
-    let (primitives, graph) = profile.map(|profile| (profile.primitives, profile.graph)).unzip();
-    let mut primitives = primitives.unwrap_or_default();
-    let private = &secrets.names;
-    for (name, value) in primitives.iter_mut().flat_map(|primitive| &mut primitive.parameters) {
-        *value = if private.contains(name) { MASK.to_owned() } else { mask_value(name, value) };
-    }
-    Some(Detailed { why, reason: reason.map(mask_sentence), primitives, graph })
 }
 
 fn of_node(seen: &Seen, node: &Column) -> Why {
@@ -175,10 +153,13 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
         placements: Vec::new(),
         steps: Vec::new(),
         remedies,
+        reason: None,
+        primitives: Vec::new(),
+        graph: None,
     }
 }
 
-fn of_resource(seen: &Seen, id: &str) -> Option<Why> {
+fn of_resource(seen: &Seen, id: &str, secrets: &Secrets) -> Option<Why> {
     let explanation = seen.explained().explain(id).ok()?;
     let first = explanation.placements.first()?;
     let rows = seen.picture.rows();
@@ -194,6 +175,14 @@ fn of_resource(seen: &Seen, id: &str) -> Option<Why> {
     let mut placements: Vec<Placed> =
         explanation.placements.iter().take(MOST_PARTS).map(Placed::of).collect();
     placements.extend(group_of(seen, first).into_iter().map(Placed::of));
+    let reason = seen.explained().record.as_ref().and_then(|record| record.reason(id));
+    let profile = profile(&seen.cib, seen.now, id);
+    let (primitives, graph) = profile.map(|profile| (profile.primitives, profile.graph)).unzip();
+    let mut primitives = primitives.unwrap_or_default();
+    let private = &secrets.names;
+    for (name, value) in primitives.iter_mut().flat_map(|primitive| &mut primitive.parameters) {
+        *value = if private.contains(name) { MASK.to_owned() } else { mask_value(name, value) };
+    }
     Some(Why {
         id: id.to_owned(),
         kind: first.variant,
@@ -202,6 +191,9 @@ fn of_resource(seen: &Seen, id: &str) -> Option<Why> {
         steps: steps.collect(),
         remedies,
         placements,
+        reason: reason.map(mask_sentence),
+        primitives,
+        graph,
     })
 }
 
