@@ -69,6 +69,8 @@ pub struct Facts {
     pub agents: Probe<BTreeMap<String, AgentLookup>>,
     /// The nodes' own addresses.
     pub ring_addresses: Vec<IpAddr>,
+    /// The members that are known not to start at boot.
+    pub disabled_nodes: Vec<String>,
     /// Accepted findings, besides those that the CIB suppresses.
     pub suppressions: Vec<Suppression>,
 }
@@ -94,6 +96,7 @@ impl Facts {
             environment: Environment::default(),
             agents: Probe::Skipped,
             ring_addresses: Vec::new(),
+            disabled_nodes: Vec::new(),
             suppressions: Vec::new(),
         }
     }

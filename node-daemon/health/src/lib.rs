@@ -16,7 +16,7 @@ mod standalone;
 mod tests;
 
 pub use assessment::{Assessment, Finding, Fix, Health, Placement, Severity, Summary};
-pub use checks::{ROLL_SUMMARY, assess, assess_with};
+pub use checks::{ROLL_SUMMARY, assess};
 pub use code::Code;
 pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,

@@ -6,7 +6,7 @@ use super::{JOURNAL, counted, listed};
 use crate::Severity::{Critical, Note, Unknown, Warning};
 use crate::{Code, Drift, Facts, Finding, Host, Probe};
 
-pub(super) fn check(facts: &Facts, disabled_nodes: &[String]) -> Vec<Finding> {
+pub(super) fn check(facts: &Facts) -> Vec<Finding> {
     let mut out: Vec<Finding> = no_node(facts).or_else(|| not_running(facts)).into_iter().collect();
     out.extend(failed("CIB", &facts.cib));
     out.extend(failed("membership", &facts.membership));
@@ -24,7 +24,7 @@ pub(super) fn check(facts: &Facts, disabled_nodes: &[String]) -> Vec<Finding> {
     }
     out.extend(facts.drift.known().into_iter().flat_map(drift));
     out.extend(facts.late_tokens.as_ref().map(|late| late_token(late, facts.program)));
-    out.extend(disabled_nodes.iter().map(|node| {
+    out.extend(facts.disabled_nodes.iter().map(|node| {
         let title = format!("Node {node} does not start at boot");
         let reason = "After a reboot or fencing it stays out of the cluster until you start it.";
         Finding::new(Note, Code::NotEnabled, node, title, reason)

@@ -36,12 +36,7 @@ struct Cluster<'f> {
 
 /// Assesses the facts. The result is not [`Health::Ok`] if a probe failed, or if nothing was checked.
 pub fn assess(facts: &Facts) -> Assessment {
-    assess_with(facts, &[])
-}
-
-/// As [`assess`], with the nodes that do not start at boot. [`Facts`] is released, and can get no further field.
-pub fn assess_with(facts: &Facts, disabled_nodes: &[String]) -> Assessment {
-    let mut findings = host::check(facts, disabled_nodes);
+    let mut findings = host::check(facts);
     let cluster = facts.cib.known().map(|cib| {
         let (mut status, typed) = monitor_with_status(cib, facts.now);
         // `crm_mon` lists degraded results among the failures.

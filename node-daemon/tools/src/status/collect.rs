@@ -20,12 +20,9 @@ pub(super) fn facts(arguments: &Arguments) -> Facts {
         Some(path) => of_file(&path),
         None => status::collect(&Options { state, config, timeout, messaging_only }, None),
     };
-    Facts { suppressions: arguments.suppress.clone(), ..facts }
-}
-
-pub(super) fn disabled_nodes(state: &Path, facts: &Facts) -> Vec<String> {
     let members = facts.membership.known().filter(|_| facts.cib.known().is_some());
-    members.map(|members| status::disabled_nodes(state, members)).unwrap_or_default()
+    let disabled_nodes = members.map(|it| status::disabled_nodes(state, it)).unwrap_or_default();
+    Facts { disabled_nodes, suppressions: arguments.suppress.clone(), ..facts }
 }
 
 fn of_file(path: &Path) -> Facts {

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use cluster_health::{Assessment, Health, assess_with};
+use cluster_health::{Assessment, Health, assess};
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
 use policy_engine::lint::Suppression;
@@ -62,8 +62,7 @@ pub const USAGE: u8 = Health::Unknown as u8;
 pub fn run(arguments: &Arguments) -> ExitCode {
     let mut previous = None;
     loop {
-        let facts = collect::facts(arguments);
-        let assessment = assess_with(&facts, &collect::disabled_nodes(&arguments.state, &facts));
+        let assessment = assess(&collect::facts(arguments));
         let code = ExitCode::from(assessment.health as u8);
         match print(arguments, &assessment, previous.as_ref()) {
             Ok(()) if arguments.watch => previous = Some(assessment),
