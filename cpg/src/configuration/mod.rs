@@ -6,12 +6,12 @@
 //! and logging.
 
 mod logging;
-#[doc(hidden)]
-pub mod mistake;
 mod nodes;
 mod quorum;
 mod resolve;
 mod timing;
+
+use std::net::IpAddr;
 
 #[doc(hidden)]
 pub use corosync_conf::decode;
@@ -29,6 +29,7 @@ pub use timing::TotemTiming;
 
 /// A configuration that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ConfigurationError {
     /// A syntax error, or a value of the wrong type (exit status 8).
     #[error(transparent)]
@@ -40,6 +41,27 @@ pub enum ConfigurationError {
     /// A value was rejected when the configuration was validated as a whole (exit status 8).
     #[error("parse error in config: {0}")]
     Invalid(String),
+    /// The node list is empty (exit status 8).
+    #[error("No interfaces defined")]
+    NoNodes,
+    /// No entry of the node list is this host (exit status 8).
+    #[error("parse error in config: No valid name found for local host")]
+    Unlisted,
+    /// A node's address, as it is written, cannot be resolved (exit status 8).
+    #[error("failed to parse node address '{0}'")]
+    Unresolved(String),
+    /// A link has both IPv4 and IPv6 addresses (exit status 8).
+    #[error(
+        "parse error in config: Nodes for link {link} have different IP families (compared {other} with {first})"
+    )]
+    MixedFamilies {
+        /// The number of the link.
+        link: u8,
+        /// The address of the first node.
+        first: IpAddr,
+        /// An address of the other family.
+        other: IpAddr,
+    },
     /// The `logging` section is invalid (exit status 7).
     #[error("parse error in config: {0}.")]
     Logging(#[from] LoggingError),
@@ -71,11 +93,18 @@ impl<T> Blame for Result<T, ConfigurationError> {
 }
 
 impl ConfigurationError {
+    /// The error without its location in the file.
+    pub fn unplaced(&self) -> &ConfigurationError {
+        match self {
+            ConfigurationError::Placed { source, .. } => source.unplaced(),
+            _ => self,
+        }
+    }
+
     /// The exit status of a daemon that fails to start because of this error.
     pub fn exit_status(&self) -> i32 {
-        match self {
+        match self.unplaced() {
             ConfigurationError::Logging(_) => 7,
-            ConfigurationError::Placed { source, .. } => source.exit_status(),
             _ => 8,
         }
     }

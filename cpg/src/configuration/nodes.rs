@@ -1,7 +1,6 @@
 //! Parses the nodelist and identifies the local node in it, first by node name and then by the addresses of the network
 //! interfaces.
 
-use super::mistake::Mistake;
 use super::{Blame, ConfigurationError, ConfigurationMap, WrittenAddress};
 use crate::identity::NodeId;
 use crate::wire::MAX_NODES;
@@ -163,7 +162,7 @@ pub(super) fn nodes(
         for (link, name) in &node.addresses {
             let resolved = names
                 .resolve(WrittenAddress::parse(name).host, version)
-                .ok_or_else(|| Mistake::Unresolved(name).error());
+                .ok_or_else(|| ConfigurationError::Unresolved(name.to_string()));
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
             let resolved = resolved.blame(map, &[&key])?;
             addresses.insert(*link, resolved);
@@ -257,10 +256,11 @@ pub(super) fn check_links(nodes: &[ConfiguredNode]) -> Result<(), ConfigurationE
         for node in nodes {
             let Some((base, address)) = base.zip(node.addresses.get(&link)) else { continue };
             if base.is_ipv4() != address.is_ipv4() {
-                let addresses = format!("(compared {address} with {base})");
-                return Err(
-                    Mistake::MixedFamilies(&format!("Nodes for link {link}"), &addresses).error()
-                );
+                return Err(ConfigurationError::MixedFamilies {
+                    link,
+                    first: *base,
+                    other: *address,
+                });
             }
         }
     }

@@ -1,6 +1,5 @@
 //! Checks the typed keys and derives the node's settings from them.
 
-use super::mistake::Mistake;
 use super::nodes::{self, IdRules};
 use super::{
     Blame, ConfigurationError, ConfigurationMap, ConfiguredNode, IpVersion, LocalHost, Logging,
@@ -110,10 +109,10 @@ impl ClusterConfiguration {
         let rules = IdRules { knet, clear_high_bit };
         let nodes = nodes::nodes(map, version, names, &rules)?;
         if nodes.is_empty() {
-            return Err(Mistake::NoNodes.error());
+            return Err(ConfigurationError::NoNodes);
         }
         let Some(local) = nodes::find_local(&nodes, host, names) else {
-            return Err(Mistake::Unlisted.error());
+            return Err(ConfigurationError::Unlisted);
         };
         let on_link_0 = nodes.iter().filter(|node| node.addresses.contains_key(&0)).count();
         let timing_of_links = TotemTiming::resolve(map, on_link_0);

@@ -2,8 +2,8 @@
 
 use std::io::ErrorKind;
 
+use cpg::configuration::ConfigurationError;
 use cpg::configuration::WrittenAddress;
-use cpg::configuration::mistake::Mistake;
 use cpg::driver::{KeyFileError, LoadError};
 
 use crate::SettingsError;
@@ -36,33 +36,33 @@ pub fn next_step(error: &SettingsError) -> Option<String> {
     }
 }
 
-pub(crate) fn mistake(error: &SettingsError) -> Option<Mistake<'_>> {
+pub(crate) fn mistake(error: &SettingsError) -> Option<&ConfigurationError> {
     match error {
-        SettingsError::Configuration(error) => error.mistake(),
+        SettingsError::Configuration(error) => Some(error.unplaced()),
         _ => None,
     }
 }
 
-fn about_node_list(mistake: Mistake<'_>) -> Option<String> {
+fn about_node_list(mistake: &ConfigurationError) -> Option<String> {
     Some(match mistake {
-        Mistake::Unlisted => format!(
+        ConfigurationError::Unlisted => format!(
             "no nodelist entry matches this host: give its entry `name: {}`, or an address of this host as ring0_addr, or \
              select an entry with --name",
             crate::settings::host_name()
         ),
-        Mistake::Unresolved(written) if WrittenAddress::parse(written).name().is_some() => {
+        ConfigurationError::Unresolved(written) if WrittenAddress::parse(written).name().is_some() => {
             "this machine cannot resolve the name to an address that totem.ip_version allows: write an IP address, or add \
              the name to /etc/hosts on every node"
                 .to_owned()
         }
-        Mistake::Unresolved(_) => {
+        ConfigurationError::Unresolved(_) => {
             "write a host name, or an address that totem.ip_version allows, without quotes, prefix length, port or comment"
                 .to_owned()
         }
-        Mistake::MixedFamilies(..) => {
+        ConfigurationError::MixedFamilies { .. } => {
             "give each link addresses of one family; for host names, totem.ip_version selects it".to_owned()
         }
-        Mistake::NoNodes => {
+        ConfigurationError::NoNodes => {
             format!("list the nodes in a section nodelist; `{} check --example` shows one", program::name())
         }
         _ => return None,

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use cpg::configuration::ConfigurationError;
 use cpg::configuration::WrittenAddress;
-use cpg::configuration::mistake::Mistake;
 use cpg::driver::{SystemNames, local_host};
 use cpg::endpoint::Endpoint;
 
@@ -53,7 +53,7 @@ impl NodeSettings {
 
 /// Whether time may cure the error. A service gets no second try, so it waits even where a typo is the likelier cause.
 fn may_pass(error: &SettingsError, places: &Places, is_service: bool) -> bool {
-    if let Some(Mistake::Unresolved(written)) = mistake(error) {
+    if let Some(ConfigurationError::Unresolved(written)) = mistake(error) {
         let name = WrittenAddress::parse(written).name();
         return name.is_some_and(|name| is_service || SystemNames.fails_temporarily(name));
     }
@@ -63,7 +63,7 @@ fn may_pass(error: &SettingsError, places: &Places, is_service: bool) -> bool {
             _ => address.is_loopback(),
         })
     };
-    mistake(error) == Some(Mistake::Unlisted)
+    mistake(error) == Some(&ConfigurationError::Unlisted)
         && places.name.is_none()
         && (is_service || is_offline())
 }
