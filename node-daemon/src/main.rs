@@ -12,7 +12,7 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::program;
 use cluster_tools::host::Native;
-use cluster_tools::{check, claims, install, keygen, moving, page, ring, rollback, simulate};
+use cluster_tools::{adopt, check, claims, install, keygen, page, ring, rollback, simulate};
 use cluster_tools::{completion, init, join, token};
 use cluster_tools::{drill, manual, status, why};
 use node_daemon::{demo, remote, supervisor};
@@ -55,7 +55,7 @@ enum Command {
     /// Serve the web UI: health, placement and its reasons, incidents, and simulations
     Page(page::Arguments),
     /// Demonstrate a failover in a three-node cluster on this host
-    Demo(demo::Invocation),
+    Demo(demo::Arguments),
     /// Run a resource or fence agent of the demo cluster
     #[command(hide = true)]
     DemoAgent(demo::AgentArguments),
@@ -77,9 +77,9 @@ enum Command {
     /// Install this binary, its systemd units, links for the Pacemaker and corosync tools, manual pages and completions
     Install(install::Arguments),
     /// Take over a running corosync and Pacemaker cluster; its resources keep running
-    Adopt(moving::Arguments),
+    Adopt(adopt::Arguments),
     /// Hand the cluster back to corosync and Pacemaker; its resources keep running
-    Release(moving::Arguments),
+    Release(adopt::Arguments),
     /// Create a cluster with this host as its first node, and print join tokens
     Init(init::Arguments),
     /// Add this host to a cluster, with a token from one of its members
@@ -203,7 +203,7 @@ fn main() -> ExitCode {
             Command::Demo(arguments) => {
                 let links: Vec<&str> =
                     cluster_tools::links().iter().map(|(name, _)| *name).collect();
-                demo::invoke(&arguments, &links)
+                demo::run(&arguments, &links)
             }
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),
@@ -215,8 +215,8 @@ fn main() -> ExitCode {
                 cluster_tools::run("crm_report", &options).unwrap_or(ExitCode::FAILURE)
             }
             Command::Install(arguments) => install::run(&arguments, Cli::command(), links()),
-            Command::Adopt(arguments) => moving::adopt(&arguments),
-            Command::Release(arguments) => moving::release(&arguments),
+            Command::Adopt(arguments) => adopt::adopt(&arguments),
+            Command::Release(arguments) => adopt::release(&arguments),
             Command::Init(arguments) => init::run(&arguments),
             Command::Join(arguments) => join::run(&arguments),
             Command::Token(arguments) => token::run(&arguments),

@@ -45,7 +45,7 @@ pub enum Command {
     /// Plan and simulate a cluster offline (options of crm_simulate)
     Simulate(Box<simulate::Arguments>),
     /// Predict the outcome of every single and double failure
-    Survey(survey::Invocation),
+    Survey(survey::Arguments),
     /// Explain past transitions from a report or from scheduler inputs
     History(history::Arguments),
     /// Print a commented policy file for a common service

@@ -102,8 +102,6 @@ mod spellings;
 pub mod status;
 mod stonith_admin;
 #[doc(hidden)]
-pub mod survey;
-#[doc(hidden)]
 pub mod token;
 mod validity;
 mod version;
@@ -121,12 +119,6 @@ use cluster_operations::fencing_events;
 #[doc(hidden)]
 pub use options::daemons;
 use understudy_policy::interrupt;
-
-/// The released name of [`adopt`].
-#[doc(hidden)]
-pub mod moving {
-    pub use crate::adopt::{Arguments, adopt, release};
-}
 
 /// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
 pub struct Tool {

@@ -20,11 +20,11 @@ use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
 use understudy_policy::agents::AgentsArguments;
+use understudy_policy::simulate::{Voice, input};
 use understudy_policy::votes::VotesArguments;
 
 use crate::arguments::StateDirectory;
 use crate::host::Native;
-use crate::simulate::{Voice, input};
 use crate::source::{USER_VARIABLE, now};
 use crate::status::live_facts_with;
 

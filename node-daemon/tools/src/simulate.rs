@@ -1,12 +1,10 @@
-//! `crm_simulate`, and the released API of `simulate`.
+//! `crm_simulate`.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use cib_model::DateTime;
 use clap::{CommandFactory, FromArgMatches, Parser};
-use understudy_policy::simulate;
-pub use understudy_policy::simulate::{Arguments, Format, Voice};
+use understudy_policy::simulate::{self, Arguments, Voice};
 
 use crate::exit;
 use crate::host::Native;
@@ -43,38 +41,4 @@ pub fn main_as_tool(args: Vec<OsString>) -> ExitCode {
     let Ok(tool) = Tool::from_arg_matches(&given) else { return ExitCode::from(exit::USAGE) };
     let arguments = Arguments { input: None, ..tool.arguments }.with_last_source(&given);
     simulate::run(&Native, Voice { tool: "crm_simulate", classic: true }, &arguments)
-}
-
-/// Now, with the local offset from UTC.
-pub fn now() -> DateTime {
-    understudy_policy::time::now()
-}
-
-/// Runs with arguments; `tool` is the name in messages.
-pub fn run(tool: &'static str, arguments: Arguments) -> ExitCode {
-    simulate::run(&Native, Voice { tool, classic: false }, &arguments)
-}
-
-/// Reading and preparing the simulator's input.
-pub mod input {
-    use cib_model::Document;
-    use understudy_policy::simulate::input;
-    pub use understudy_policy::simulate::input::{InputError, complete, read};
-
-    use super::{Native, Voice};
-    pub use crate::source::cause;
-
-    /// Asks the running cluster for its CIB.
-    pub fn read_live(voice: Voice) -> Result<Document, InputError> {
-        input::read_live(&Native, voice)
-    }
-
-    /// Parses, adds a status section, upgrades, validates. `warn` gets lines for standard error.
-    pub fn prepare(
-        voice: Voice,
-        bytes: Vec<u8>,
-        warn: &mut dyn FnMut(&str),
-    ) -> Result<Document, InputError> {
-        input::prepare(&Native, voice, bytes, warn)
-    }
 }

@@ -32,7 +32,7 @@ pub struct Voice {
 }
 
 impl Voice {
-    /// For a subcommand of the host's binary. It leaks the name, because the released field is `'static`.
+    /// For a subcommand of the host's binary. It leaks the name, once for each process, so that `Voice` can be `Copy`.
     pub fn of(host: &dyn Host, command: &str) -> Voice {
         Voice { tool: format!("{} {command}", host.program()).leak(), classic: false }
     }

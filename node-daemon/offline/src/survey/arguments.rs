@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 #[command(after_help = EXAMPLES)]
 pub struct Arguments {
     /// A CIB, policy file or report, or - for standard input
-    #[arg(value_name = "CIB")]
+    #[arg(value_name = "CIB", required = false, required_unless_present = "live_check")]
+    #[arg(default_value_if("live_check", "true", "-"))]
     pub cib: PathBuf,
 
     /// Single failures only, no pairs
@@ -51,16 +52,6 @@ pub struct Arguments {
     /// Print the table even with --html
     #[arg(long, conflicts_with = "json", help_heading = "Output")]
     pub table: bool,
-}
-
-/// The command line: [`Arguments`], whose fields are fixed by an earlier release, and later options.
-#[derive(Args, Debug, Clone)]
-#[command(mut_arg("cib", |cib| {
-    cib.required(false).required_unless_present("live_check").default_value_if("live_check", "true", "-")
-}))]
-pub struct Invocation {
-    #[command(flatten)]
-    pub(super) arguments: Arguments,
     /// Survey the running cluster
     #[arg(short = 'L', long, conflicts_with = "cib", help_heading = None)]
     pub(super) live_check: bool,
@@ -69,12 +60,6 @@ pub struct Invocation {
     pub(super) suppress: Vec<(String, String)>,
     #[command(flatten, next_help_heading = None)]
     pub(super) votes: crate::votes::VotesArguments,
-}
-
-impl From<Arguments> for Invocation {
-    fn from(arguments: Arguments) -> Invocation {
-        Invocation { arguments, live_check: false, suppress: Vec::new(), votes: Default::default() }
-    }
 }
 
 impl Arguments {

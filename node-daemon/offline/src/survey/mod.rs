@@ -6,7 +6,7 @@ mod page;
 mod plots;
 mod table;
 
-pub use arguments::{Arguments, Invocation};
+pub use arguments::Arguments;
 
 use crate::host::Host;
 use crate::progress::with_progress;
@@ -47,9 +47,9 @@ enum SurveyError {
 }
 
 /// Runs the survey and prints it.
-pub fn run(host: &dyn Host, invocation: &Invocation) -> ExitCode {
+pub fn run(host: &dyn Host, arguments: &Arguments) -> ExitCode {
     let voice = Voice::of(host, "survey");
-    match execute(host, voice, invocation) {
+    match execute(host, voice, arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(SurveyError::Input(error)) => {
             eprintln!("{}", error.text(voice).unwrap_or_default());
@@ -62,16 +62,15 @@ pub fn run(host: &dyn Host, invocation: &Invocation) -> ExitCode {
     }
 }
 
-fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(), SurveyError> {
-    let arguments = &invocation.arguments;
+fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<(), SurveyError> {
     let warn = &mut |line: &str| eprintln!("{line}");
-    let (environment, mut document) = if invocation.live_check {
+    let (environment, mut document) = if arguments.live_check {
         let document = input::complete(voice, input::read_live(host, voice)?, warn)?;
-        (invocation.votes.of_cluster(host).map(Environment::of), document)
+        (arguments.votes.of_cluster(host).map(Environment::of), document)
     } else {
         let path = arguments.file().unwrap_or("-".as_ref());
         let file = input::open(voice, path)?;
-        let votes = invocation.votes.or_report(file.corosync_conf.as_deref());
+        let votes = arguments.votes.or_report(file.corosync_conf.as_deref());
         let (document, assumed) = input::load(host, voice, path, file)?;
         crate::file::warn_of_masks(&document);
         (votes.complete(host, assumed, &document), document)
@@ -84,7 +83,7 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     let threads = threads(arguments.threads, &document);
     let time = Request { now: Some(now()), ..Request::default() }.evaluation_time(&document);
     let mut cluster = Simulation::new(document, time, environment);
-    for (code, subject) in &invocation.suppress {
+    for (code, subject) in &arguments.suppress {
         cluster = cluster.suppress(code, subject)?;
     }
     let surveyor = cluster.survey(&arguments.survey())?;
@@ -97,8 +96,7 @@ fn execute(host: &dyn Host, voice: Voice, invocation: &Invocation) -> Result<(),
     }
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build()?;
     let outcomes = pool.install(|| all(&surveyor));
-    let title =
-        if invocation.live_check { "the running cluster".into() } else { arguments.title() };
+    let title = if arguments.live_check { "the running cluster".into() } else { arguments.title() };
     let findings = Findings::of(&surveyor, outcomes);
     write(arguments, &title, &findings)
 }

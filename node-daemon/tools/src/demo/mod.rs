@@ -29,16 +29,9 @@ pub struct Arguments {
     /// Run the subsystems of a node as threads of one process
     #[arg(long)]
     pub single_process: bool,
-}
-
-/// The command line of `demo`: [`Arguments`], and the options that were added after its release.
-#[derive(Debug, Clone, Args)]
-pub struct Invocation {
-    #[command(flatten)]
-    arguments: Arguments,
     /// Serve the web UI for the cluster on a free port, and open it in a browser; implies --keep
     #[arg(long)]
-    page: bool,
+    pub page: bool,
 }
 
 /// Whether somebody pressed Ctrl-C or closed the terminal.
@@ -59,23 +52,13 @@ impl Interrupted {
     }
 }
 
-/// Runs the demonstration.
-pub fn run(arguments: &Arguments) -> ExitCode {
-    run_with_links(arguments, &[])
-}
-
 /// Runs the demo. With `--keep` it provides the CLI tools named in `links`, which this binary must implement when
 /// invoked under those names.
-pub fn run_with_links(arguments: &Arguments, links: &[&str]) -> ExitCode {
-    invoke(&Invocation { arguments: arguments.clone(), page: false }, links)
-}
-
-/// As [`run_with_links`], with all options of the command line.
-pub fn invoke(invocation: &Invocation, links: &[&str]) -> ExitCode {
+pub fn run(arguments: &Arguments, links: &[&str]) -> ExitCode {
     let result = Interrupted::watch().and_then(|interrupted| {
-        let Arguments { nodes, token, single_process, .. } = invocation.arguments;
+        let Arguments { nodes, token, single_process, .. } = *arguments;
         let cluster = Cluster::build(&Options { nodes, token, single_process })?;
-        scenario::run(invocation, links, cluster, &interrupted)
+        scenario::run(arguments, links, cluster, &interrupted)
     });
     match result {
         Ok(true) => ExitCode::SUCCESS,

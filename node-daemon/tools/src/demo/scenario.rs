@@ -12,7 +12,7 @@ use cluster_operations::demo::client::{Answers, Client};
 use cluster_operations::demo::observer::{self, View};
 use cluster_operations::demo::page::WebUi;
 
-use super::{Interrupted, Invocation};
+use super::{Arguments, Interrupted};
 
 /// What went well.
 const GOOD: Style = AnsiColor::Green.on_default().bold();
@@ -36,7 +36,7 @@ struct Scenario<'t> {
 
 /// Runs the scenario; returns true if it succeeded. `links` are the names of the CLI tools that this binary implements.
 pub fn run(
-    invocation: &Invocation,
+    arguments: &Arguments,
     links: &[&str],
     cluster: Cluster,
     interrupted: &Interrupted,
@@ -49,8 +49,8 @@ pub fn run(
     let (began, shown) = (Instant::now(), String::new());
     let mut scenario = Scenario { web_ui: None, cluster, interrupted, began, shown };
     let client = Client::start(addresses);
-    let good = scenario.play(&client, invocation.page)?;
-    if (invocation.arguments.keep || invocation.page) && !interrupted.is_set() {
+    let good = scenario.play(&client, arguments.page)?;
+    if (arguments.keep || arguments.page) && !interrupted.is_set() {
         scenario.explain(links)?;
         while !interrupted.is_set() {
             scenario.show_change();
