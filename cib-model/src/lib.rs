@@ -7,9 +7,8 @@
 //! - Evaluation: [`rule`] evaluates rules, [`nvpair`] resolves sets of name/value pairs, [`xpath`] selects parts of a
 //!   document, and [`digest`] hashes documents and operation parameters.
 //! - Schemas: [`validate`] reports schema violations, and [`schema`] upgrades old documents.
-//! - Typed access: [`model`] is a read-only view of the whole CIB. [`configuration`] is an owned, editable
-//!   configuration with builders and a TOML format. [`status`] records node state and resource history.
-//!   [`settings`] reads and edits the options and attributes that are in force.
+//! - Typed access: [`configuration`] is an owned, editable configuration with builders and a TOML format. [`status`]
+//!   records node state and resource history. [`settings`] reads and edits the options and attributes that are in force.
 //! - Changes: an [`operation`] modifies a CIB, subject to [`acl`] checks, and produces a [`patch`].
 //! - Replication: [`manager`] replicates the CIB across nodes, and [`attribute_table`] replicates transient node
 //!   attributes. Both are state machines without I/O.
@@ -25,7 +24,7 @@ pub mod date;
 
 pub mod elements;
 
-// What several of the later modules share; `nvpair`, `schema` and `model` export it.
+// Shared by several of the later modules.
 mod cib_version;
 mod name_values;
 mod schema_version;
@@ -41,8 +40,6 @@ pub mod xpath;
 pub mod validate;
 
 pub mod schema;
-
-pub mod model;
 
 pub mod configuration;
 
@@ -65,6 +62,7 @@ pub mod manager;
 
 pub mod attribute_table;
 
+pub use cib_version::CibVersion;
 pub use date::DateTime;
 pub use document::{Document, Element, ElementId, NodeId, ParseError};
 pub use scalar::{Score, Version};

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use super::permissions::Permissions;
 use crate::document::{Document, Element, Node, NodeId};
-use crate::model::Access;
+use crate::elements::Access;
 use crate::patch::{path_of, touched};
 
 /// Error for a change that the user's ACLs deny. The whole CIB operation fails.

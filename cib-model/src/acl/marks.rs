@@ -2,7 +2,7 @@
 
 use super::permissions::Permissions;
 use crate::document::{Document, Element, ElementId};
-use crate::model::Access;
+use crate::elements::Access;
 use crate::xpath::Match;
 
 const READ: u8 = 1;

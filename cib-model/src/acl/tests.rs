@@ -1,7 +1,7 @@
 use super::*;
 use crate::date::DateTime;
 use crate::document::Document;
-use crate::model::Access;
+use crate::elements::Access;
 
 /// A CIB with one secret, and a user with these permissions.
 fn cib(permissions: &str) -> Document {

@@ -1,7 +1,7 @@
 //! Typed views of CIB elements: the attributes and children of each element, and the types of their values.
 //!
 //! Each type wraps an [`Element`](crate::Element) and reads attributes on demand, without checking the tag name.
-//! [`model`](crate::model), [`rule`](crate::rule), [`nvpair`](crate::nvpair), [`acl`](crate::acl) and the scheduler all
+//! [`rule`](crate::rule), [`nvpair`](crate::nvpair), [`acl`](crate::acl) and the scheduler all
 //! read the CIB through these types; each has its own handling of absent and invalid values.
 //!
 //! ```

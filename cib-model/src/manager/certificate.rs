@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::{Document, Element};
 
 /// The last quorate version of a CIB replica: the newest quorate ring (membership) in which the replica was in sync

@@ -12,7 +12,7 @@ use super::shared::SharedPatch;
 use super::state::{Manager, QUIET};
 use super::status::StatusMerges;
 use super::update::{self, Versioning};
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::operation::{Rights, Signature};
 use crate::patch::{self, AttributeOrder, Patch, versioned};
 use crate::validate::{validate, validate_patched};

@@ -10,9 +10,9 @@ use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
 use super::message::CibPeer;
 use super::shared::SharedDocument;
+use crate::CibVersion;
 use crate::Document;
 use crate::document::ParseLimits;
-use crate::model::CibVersion;
 
 const NAME: &str = "compressed-cib";
 /// No ping has this number, so release 0.1.0 ignores an answer with it.

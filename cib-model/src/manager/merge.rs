@@ -4,7 +4,7 @@
 //! contents are therefore compared, and the automatic updates are merged.
 
 use super::message::{CibUpdate, Scope};
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::settings::ClusterOption;
 use crate::{Document, Element};
 

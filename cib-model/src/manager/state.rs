@@ -16,7 +16,7 @@ use super::shared::SharedPatch;
 use super::synchronisation::Questions;
 use super::unity::Unity;
 use super::{changes, compressed, update};
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::{Document, Element, digest};
 
 /// Time without changes after which the primary compares the digests of all replicas.

@@ -16,7 +16,7 @@ use super::message::{CibError, CibPeer, CibUpdate, UpdateOrigin};
 use super::shared::SharedDocument;
 use super::state::Manager;
 use super::{compressed, history};
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::patch::versioned;
 use crate::{Document, digest};
 

@@ -2,7 +2,7 @@
 
 use super::history;
 use super::message::{CibError, CibUpdate, Scope};
-use crate::model::CibVersion;
+use crate::CibVersion;
 use crate::operation::{Change, ChangeError, OperationError, Place, part_at};
 use crate::patch::{AttributeOrder, Patch};
 use crate::schema::Schema;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::change::Place;
 use super::error::OperationError;
 use super::section::{append_copy, matches, section_element};
+use crate::CibVersion;
 use crate::document::{Document, Element, ElementId};
-use crate::model::CibVersion;
 
 /// Replaces the object with the id that the data have, or the whole CIB.
 pub(super) fn replace(

@@ -31,7 +31,7 @@ fn run(request: &Request, show: &str) -> Result<(String, String), OperationError
         assert_eq!(patch.applied(&before).unwrap().to_xml(), after.to_xml());
     }
     let after = outcome.document.unwrap_or(before);
-    let version = crate::model::CibVersion::of(after.root(), 0).to_string();
+    let version = crate::CibVersion::of(after.root(), 0).to_string();
     let found = crate::xpath::XPath::parse(show).unwrap().elements(&after).unwrap();
     let text: String = found.iter().map(|element| element.to_xml_compact()).collect();
     Ok((version, text.replace('"', "'")))

@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use cib_model::model::CibVersion;
 use cib_model::operation::{CallOptions, Operation};
 use cib_model::patch::{Patch, Versions};
-use cib_model::{Document, acl};
+use cib_model::{CibVersion, Document, acl};
 use cluster_ipc::server::Authority;
 
 use crate::cib::{Call, Changes, Cib};

@@ -5,8 +5,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
-use cib_model::model::CibVersion;
-use cib_model::{DateTime, Document, schema};
+use cib_model::{CibVersion, DateTime, Document, schema};
 use policy_engine::report::monitor::{self, Monitored, failed_resource};
 use policy_engine::report::snapshot::{PrimitiveStatus, leaves};
 use policy_engine::report::tables::{execution_text, result_text};

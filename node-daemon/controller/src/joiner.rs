@@ -1,7 +1,7 @@
 //! A node's side of the join protocol: it accepts the DC's offer, reports its CIB version, and once admitted reports
 //! its operation history.
 
-use cib_model::model::CibVersion;
+use cib_model::CibVersion;
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,

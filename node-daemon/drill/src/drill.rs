@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cib_model::model::CibVersion;
 use cib_model::settings::Settings;
-use cib_model::{DateTime, Document, Element};
+use cib_model::{CibVersion, DateTime, Document, Element};
 use cluster_infrastructure::{Environment, Votes};
 use cluster_policy::{Impact, Simulation, Topic};
 use policy_engine::lint::{Code, NoAgents, lint};

@@ -6,9 +6,8 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use cib_model::acl::with_schema;
-use cib_model::model::CibVersion;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
-use cib_model::{Document, schema, validate};
+use cib_model::{CibVersion, Document, schema, validate};
 use cluster_files::AtomicFile;
 use cluster_input::Compression;
 use cluster_input::read;

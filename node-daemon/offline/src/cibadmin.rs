@@ -3,9 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use cib_model::Document;
-use cib_model::model::CibVersion;
 use cib_model::operation::OperationError::OldData;
+use cib_model::{CibVersion, Document};
 use cluster_policy::target::Target;
 use cluster_policy::{Activity, Store, StoreError};
 

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use cib_model::Document;
 use cib_model::configuration::{
     Configuration, Difference, DifferenceKind, ExportOptions, OnConflict, trial, versions,
 };
-use cib_model::model::CibVersion;
 use cib_model::settings::{ClusterOption, Settings};
+use cib_model::{CibVersion, Document};
 use serde::{Serialize, Serializer};
 
 use crate::{Error, Policy};

@@ -2,9 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use cib_model::model::CibVersion;
 use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
-use cib_model::{DateTime, Document};
+use cib_model::{CibVersion, DateTime, Document};
 use cluster_census::{Pending, in_flight, scheduled};
 
 use crate::policy::for_scheduler;

@@ -1,7 +1,7 @@
 //! Annotates a CIB with a user's ACL permissions (`cibadmin --show-access`).
 
 use cib_model::acl::{Marks, Permissions, User, is_exempt};
-use cib_model::model::Access;
+use cib_model::elements::Access;
 use cib_model::{Document, Element};
 use cluster_ipc::server::groups_of;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::model::CibVersion;
+use cib_model::CibVersion;
 use cib_model::self_healing::{Kind, Record};
 use cib_model::settings::MetaAttribute;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cib_model::model::TransitionKey;
+use cib_model::elements::TransitionKey;
 use cib_model::patch::{Change, Content};
 use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mistake, Mutation, planted};

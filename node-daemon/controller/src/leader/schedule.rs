@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cib_model::model::CibVersion;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use cib_model::settings::ClusterOption;
-use cib_model::{Document, Version};
+use cib_model::{CibVersion, Document, Version};
 use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
 use cluster_mailbox::{
     AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, Room, ScheduleAnswer,

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use cib_model::configuration::stage::{Stage, retired_by};
 use cib_model::configuration::trial::{self, Baseline, Outcome, Phase, Revert, Trial};
-use cib_model::model::CibVersion;
 use cib_model::settings::Settings;
-use cib_model::{DateTime, Document, Element, schema};
+use cib_model::{CibVersion, DateTime, Document, Element, schema};
 use cluster_census::{Failure, FailureAttribute, census, failure_attributes, failures};
 use cluster_mailbox::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,

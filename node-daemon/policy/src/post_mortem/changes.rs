@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cib_model::Score;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Difference, DifferenceKind};
-use cib_model::model::CibVersion;
+use cib_model::{CibVersion, Score};
 use cluster_incident::event::{self, agent_text};
 use cluster_incident::secrets::{MASK, mask_value};
 use policy_engine::report::monitor::{Failure, failed_resource};

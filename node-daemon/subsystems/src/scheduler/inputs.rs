@@ -13,8 +13,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use cib_model::Version;
-use cib_model::model::CibVersion;
+use cib_model::{CibVersion, Version};
 use cluster_files::AtomicFile;
 use cluster_mailbox::SharedDocument;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cib_model::model::TransitionKey;
+use cib_model::elements::TransitionKey;
 use node_daemon::controller::State;
 use node_daemon::subsystem::{
     Address, Body, ControllerPeer, Envelope, Membership, Now, Outputs, Room, Subsystem, Target,
