@@ -18,17 +18,13 @@ pub fn model(assumptions: &Assumptions, cib: &Document, now: DateTime) -> Arc<dy
 }
 
 #[derive(Debug)]
-pub struct Estimate {
+struct Estimate {
     nodes: usize,
     /// The devices of each cluster node; `None` if all fencing succeeds.
     devices: Option<BTreeMap<String, Vec<FenceDevice>>>,
 }
 
 impl Estimate {
-    pub fn with_perfect_fencing(cib: &Document) -> Estimate {
-        Estimate { nodes: presumed::members(cib).count(), devices: None }
-    }
-
     fn of(cib: &Document, now: DateTime) -> Estimate {
         let has_watchdog = Settings::at(cib, now).options().flag(ClusterOption::HaveWatchdog);
         let names: Vec<&str> = presumed::members(cib).filter_map(presumed::name).collect();

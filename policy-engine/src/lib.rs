@@ -4,11 +4,10 @@
 //!
 //! Besides [`plan()`]:
 //!
-//! - [`simulate()`] applies events and runs transitions until the cluster is stable. The module of that name also has
-//!   the equivalent of `crm_simulate`.
+//! - [`simulate`] is the equivalent of `crm_simulate`.
 //! - [`status`] reports which nodes are up and which resources run.
 //! - [`explain`] gives the reasons for the scheduler's decisions.
-//! - [`survey()`] simulates every failure, and [`expect`] checks assertions under failures.
+//! - [`survey`] simulates every failure, and [`expect`] checks assertions under failures.
 //! - [`lint`] finds mistakes in a configuration, and [`forecast`] predicts the effect of a change.
 //! - [`fence_devices()`] lists the fence devices that a node may use.
 //! - [`transition::executor`] executes a transition, in both the simulator and the live controller.
@@ -61,10 +60,8 @@ pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan, plan_live, replay};
 pub use related::related_resources;
-pub use simulate::simulate;
 pub use start_rules::allows_activity_without_quorum;
 pub use start_rules::{StartRule, StartRules, start_rules};
-pub use survey::survey;
 
 // Crates whose types appear in public signatures.
 pub use cib_model;

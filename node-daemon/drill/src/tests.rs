@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use cib_model::{DateTime, Document};
-use policy_engine::simulate::{Bounds, simulate};
+use policy_engine::forecast::{Assumptions, settle};
 
 use crate::answer::*;
 use crate::question::Role;
@@ -53,8 +53,8 @@ fn cib(edits: Edits<'_>) -> Document {
     });
     let text = CIB.replace("STATUS", &states.collect::<String>());
     let text = edits.iter().fold(text, |text, (old, new)| text.replace(old, new));
-    let stable = simulate(&Document::parse(&text).unwrap(), &[], now(), &Bounds::default()).cib;
-    Document::parse(&stable.root().to_xml_compact().replace("exec-time=", "unused=")).unwrap()
+    let stable = settle(&Document::parse(&text).unwrap(), now(), &Assumptions::default()).unwrap();
+    Document::parse(&stable.cib().root().to_xml_compact().replace("exec-time=", "unused=")).unwrap()
 }
 
 fn hosts() -> Hosts {

@@ -33,7 +33,7 @@ use crate::{assets, health, metrics, policy, steps, whatif, why};
 use cib_model::Document;
 use cib_model::configuration::Secrets;
 use cluster_health::Assessment;
-use policy_engine::explain::advice::advise_with;
+use policy_engine::explain::advice::advise;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -205,7 +205,7 @@ impl Answers {
                 let cib = Document::parse(&masked(&seen.cib, &secrets()));
                 let cib = cib.map_err(|error| unreadable(error.to_string()))?;
                 let assumptions = seen.environment.clone().assumptions();
-                Ok(json(&advise_with(&cib, seen.now, &assumptions, &advised)))
+                Ok(json(&advise(&cib, seen.now, &assumptions, &advised)))
             }
             "/api/steps" => {
                 steps::of(&seen, &question.changes).map(|steps| json(&steps)).map_err(refused)

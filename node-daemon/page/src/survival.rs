@@ -171,7 +171,7 @@ impl Survey {
         let Some(surveyor) = self.surveyor.take() else { return self };
         let began = Instant::now();
         for scenario in surveyor.scenarios().iter().skip(self.result.failures.len()) {
-            let (mut outcome, basis) = surveyor.run_with_basis(scenario);
+            let (mut outcome, basis) = surveyor.run(scenario);
             fold_bundles(&mut outcome.lost, &self.seen.picture);
             self.result.failures.push(Failure::of(outcome, &basis));
             self.result.assumed.extend(basis.assumed.iter().map(ToString::to_string));

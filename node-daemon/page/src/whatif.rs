@@ -337,7 +337,7 @@ pub(crate) fn survey_in(
             let at = next.fetch_add(1, Ordering::Relaxed);
             scenarios.get(at).map(|scenario| (at, scenario))
         } {
-            let failure = Failure::of(&surveyor.run_with_basis(scenario));
+            let failure = Failure::of(&surveyor.run(scenario));
             if let Ok(mut found) = found.lock() {
                 found.push((at, failure));
             }

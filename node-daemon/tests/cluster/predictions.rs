@@ -84,11 +84,10 @@ fn survives(case: &Case, mut world: World, nodes: &[usize], resource: &str) -> b
 
 fn surveyed(case: &Case, policy: &Policy, cib: &Document, now: DateTime) -> Verdict {
     let assumptions = policy.environment(cib).unwrap().assumptions();
-    let surveyor = Surveyor::prepare_with(cib, now, &Survey::default(), &assumptions);
+    let surveyor = Surveyor::prepare(cib, now, &Survey::default(), &assumptions);
     let verdicts = case.scenarios.iter().map(|nodes| {
         let faults = nodes.iter().map(|node| survey::Fault::Node(name(id(*node as u32)))).collect();
-        let (outcome, basis) =
-            surveyor.run_with_basis(&survey::Scenario { faults, quorum_lost: false });
+        let (outcome, basis) = surveyor.run(&survey::Scenario { faults, quorum_lost: false });
         let down = [outcome.lost, outcome.unpromoted].concat();
         let is_down = down.iter().any(|id| case.services.contains(&id.as_str()));
         Verdict::of(is_down || basis.harm.is_some(), !basis.is_certain())

@@ -16,7 +16,7 @@
 //!   </resources>
 //!   <constraints><rsc_location id="nowhere" rsc="web" node="alpha" score="-INFINITY"/></constraints>
 //! </configuration></cib>"#)?;
-//! let advice = advise(&cib, DateTime::from_epoch(1_790_000_000, 0), &|_, _| None);
+//! let advice = advise(&cib, DateTime::from_epoch(1_790_000_000, 0), &Default::default(), &|_, _| None);
 //! let place = advice.iter().find(|advice| advice.topic == Topic::Placement).unwrap();
 //! assert_eq!(place.text, "web can run on no node, even if all are up: location of web [nowhere]");
 //! # Ok::<(), cib_model::ParseError>(())
@@ -79,15 +79,6 @@ impl Topic {
 /// `advised` returns the minimum timeout in milliseconds that an agent (such as `ocf:heartbeat:IPaddr2`) advises for an
 /// operation (such as `monitor`), or `None` if it is unknown.
 pub fn advise(
-    document: &Document,
-    now: DateTime,
-    advised: &dyn Fn(&str, &str) -> Option<u64>,
-) -> Vec<Advice> {
-    advise_with(document, now, &Assumptions::default(), advised)
-}
-
-#[doc(hidden)]
-pub fn advise_with(
     document: &Document,
     now: DateTime,
     assumptions: &Assumptions,

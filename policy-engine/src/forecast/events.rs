@@ -67,7 +67,7 @@ pub enum Event {
     },
     /// The configuration is replaced by that of this CIB.
     Configuration(Arc<Document>),
-    /// An event in the form of [`simulate`](crate::simulate()), such as an operation result with any exit code.
+    /// An event in the form of `crm_simulate`, such as an operation result with any exit code.
     Injected(simulate::Event),
 }
 

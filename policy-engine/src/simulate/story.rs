@@ -4,8 +4,6 @@ use super::TicketChange;
 use super::places::Places;
 use super::rounds::{Run, read};
 use super::working::Working;
-use crate::estimate::{self, Estimate};
-use crate::model::assumptions::Assumptions;
 use crate::model::infrastructure::{Basis, Model};
 use crate::report::step::Step;
 use crate::report::summary::Summary;
@@ -89,7 +87,7 @@ pub struct Round {
 
 /// The result of simulating events: the executed transitions and the final state.
 #[derive(Debug, Clone)]
-pub struct Simulation {
+pub(crate) struct Simulation {
     /// Transitions that were executed.
     pub rounds: Vec<Round>,
     /// Why the simulation stopped: stable, blocked, in a loop or at a limit.
@@ -128,84 +126,16 @@ impl Simulation {
     }
 }
 
-/// Applies events and simulates transitions until the cluster is stable or a limit is reached.
-///
-/// The clock stays at `now`, so no failure expires and no rule changes. If nodes join or leave and no [`Event::Quorum`]
-/// is given, quorum needs more than half of the cluster nodes, or one of two. `document` must be a CIB of the current
-/// schema, with or without `status`. `cluster_policy::Simulation` has the real quorum and fencing, and typed results.
-///
-/// ```
-/// use cib_model::{DateTime, Document};
-/// use policy_engine::simulate::{Bounds, Ending, Event};
-/// use policy_engine::simulate;
-///
-/// let cib = Document::parse(r#"<cib have-quorum="1" dc-uuid="1"><configuration>
-///   <crm_config/>
-///   <nodes><node id="1" uname="alpha"/><node id="2" uname="beta"/></nodes>
-///   <resources>
-///     <primitive id="fence" class="stonith" type="fence_dummy"/>
-///     <primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/>
-///   </resources><constraints/>
-/// </configuration><status>
-///   <node_state id="1" uname="alpha" in_ccm="true" crmd="online" join="member" expected="member"/>
-///   <node_state id="2" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"/>
-/// </status></cib>"#)?;
-/// let now = DateTime::from_epoch(1_700_000_000, 0);
-///
-/// let start = simulate(&cib, &[], now, &Bounds::default());
-/// assert_eq!(start.ending, Ending::Stable);
-/// assert_eq!(start.after.nodes_of("web"), ["beta"]);
-///
-/// let lost = simulate(&start.cib, &[Event::NodeFails("beta".into())], now, &Bounds::default());
-/// assert_eq!(lost.ending, Ending::Stable);
-/// assert_eq!(lost.after.nodes_of("web"), ["alpha"]);
-/// assert_eq!(lost.rounds[0].summary.nodes[0].node, "beta");
-/// # Ok::<(), cib_model::ParseError>(())
-/// ```
-pub fn simulate(
-    document: &Document,
-    events: &[Event],
-    now: DateTime,
-    bounds: &Bounds,
-) -> Simulation {
-    simulate_in(document.clone(), events, now, bounds)
-}
-
-/// Like [`simulate`], but takes ownership of the document to avoid copying it.
-pub fn simulate_in(
-    document: Document,
-    events: &[Event],
-    now: DateTime,
-    bounds: &Bounds,
-) -> Simulation {
-    let model = Arc::new(Estimate::with_perfect_fencing(&document));
-    play(document, events, now, bounds, model).0
-}
-
-/// Like [`simulate_in`], but the assumed infrastructure decides quorum and fencing.
-#[doc(hidden)]
-pub fn simulate_with(
-    document: Document,
-    events: &[Event],
-    now: DateTime,
-    bounds: &Bounds,
-    assumptions: &Assumptions,
-) -> (Simulation, Basis) {
-    let model = estimate::model(assumptions, &document, now);
-    play(document, events, now, bounds, model)
-}
-
+/// Simulates transitions until the cluster is stable or a limit is reached.
 pub(crate) fn play(
     document: Document,
-    events: &[Event],
     now: DateTime,
     bounds: &Bounds,
     model: Arc<dyn Model>,
 ) -> (Simulation, Basis) {
     let document = Arc::new(document);
     let before = Places::of(&read(&document, &crate::cluster::input::generate(&document), now));
-    let mut run = Run::new(Working::live(document, now.epoch()), now, model);
-    let injected = run.inject(events);
-    let (simulation, membership) = run.finish(injected, before, bounds, &mut |_| {});
+    let run = Run::new(Working::live(document, now.epoch()), now, model);
+    let (simulation, membership) = run.finish(Ok(()), before, bounds, &mut |_| {});
     (simulation, membership.basis)
 }

@@ -31,7 +31,7 @@ pub struct Idle {
 }
 
 impl Idle {
-    pub(super) fn is_so_in(&self, places: &Places) -> bool {
+    fn is_so_in(&self, places: &Places) -> bool {
         let mut active = self.instances.iter().filter_map(|id| places.running.get(id)).flatten();
         !active.any(|place| !self.unpromoted || place.role == Role::Promoted.name())
     }

@@ -1,15 +1,16 @@
 //! What-if analysis: simulates every single failure, and optionally every pair, from the current state until the
 //! cluster is stable.
 //!
-//! A [`Survey`] selects the failures, and [`survey()`] simulates them. To run scenarios in parallel or to show
-//! progress, prepare a [`Surveyor`] and call [`Surveyor::run`] for each of its scenarios, from any number of threads.
+//! A [`Survey`] selects the failures. Prepare a [`Surveyor`], and call [`Surveyor::run`] for each of its scenarios, from
+//! any number of threads.
 //!
-//! Both estimate quorum and fencing. `cluster_policy::Simulation::survey` prepares a [`Surveyor`] with the real ones.
+//! [`Surveyor::prepare`] estimates quorum and fencing. `cluster_policy::Simulation::survey` uses the real ones.
 //!
 //! ```
 //! use cib_model::{DateTime, Document};
+//! use policy_engine::forecast::Assumptions;
 //! use policy_engine::simulate::Ending;
-//! use policy_engine::survey::{Survey, survey};
+//! use policy_engine::survey::{Survey, Surveyor};
 //!
 //! let cib = Document::parse(r#"<cib have-quorum="1" dc-uuid="1"><configuration>
 //!   <crm_config/>
@@ -24,10 +25,12 @@
 //!   <node_state id="2" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"/>
 //!   <node_state id="3" uname="gamma" in_ccm="true" crmd="online" join="member" expected="member"/>
 //! </status></cib>"#)?;
-//! let report = survey(&cib, DateTime::from_epoch(1_700_000_000, 0), &Survey::default());
+//! let now = DateTime::from_epoch(1_700_000_000, 0);
+//! let surveyor = Surveyor::prepare(&cib, now, &Survey::default(), &Assumptions::default());
 //!
-//! assert_eq!(report.outcomes.len(), 6, "three nodes, three pairs");
-//! for outcome in &report.outcomes {
+//! assert_eq!(surveyor.scenarios().len(), 6, "three nodes, three pairs");
+//! for scenario in surveyor.scenarios() {
+//!     let (outcome, _) = surveyor.run(scenario);
 //!     let nodes = outcome.scenario.faults.len();
 //!     assert_eq!(outcome.lost.contains(&"web".to_owned()), nodes == 2, "quorum is lost with two");
 //!     assert_eq!(outcome.ending, Ending::Stable);
@@ -78,13 +81,6 @@ pub struct Report {
     pub outcomes: Vec<Outcome>,
 }
 
-/// Runs all scenarios of a survey, one after the other.
-pub fn survey(document: &Document, now: DateTime, survey: &Survey) -> Report {
-    let surveyor = Surveyor::prepare(document, now, survey);
-    let outcomes = surveyor.scenarios().iter().map(|s| surveyor.run(s)).collect();
-    surveyor.report(outcomes)
-}
-
 /// A prepared survey, whose scenarios can be run from several threads.
 #[derive(Debug)]
 pub struct Surveyor {
@@ -109,13 +105,7 @@ pub struct Surveyor {
 impl Surveyor {
     /// Runs the cluster to its stable state and lists the failure scenarios. If the status section lists no nodes, all
     /// nodes are assumed to be online.
-    pub fn prepare(document: &Document, now: DateTime, survey: &Survey) -> Surveyor {
-        Surveyor::prepare_with(document, now, survey, &Assumptions::default())
-    }
-
-    /// The same; the assumed infrastructure decides quorum and fencing.
-    #[doc(hidden)]
-    pub fn prepare_with(
+    pub fn prepare(
         document: &Document,
         now: DateTime,
         survey: &Survey,
@@ -131,7 +121,7 @@ impl Surveyor {
         let running = Arc::unwrap_or_clone(start.into_document());
         let model = estimate::model(assumptions, &running, now);
         let (baseline, Basis { damage, .. }) =
-            play(running, &[], now, &survey.bounds, Arc::clone(&model));
+            play(running, now, &survey.bounds, Arc::clone(&model));
         let (cib, generated) = (Arc::clone(&baseline.cib), generate(&baseline.cib));
         let model = if model.is_outdated_by(&cib) {
             estimate::model(assumptions, &cib, now)
@@ -198,22 +188,10 @@ impl Surveyor {
         ids
     }
 
-    /// Simulates one scenario, starting from the stable baseline state. The outcome does not show whether it is
-    /// conditional, or what is interrupted, and each [idle](Surveyor::idle) resource makes it harmful.
-    /// [`Surveyor::run_with_basis`] tells these apart.
-    pub fn run(&self, scenario: &Scenario) -> Outcome {
-        let (mut outcome, basis, after) = self.outcome(scenario, false);
-        let after = idle::working(&after, &basis.damage);
-        outcome
-            .skipped
-            .extend(self.idle.iter().filter(|it| it.is_so_in(&after)).map(Idle::to_string));
-        outcome
-    }
-
-    /// Simulates one scenario, and also returns [the result for each service](Basis::affected), the assumptions and
-    /// the conditions. What is [idle](Surveyor::idle) before the failure does not count.
-    pub fn run_with_basis(&self, scenario: &Scenario) -> (Outcome, Basis) {
-        let (outcome, mut basis, _) = self.outcome(scenario, true);
+    /// Simulates one scenario from the baseline. Also returns [the result for each service](Basis::affected), the
+    /// assumptions and the conditions. What is [idle](Surveyor::idle) before the failure does not count.
+    pub fn run(&self, scenario: &Scenario) -> (Outcome, Basis) {
+        let (outcome, mut basis) = self.outcome(scenario);
         basis.confirm(&self.confirmed);
         if scenario.faults.len() == 1 {
             basis.reasons = reasons(&basis);
@@ -230,11 +208,11 @@ impl Surveyor {
         self
     }
 
-    fn outcome(&self, scenario: &Scenario, explain: bool) -> (Outcome, Basis, Places) {
+    fn outcome(&self, scenario: &Scenario) -> (Outcome, Basis) {
         let (simulation, mut basis) = self.simulate(scenario);
         basis.inherit(&self.common);
         let Simulation { before, after, rounds, ending, cib, .. } = &simulation;
-        let (earlier, end) = (&self.damage, explain.then_some((&**cib, self.now)));
+        let (earlier, end) = (&self.damage, Some((&**cib, self.now)));
         let judgement = self.services.judge(&Course {
             before,
             earlier,
@@ -253,7 +231,7 @@ impl Surveyor {
         } = judgement;
         outcome.fewer.extend(self.services.fewer(before, after));
         outcome.scenario.quorum_lost |= basis.quorum_lost.is_some();
-        (outcome, basis, simulation.after)
+        (outcome, basis)
     }
 
     fn simulate(&self, scenario: &Scenario) -> (Simulation, Basis) {

@@ -32,8 +32,7 @@ pub struct Outcome {
     pub overloaded: Vec<Overload>,
     /// Resources that may still be active on a lost node that was not fenced.
     pub uncertain: Vec<String>,
-    /// Events and operations that could not be simulated. [`Surveyor::run`](super::Surveyor::run) adds the start or
-    /// promotion of each [`Idle`](super::Idle) resource that is still not running or promoted at the end.
+    /// Events and operations that could not be simulated.
     pub skipped: Vec<String>,
 }
 

@@ -14,7 +14,8 @@ fn advice(options: &str, resources: &str, constraints: &str) -> Vec<(Topic, Stri
     let advised = |agent: &str, operation: &str| {
         (agent == "ocf:pacemaker:Dummy" && operation == "start").then_some(20_000)
     };
-    let advice = advise(&document, DateTime::from_epoch(1_798_000_000, 0), &advised);
+    let advice =
+        advise(&document, DateTime::from_epoch(1_798_000_000, 0), &Default::default(), &advised);
     advice.into_iter().map(|advice| (advice.topic, advice.text)).collect()
 }
 

@@ -155,7 +155,7 @@ fn a_forecast_fences_for_a_failed_stop_whatever_has_failed_before() {
             simulate::Event::Result("app_monitor_5000@n1=1".into()),
             simulate::Event::Fails("app_stop_0@n1=1".into()),
         ];
-        let after = simulate(&cib, &events, date(0), &Default::default()).after;
+        let after = crate::simulate(&cib, &events, date(0), Default::default()).unwrap().after;
         assert_eq!(after.up, ["n2", "n3"], "{earlier}");
         assert_eq!(after.nodes_of("app").len(), 1, "{earlier}");
     }

@@ -1,7 +1,7 @@
 //! Whole plans of small clusters in rare states.
 
 use cib_model::{DateTime, Document};
-use policy_engine::simulate::{Bounds, Ending, Request, run, simulate};
+use policy_engine::simulate::{Bounds, Ending, Request, run};
 use policy_engine::{Options, Plan, plan};
 
 const MEMBER: &str = r#"in_ccm="true" crmd="online" join="member" expected="member""#;
@@ -275,10 +275,10 @@ fn clean_ups_cancellations_and_shutdowns_are_simulated_once() {
         ..EMPTY
     };
     let now = DateTime::from_epoch(1_790_000_000, 0);
-    let story = simulate(&cluster.document(), &[], now, &Bounds::default());
-    assert_eq!(story.ending, Ending::Stable);
+    let story = crate::simulate(&cluster.document(), &[], now, Bounds::default()).unwrap();
+    assert_eq!(story.execution().ending, Ending::Stable);
     assert_eq!(story.after.up, ["n1"]);
-    let done = format!("{:?}", story.rounds);
+    let done = format!("{:?}", story.execution().rounds);
     for task in ["cancel", "delete", "clear_failcount", "do_shutdown"] {
         assert_eq!(done.matches(task).count(), 1, "{task} in {done}");
     }

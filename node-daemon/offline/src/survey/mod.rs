@@ -114,7 +114,7 @@ fn all(surveyor: &Surveyor) -> Vec<(Outcome, Basis)> {
     let done = AtomicUsize::new(0);
     with_progress(|report| {
         let run = |scenario| {
-            let outcome = surveyor.run_with_basis(scenario);
+            let outcome = surveyor.run(scenario);
             report(done.fetch_add(1, Ordering::Relaxed) + 1, scenarios.len());
             outcome
         };

@@ -237,8 +237,7 @@ mod tests {
             .at(now)
             .survey(&Survey::default())
             .unwrap();
-        let outcomes =
-            surveyor.scenarios().iter().map(|scenario| surveyor.run_with_basis(scenario)).collect();
+        let outcomes = surveyor.scenarios().iter().map(|scenario| surveyor.run(scenario)).collect();
         let text = table(&Findings::of(&surveyor, outcomes));
         let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("  -")).collect();
         assert!(

@@ -7,8 +7,8 @@ use std::process::{Command, Output};
 
 use cib_model::configuration::Configuration;
 use cib_model::{DateTime, Document};
-use policy_engine::forecast::{Assumptions, settle};
-use policy_engine::simulate::{Bounds, Event, simulate};
+use policy_engine::forecast::{self, Assumptions, Options, settle, unsettled};
+use policy_engine::simulate::{Bounds, Event};
 
 const POLICY: &str = r#"
 nodes = ["n1", "n2", "n3"]
@@ -77,8 +77,11 @@ impl Cluster {
 
     fn play(&mut self, events: &[Event], transitions: usize) -> &mut Self {
         let bounds = Bounds { transitions, ..Bounds::default() };
-        let end = simulate(&self.cib, events, DateTime::from_epoch(self.time, 0), &bounds);
-        self.cib = Document::clone(&end.cib);
+        let start =
+            unsettled(&self.cib, DateTime::from_epoch(self.time, 0), &Assumptions::default());
+        let start = start.unwrap().with_options(Options { bounds, ..Options::default() });
+        let events = Vec::from_iter(events.iter().cloned().map(forecast::Event::Injected));
+        self.cib = start.step(&events).unwrap().cib().clone();
         self
     }
 

@@ -7,7 +7,8 @@ pub mod live;
 use cib_model::{DateTime, Document};
 use cluster_page::{Access, Board, Server};
 use cluster_policy::{Context, Policy};
-use policy_engine::simulate::{Bounds, Event, simulate};
+use policy_engine::forecast::{Assumptions, Event, Options, unsettled};
+use policy_engine::simulate::Bounds;
 use std::fmt::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -123,7 +124,9 @@ pub fn at_rest(policy: &str) -> Document {
 /// A cluster that has lost a node, after so many transitions.
 pub fn without(cib: &Document, node: &str, transitions: usize) -> Document {
     let bounds = Bounds { transitions, ..Bounds::default() };
-    Document::clone(&simulate(cib, &[Event::NodeFails(node.to_owned())], now(), &bounds).cib)
+    let start = unsettled(cib, now(), &Assumptions::default()).unwrap();
+    let start = start.with_options(Options { bounds, ..Options::default() });
+    start.step(&[Event::NodeFails(node.to_owned())]).unwrap().cib().clone()
 }
 
 /// Serves a board on a free port of loopback until the test ends.

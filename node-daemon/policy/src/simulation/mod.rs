@@ -180,12 +180,12 @@ impl Simulation {
     }
 
     /// Prepares every failure that `survey` selects, as the command of that name does. Run each of its
-    /// [`scenarios`](Surveyor::scenarios) with [`Surveyor::run_with_basis`], from any number of threads.
+    /// [`scenarios`](Surveyor::scenarios) with [`Surveyor::run`], from any number of threads.
     ///
     /// ```no_run
     /// let surveyor = cluster_policy::Simulation::open("cib.xml")?.survey(&Default::default())?;
     /// for scenario in surveyor.scenarios() {
-    ///     let (_, basis) = surveyor.run_with_basis(scenario);
+    ///     let (_, basis) = surveyor.run(scenario);
     ///     for service in &basis.affected {
     ///         println!("{scenario}: {}: {}", service.impact, service.reason);
     ///     }
@@ -197,7 +197,7 @@ impl Simulation {
     /// As [`Simulation::settle`].
     pub fn survey(&self, survey: &Survey) -> Result<Surveyor, Error> {
         let cib = if self.table.is_some() { self.at_rest()?.cib() } else { &self.cib };
-        Ok(Surveyor::prepare_with(cib, self.now, survey, &self.assumptions()).after(&self.basis))
+        Ok(Surveyor::prepare(cib, self.now, survey, &self.assumptions()).after(&self.basis))
     }
 
     /// What applying `policy` would do, as `plan --against` prints it.

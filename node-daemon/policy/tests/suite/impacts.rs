@@ -45,7 +45,7 @@ fn a_survey_gives_the_same_results() {
     assert_eq!(surveyor.services(), ["backup", "dns", "vm", "web"]);
     for scenario in surveyor.scenarios() {
         let alone = cluster.fail_nodes(scenario.nodes()).unwrap();
-        assert_eq!(surveyor.run_with_basis(scenario).1.affected, alone.affected());
+        assert_eq!(surveyor.run(scenario).1.affected, alone.affected());
     }
 }
 
@@ -75,7 +75,7 @@ fn what_is_down_already_hides_no_verdict() {
     );
     let surveyor = cluster.survey(&Survey { nodes: Depth::Single, ..Survey::default() }).unwrap();
     assert_eq!(surveyor.idle().len(), 1);
-    assert!(surveyor.scenarios().iter().all(|it| surveyor.run_with_basis(it).0.is_harmless()));
+    assert!(surveyor.scenarios().iter().all(|it| surveyor.run(it).0.is_harmless()));
 }
 
 #[test]

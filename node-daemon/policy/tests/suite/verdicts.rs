@@ -52,7 +52,7 @@ fn check(expectation: &str, lines: &[&str], wanted: &str) {
             result.holds(),
             "the predictions differ: {text}"
         );
-        let mut outcomes = surveyor.scenarios().iter().map(|it| surveyor.run_with_basis(it));
+        let mut outcomes = surveyor.scenarios().iter().map(|it| surveyor.run(it));
         let is_harmless = outcomes.all(|(it, basis)| it.is_harmless() && basis.is_certain());
         let runs = surveyor.services().contains(&"web");
         assert_eq!(runs && is_harmless, result.holds(), "the survey differs: {text}");

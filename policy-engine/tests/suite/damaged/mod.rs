@@ -5,8 +5,8 @@ mod damage;
 use cib_model::{DateTime, Document};
 use policy_engine::lint::{Assumptions, NoAgents, lint};
 use policy_engine::report::status::Display;
-use policy_engine::simulate::{Bounds, Event, Request, simulate};
-use policy_engine::survey::{Depth, Survey, survey};
+use policy_engine::simulate::{Bounds, Event, Request};
+use policy_engine::survey::{Depth, Survey, Surveyor};
 use policy_engine::{Options, fence_devices, plan};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -19,8 +19,8 @@ fn now() -> DateTime {
 /// A cluster with something of everything, new and after it has come to rest.
 static CLUSTERS: LazyLock<[Document; 2]> = LazyLock::new(|| {
     let new = Document::parse(include_str!("cluster.xml")).expect("a well-formed cluster");
-    let rest = simulate(&new, &[], now(), &Bounds::default());
-    [new, (*rest.cib).clone()]
+    let rest = crate::simulate(&new, &[], now(), Bounds::default()).expect("a valid cluster");
+    [new, rest.cib().clone()]
 });
 
 /// Asks for everything that can be asked for.
@@ -58,10 +58,11 @@ fn ask(document: &Document) {
     };
     let _ = policy_engine::simulate::run(document.clone(), &request);
     let bounds = Bounds { transitions: 2, actions: 4_000 };
-    let _ = simulate(document, &[Event::NodeFails("south".to_owned())], now(), &bounds);
+    let _ = crate::simulate(document, &[Event::NodeFails("south".to_owned())], now(), bounds);
     let asked =
         Survey { nodes: Depth::Single, resources: Depth::None, bounds, ..Survey::default() };
-    let _ = survey(document, now(), &asked);
+    let surveyor = Surveyor::prepare(document, now(), &asked, &Assumptions::default());
+    surveyor.scenarios().iter().for_each(|scenario| drop(surveyor.run(scenario)));
     let _ = policy_engine::report::monitor::monitor(document, now(), &Display::monitor());
     let _ = lint(document, now(), &Assumptions::default(), &NoAgents);
     let _ = fence_devices(document, "north", now());

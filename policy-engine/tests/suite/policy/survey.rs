@@ -1,26 +1,34 @@
 use super::*;
 use policy_engine::lint::{NoAgents, lint};
-use policy_engine::simulate::{Bounds, Event, simulate};
-use policy_engine::survey::{Outcome, Survey, Surveyor, survey};
+use policy_engine::simulate::{Bounds, Event};
+use policy_engine::survey::{Outcome, Survey, Surveyor};
 
-#[test]
-fn a_configuration_without_status_is_surveyed_with_all_nodes_up() {
-    let report = survey(&cib(&[], &shop(""), ""), now(), &Survey::default());
-    let harmless = report.outcomes.iter().filter(|outcome| outcome.is_harmless()).count();
-    assert_eq!((report.outcomes.len(), harmless), (6, 3));
+fn prepare(cib: &Document, survey: &Survey) -> Surveyor {
+    Surveyor::prepare(cib, now(), survey, &Assumptions::default())
+}
+
+fn outcomes(cib: &Document) -> Vec<Outcome> {
+    let surveyor = prepare(cib, &Survey::default());
+    surveyor.scenarios().iter().map(|scenario| surveyor.run(scenario).0).collect()
 }
 
 #[test]
-fn a_resource_that_never_starts_is_harm() {
+fn a_configuration_without_status_is_surveyed_with_all_nodes_up() {
+    let outcomes = outcomes(&cib(&[], &shop(""), ""));
+    let harmless = outcomes.iter().filter(|outcome| outcome.is_harmless()).count();
+    assert_eq!((outcomes.len(), harmless), (6, 3));
+}
+
+#[test]
+fn a_resource_that_never_starts_is_idle() {
     let cib = cib(&[], &(shop("") + &database()), WITH_PROMOTED);
-    let surveyor = Surveyor::prepare(&cib, now(), &Survey::default());
+    let surveyor = prepare(&cib, &Survey::default());
     let idle: Vec<_> =
         surveyor.idle().iter().map(|idle| (&*idle.resource, idle.unpromoted)).collect();
     assert_eq!(idle, [("sql", true), ("vip", false), ("web", false)]);
-    assert!(!survey(&cib, now(), &Survey::default()).outcomes.iter().any(Outcome::is_harmless));
 
     let disabled = super::cib(&[], &shop(&meta("shop", &[("target-role", "Stopped")])), "");
-    assert_eq!(Surveyor::prepare(&disabled, now(), &Survey::default()).idle(), []);
+    assert_eq!(prepare(&disabled, &Survey::default()).idle(), []);
 }
 
 #[test]
@@ -30,7 +38,7 @@ fn more_replicas_than_nodes_are_no_mistake() {
         primitive("web", "")
     );
     let cib = cib(&[], &bundle, "");
-    assert_eq!(Surveyor::prepare(&cib, now(), &Survey::default()).idle(), []);
+    assert_eq!(prepare(&cib, &Survey::default()).idle(), []);
     assert_eq!(lint(&cib, now(), &Assumptions::default(), &NoAgents), []);
 }
 
@@ -38,7 +46,7 @@ fn more_replicas_than_nodes_are_no_mistake() {
 fn a_misspelt_domain_or_operation_is_reported() {
     let cib = cib(&[], &shop(""), "");
     let domains = Survey { domains: vec!["rack".into(), "rakc".into()], ..Survey::default() };
-    let surveyor = Surveyor::prepare(&cib, now(), &domains);
+    let surveyor = prepare(&cib, &domains);
     let [unknown] = surveyor.unknown_domains() else { panic!("one is unknown") };
     assert_eq!(unknown.nearest.as_deref(), Some("rack"));
 
@@ -50,17 +58,19 @@ fn a_misspelt_domain_or_operation_is_reported() {
         "web_start_0@a=1",
     ];
     let events = specs.map(|spec| Event::Fails(spec.to_owned()));
-    let skipped = simulate(settled(&cib).cib(), &events, now(), &Bounds::default()).skipped;
+    let end = crate::simulate(settled(&cib).cib(), &events, now(), Bounds::default()).unwrap();
+    let skipped = &end.execution().skipped;
     assert_eq!(skipped.len(), 4, "{skipped:#?}");
 }
 
 #[test]
-fn simulate_and_survey_agree_about_quorum() {
+fn forecast_and_survey_agree_about_quorum() {
     let at_rest = settled(&cib(&[], &shop(""), &location("shop", "c", "50")));
-    for outcome in survey(at_rest.cib(), now(), &Survey::default()).outcomes {
+    for outcome in outcomes(at_rest.cib()) {
         let events: Vec<Event> =
             outcome.scenario.nodes().into_iter().map(|n| Event::NodeFails(n.into())).collect();
-        let after = simulate(at_rest.cib(), &events, now(), &Bounds::default()).after;
+        let after =
+            crate::simulate(at_rest.cib(), &events, now(), Bounds::default()).unwrap().after;
         assert_eq!(
             after.nodes_of("web").is_empty(),
             outcome.scenario.quorum_lost,

@@ -4,8 +4,8 @@ mod cluster;
 
 use cib_model::{DateTime, Document};
 use cluster::{Cluster, Incident};
-use policy_engine::simulate;
-use policy_engine::simulate::{Bounds, Ending, Event, Places, Request, Simulation, Step};
+use policy_engine::forecast::Forecast;
+use policy_engine::simulate::{self, Bounds, Ending, Event, Places, Request, Step};
 use policy_engine::transition::{ActionKind, Transition};
 use policy_engine::{Options, Plan, plan};
 use proptest::prelude::*;
@@ -39,9 +39,9 @@ fn forgetting(document: &Document, every: usize) -> Document {
 }
 
 /// The cluster brought to rest.
-fn at_rest(cluster: &Cluster) -> Simulation {
+fn at_rest(cluster: &Cluster) -> Forecast {
     let document = Document::parse(&cluster.cib()).expect("a well-formed CIB");
-    simulate(&document, &[], now(), &Bounds::default())
+    crate::simulate(&document, &[], now(), Bounds::default()).unwrap()
 }
 
 /// Incidents as events, where resources are.
@@ -65,9 +65,9 @@ fn events(cluster: &Cluster, incidents: &[Incident], places: &Places) -> Vec<Eve
 }
 
 /// The CIB right after events, before anything is done about them.
-fn hit(rest: &Simulation, events: &[Event]) -> Simulation {
+fn hit(rest: &Forecast, events: &[Event]) -> Forecast {
     let bounds = Bounds { transitions: 0, ..Bounds::default() };
-    simulate(&rest.cib, events, now(), &bounds)
+    crate::simulate(rest.cib(), events, now(), bounds).unwrap()
 }
 
 /// The steps of a transition in an order in which each has its inputs before it; none if there is a loop.
@@ -165,7 +165,7 @@ fn hasty_starts(cluster: &Cluster, places: &Places, transition: &Transition) -> 
 }
 
 /// Plays the steps of a simulation: what starts while it is active somewhere.
-fn double_starts(cluster: &Cluster, story: &Simulation, hit: &Places) -> Vec<String> {
+fn double_starts(cluster: &Cluster, story: &Forecast, hit: &Places) -> Vec<String> {
     let mut active: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for r in (0..cluster.resources.len()).filter(|r| cluster.is_single(*r)) {
         for primitive in cluster.primitives(r) {
@@ -178,7 +178,7 @@ fn double_starts(cluster: &Cluster, story: &Simulation, hit: &Places) -> Vec<Str
         }
     }
     let mut out = Vec::new();
-    for step in story.rounds.iter().flat_map(|r| &r.steps) {
+    for step in story.execution().rounds.iter().flat_map(|r| &r.steps) {
         match step {
             Step::Fencing { target, op } if op != "on" => {
                 for nodes in active.values_mut() {
@@ -305,12 +305,12 @@ proptest! {
     fn the_same_input_gives_the_same_plan(cluster in cluster::cluster(), incidents in cluster::incidents()) {
         let rest = at_rest(&cluster);
         let story = hit(&rest, &events(&cluster, &incidents, &rest.after));
-        let (one, two) = (planned(&story.cib), planned(&story.cib));
+        let (one, two) = (planned(story.cib()), planned(story.cib()));
         prop_assert_eq!(one.transition.to_xml(), two.transition.to_xml());
         prop_assert_eq!(one.dot, two.dot);
         prop_assert_eq!(one.scores, two.scores);
         let other = at_rest(&cluster);
-        prop_assert_eq!(rest.cib.to_xml(), other.cib.to_xml());
+        prop_assert_eq!(rest.cib().to_xml(), other.cib().to_xml());
     }
 
     #[test]
@@ -330,7 +330,7 @@ proptest! {
                 transition,
                 ..Request::default()
             };
-            simulate::run(story.cib.clone(), &request)
+            simulate::run(story.cib().clone(), &request)
         };
         let (with, without) = (run(true), run(false));
         prop_assert!(with.artifacts.transition.is_some() && without.artifacts.transition.is_none());
@@ -347,7 +347,7 @@ proptest! {
         let rest = at_rest(&cluster);
         let story = hit(&rest, &events(&cluster, &incidents, &rest.after));
         let new = Document::parse(&cluster.cib()).expect("a well-formed CIB");
-        for document in [new, forgetting(&rest.cib, every), forgetting(&story.cib, every)] {
+        for document in [new, forgetting(rest.cib(), every), forgetting(story.cib(), every)] {
             let options = Options { sanitized: true, ..Options::default() };
             let alone = plan(&document, now(), &options).transition;
             prop_assert_eq!(alone.to_xml(), planned(&document).transition.to_xml());
@@ -362,7 +362,7 @@ proptest! {
     ) {
         let rest = at_rest(&cluster);
         let story = hit(&rest, &events(&cluster, &incidents, &rest.after));
-        let plan = planned(&story.cib);
+        let plan = planned(story.cib());
         prop_assert!(sorted(&plan.transition).is_some(), "a loop: {}", plan.transition.to_xml());
         let hasty = hasty_starts(&cluster, &story.after, &plan.transition);
         prop_assert!(hasty.is_empty(), "{:?}: {}", hasty, plan.transition.to_xml());
@@ -376,11 +376,11 @@ proptest! {
         let rest = at_rest(&cluster);
         let events = events(&cluster, &incidents, &rest.after);
         let struck = hit(&rest, &events);
-        let story = simulate(&rest.cib, &events, now(), &Bounds::default());
+        let story = crate::simulate(rest.cib(), &events, now(), Bounds::default()).unwrap();
         let double = double_starts(&cluster, &story, &struck.after);
         prop_assert!(double.is_empty(), "{:?}", double);
         for end in [&rest, &story] {
-            match end.ending {
+            match end.execution().ending {
                 Ending::Stable | Ending::Stuck => {}
                 // Plans that go to and fro are the reference's too, above all where capacity runs short: a
                 // loop has to be told as one, and to be rare.
@@ -389,17 +389,17 @@ proptest! {
                     prop_assert!(loops * 20 <= CASES as usize, "{} loops", loops);
                     continue;
                 }
-                _ => prop_assert!(false, "{:?} after {:?}", end.ending, end.rounds.last().map(|r| &r.summary)),
+                _ => prop_assert!(false, "{:?} after {:?}", end.execution().ending, end.execution().rounds.last().map(|r| &r.summary)),
             }
             let wrong = misplaced(&cluster, &end.after);
             prop_assert!(wrong.is_empty(), "{:?}", wrong);
-            if end.ending == Ending::Stable {
+            if end.execution().ending == Ending::Stable {
                 // Capacity goes before colocation: that a node is full is known only when it is too late.
                 if cluster.strategy == "default" {
                 let broken = violated(&cluster, &end.after);
                 prop_assert!(broken.is_empty(), "{:?} in {:#?}", broken, end.after.running);
                 }
-                let left = planned(&end.cib).transition;
+                let left = planned(end.cib()).transition;
                 let busy = left.synapses().iter().any(|s| s.action.head.kind != ActionKind::Pseudo);
                 prop_assert!(!busy, "at rest, and yet: {}", left.to_xml());
             }

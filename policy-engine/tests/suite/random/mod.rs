@@ -8,7 +8,7 @@ mod dice;
 use cib_model::{DateTime, Document};
 use policy_engine::explain::{Because, Kind, Standing};
 use policy_engine::simulate::{Bounds, Ending};
-use policy_engine::{Options, plan, simulate};
+use policy_engine::{Options, plan};
 use std::ops::Range;
 
 fn seeds() -> Range<u64> {
@@ -38,7 +38,7 @@ fn check(cib: &Document) -> bool {
         assert!(!blocked || has_root(&action.blocked_by), "blocked without cause: {action:?}");
     }
 
-    match simulate(cib, &[], now, &Bounds::default()).ending {
+    match crate::simulate(cib, &[], now, Bounds::default()).unwrap().execution().ending.clone() {
         Ending::Stable => true,
         Ending::Stuck | Ending::Loop { .. } => false,
         ending => panic!("neither rest nor a reason: {ending:?}"),
