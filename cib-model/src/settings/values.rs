@@ -48,16 +48,6 @@ impl<'d> Values<'d> {
         is_true(self.get(name))
     }
 
-    /// [`time`](Values::time) for any name.
-    pub fn duration(&self, name: &str) -> Option<Duration> {
-        duration(self.get(name)?)
-    }
-
-    /// [`number`](Values::number) for any name.
-    pub fn score(&self, name: &str) -> Option<Score> {
-        Score::parse(self.get(name)?).ok()
-    }
-
     /// The name and the value as they are written, even if the name is a former one or the value is invalid.
     pub fn configured<'n>(&self, name: &'n str) -> Option<(&'n str, &'d str)> {
         match self.are_options {
