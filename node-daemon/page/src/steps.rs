@@ -83,9 +83,9 @@ impl Action {
             Step::Resource { resource, op, node, .. } => {
                 (op.as_str(), Some(resource.clone()), node)
             }
-            Step::Fencing { target, op } if op == "on" => ("unfence", None, target),
+            Step::Fencing { target, op: FenceTask::On } => ("unfence", None, target),
             Step::Fencing { target, .. } => ("fence", None, target),
-            Step::Cluster { task, node, .. } if task == "do_shutdown" => ("shut down", None, node),
+            Step::Cluster { task: ClusterTask::ShutDown, node, .. } => ("shut down", None, node),
             _ => return None,
         };
         Some(Action { action: action.to_owned(), resource, node: node.clone() })

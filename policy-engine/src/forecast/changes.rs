@@ -5,6 +5,7 @@ use crate::cluster::situation::Situation;
 use crate::explain::Decider;
 use crate::report::summary::ResourceLine;
 use crate::simulate::{Step, Turn};
+use crate::transition::FenceTask;
 use serde::Serialize;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -207,7 +208,7 @@ fn changes(turn: &Turn<'_, '_>, operations: &[Operation], transition: usize) -> 
 fn implied_stops<'t>(turn: &'t Turn<'_, '_>) -> Vec<(&'t str, &'t str)> {
     let fenced: Vec<&str> =
         Vec::from_iter(turn.steps.into_iter().flatten().filter_map(|step| match step {
-            Step::Fencing { target, op } if op != "on" => Some(target.as_str()),
+            Step::Fencing { target, op } if *op != FenceTask::On => Some(target.as_str()),
             Step::Pseudo { task, node } if task.starts_with("stonith") => node.as_deref(),
             _ => None,
         }));

@@ -1,7 +1,9 @@
 //! Actions that were executed in a simulation.
 
 use crate::report::text::Entry;
-use serde::Serialize;
+use crate::transition::{ClusterTask, FenceTask};
+use serde::{Serialize, Serializer};
+use std::fmt::Display;
 
 /// One action executed in a simulation, or a node attribute that was set as a result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -27,8 +29,9 @@ pub enum Step {
     },
     /// An action of the controller, such as the shutdown of a node.
     Cluster {
-        /// Name of the task.
-        task: String,
+        /// The task, which is never fencing.
+        #[serde(serialize_with = "as_text")]
+        task: ClusterTask,
         /// Name of the node.
         node: String,
         /// The id of the affected resource, if any.
@@ -38,8 +41,9 @@ pub enum Step {
     Fencing {
         /// Name of the node.
         target: String,
-        /// The fencing action: `reboot`, `off` or `on`.
-        op: String,
+        /// The fencing action.
+        #[serde(serialize_with = "as_text")]
+        op: FenceTask,
     },
     /// An action was made to fail at the user's request (`crm_simulate --op-fail`).
     Pretended {
@@ -57,6 +61,10 @@ pub enum Step {
         /// The id of the node in the CIB, such as `1`.
         node_id: String,
     },
+}
+
+pub(super) fn as_text<S: Serializer>(value: &impl Display, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_str(value)
 }
 
 impl Step {

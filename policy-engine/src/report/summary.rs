@@ -7,12 +7,32 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{ActionId, NodeId, ResourceId};
 use crate::model::role::Role;
 use crate::model::task::{Key, Task};
+use crate::transition::FenceTask;
+
+/// What a transition does to a node. It prints as `Fence (OP)` or `Shutdown`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeTask {
+    /// The node is fenced or unfenced.
+    Fence(FenceTask),
+    /// The node shuts down.
+    Shutdown,
+}
+
+impl std::fmt::Display for NodeTask {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            NodeTask::Fence(action) => write!(f, "Fence ({action})"),
+            NodeTask::Shutdown => f.write_str("Shutdown"),
+        }
+    }
+}
 
 /// A node that is fenced or shut down.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct NodeLine {
-    /// `Fence (OP)` or `Shutdown`.
-    pub task: String,
+    /// What happens to the node.
+    #[serde(serialize_with = "super::step::as_text")]
+    pub task: NodeTask,
     /// Name of the node; for guest nodes followed by the resource that launches them.
     pub node: String,
     /// The reason for fencing the node.
@@ -65,7 +85,7 @@ impl Summary {
     /// input, does not show. Each entry names the actions and what they may wait for.
     pub fn possible_delays(&self, cib: &cib_model::Document) -> Vec<String> {
         let is_fenced =
-            |line: &&NodeLine| line.task.starts_with("Fence") && line.task != "Fence (on)";
+            |line: &&NodeLine| matches!(line.task, NodeTask::Fence(op) if op != FenceTask::On);
         let fenced = Vec::from_iter(self.nodes.iter().filter(is_fenced).map(|line| &*line.node));
         let status = cib.root().child("status").into_iter().flat_map(|status| status.descendants());
         let pending = status.filter(|entry| entry.attribute("op-status") == Some("-1"));
@@ -223,9 +243,9 @@ fn node_lines(graph: &Graph<'_, '_>) -> Vec<NodeLine> {
         else {
             continue;
         };
-        let task = match a.task {
-            Task::Stonith => format!("Fence ({})", a.meta("stonith_action").unwrap_or_default()),
-            Task::DoShutdown => "Shutdown".to_owned(),
+        let task = match (a.task, a.meta("stonith_action").and_then(FenceTask::parse)) {
+            (Task::Stonith, Some(op)) => NodeTask::Fence(op),
+            (Task::DoShutdown, _) => NodeTask::Shutdown,
             _ => continue,
         };
         let mut name = graph.node(node).name.to_string();

@@ -167,7 +167,8 @@ fn primitive(out: &mut Document, parent: ElementId, p: &PrimitiveStatus) {
 pub fn summary(out: &mut Document, parent: ElementId, summary: &Summary) {
     let actions = element(out, parent, "actions", &[]);
     for n in &summary.nodes {
-        let attributes = [("task", n.task.as_str()), ("node", &n.node), ("reason", &n.reason)];
+        let task = n.task.to_string();
+        let attributes = [("task", task.as_str()), ("node", &n.node), ("reason", &n.reason)];
         element(out, actions, "node_action", &attributes);
     }
     for line in &summary.resources {
@@ -270,12 +271,12 @@ fn add_step(out: &mut Document, list: ElementId, step: &Step) {
             element(out, list, "rsc_action", &attributes);
         }
         Step::Cluster { task, node, resource } => {
-            let mut attributes = vec![("task", task.as_str()), ("node", node)];
+            let mut attributes = vec![("task", task.name()), ("node", node)];
             attributes.extend(resource.as_deref().map(|r| ("id", r)));
             element(out, list, "cluster_action", &attributes);
         }
         Step::Fencing { target, op } => {
-            element(out, list, "fencing_action", &[("target", target), ("op", op)]);
+            element(out, list, "fencing_action", &[("target", target), ("op", op.name())]);
         }
         Step::Pretended { .. } => {}
         Step::Attribute { name, value, node_id } => {

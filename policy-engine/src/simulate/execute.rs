@@ -7,7 +7,7 @@ use super::working::{Agent, Recorded, Working};
 use crate::cluster::Cluster;
 use crate::report::step::Step;
 use crate::transition::executor::{Driver, Outcome, Progress, TransitionExecutor};
-use crate::transition::{ActionKind, GraphAction, Transition};
+use crate::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Transition};
 
 #[derive(Debug)]
 pub struct Executed {
@@ -66,8 +66,11 @@ impl Driver for SimulatedNodes<'_, '_> {
     fn fire(&mut self, action: &GraphAction) -> Outcome {
         let outcome = match action.head.kind {
             ActionKind::Pseudo => self.pseudo(action),
-            ActionKind::Cluster if action.head.operation == "stonith" => self.fence(action),
-            ActionKind::Cluster => self.cluster_action(action),
+            ActionKind::Cluster => match action.cluster_task() {
+                Some(ClusterTask::Fence(op)) => self.fence(action, op),
+                Some(task) => self.cluster_action(action, task),
+                None => Outcome::Refused,
+            },
             ActionKind::Resource => self.resource_action(action),
         };
         if self.working.is_live() && outcome == Outcome::Confirmed {
@@ -93,28 +96,26 @@ impl SimulatedNodes<'_, '_> {
         Outcome::Confirmed
     }
 
-    fn cluster_action(&mut self, action: &GraphAction) -> Outcome {
+    fn cluster_action(&mut self, action: &GraphAction, task: ClusterTask) -> Outcome {
         let node = action.head.node.as_deref().map(|(name, _)| name.clone()).unwrap_or_default();
-        let task = action.head.operation.to_string();
         let resource = action.resource.as_ref().map(|r| r.id.clone());
         self.steps.push(Step::Cluster { task, node, resource });
         Outcome::Confirmed
     }
 
-    fn fence(&mut self, action: &GraphAction) -> Outcome {
+    fn fence(&mut self, action: &GraphAction, op: FenceTask) -> Outcome {
         let (node, id) = action.head.node.as_deref().cloned().unwrap_or_default();
-        let op = action.attributes.get("CRM_meta_stonith_action").unwrap_or("");
         let delay =
             action.attributes.get("CRM_meta_priority_fencing_delay").and_then(|it| it.parse().ok());
-        if op != "on"
+        if op != FenceTask::On
             && let Some(membership) = &mut self.membership
-            && !membership.fence(self.working.document(), &node, op, delay.unwrap_or(0))
+            && !membership.fence(self.working.document(), &node, op.name(), delay.unwrap_or(0))
         {
             // It never completes: once the DC has given up, the actions that do not depend on it continue.
             return Outcome::Started;
         }
-        self.steps.push(Step::Fencing { target: node.clone(), op: op.to_owned() });
-        if !op.eq_ignore_ascii_case("on") {
+        self.steps.push(Step::Fencing { target: node.clone(), op });
+        if op != FenceTask::On {
             match self.working.node_state(&node, Some(&id)) {
                 Ok(state) => {
                     self.working.set_membership(state, ["false", "offline", "down", "down"]);

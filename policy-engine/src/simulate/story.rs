@@ -7,6 +7,7 @@ use super::working::Working;
 use crate::model::infrastructure::{Basis, Model};
 use crate::report::step::Step;
 use crate::report::summary::Summary;
+use crate::transition::FenceTask;
 use cib_model::{DateTime, Document};
 use serde::Serialize;
 use std::sync::Arc;
@@ -116,7 +117,7 @@ impl Simulation {
         let mut out: Vec<String> = Vec::new();
         for step in self.rounds.iter().flat_map(|round| &round.steps) {
             if let Step::Fencing { target, op } = step
-                && op != "on"
+                && *op != FenceTask::On
                 && !out.contains(target)
             {
                 out.push(target.clone());

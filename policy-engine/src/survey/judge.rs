@@ -8,6 +8,7 @@ use crate::model::role::Role;
 use crate::simulate::damage::listed;
 use crate::simulate::{Ending, Place, Places, Round, Step};
 use crate::status::Status;
+use crate::transition::FenceTask;
 use cib_model::{DateTime, Document};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -117,7 +118,9 @@ impl<'c> Actions<'c> {
                         _ => {}
                     }
                 }
-                Step::Fencing { target, op } if op != "on" => drop(actions.fenced.insert(target)),
+                Step::Fencing { target, op } if *op != FenceTask::On => {
+                    actions.fenced.insert(target);
+                }
                 Step::Pseudo { task, node } if task.starts_with("stonith") => {
                     actions.fenced.extend(node.as_deref());
                 }

@@ -2,6 +2,7 @@
 
 use super::{ActionKind, GraphAction};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// A task for the controller or the fencer. Node and resource are those of the [`GraphAction`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +29,50 @@ pub enum FenceTask {
     On,
 }
 
+impl ClusterTask {
+    /// The name of the task in a transition graph.
+    pub fn name(self) -> &'static str {
+        match self {
+            ClusterTask::Fence(_) => "stonith",
+            ClusterTask::ShutDown => "do_shutdown",
+            ClusterTask::ClearFailures => "clear_failcount",
+            ClusterTask::DeleteHistory => "lrm_delete",
+        }
+    }
+}
+
+impl fmt::Display for ClusterTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FenceTask {
+    /// The name of the fence agent's action.
+    pub fn name(self) -> &'static str {
+        match self {
+            FenceTask::Reboot => "reboot",
+            FenceTask::Off => "off",
+            FenceTask::On => "on",
+        }
+    }
+
+    pub(crate) fn parse(name: &str) -> Option<FenceTask> {
+        match name {
+            "reboot" => Some(FenceTask::Reboot),
+            "off" | "poweroff" => Some(FenceTask::Off),
+            "on" => Some(FenceTask::On),
+            _ => None,
+        }
+    }
+}
+
+impl fmt::Display for FenceTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
 impl GraphAction {
     /// The task of a cluster action; `None` for other kinds and for unknown names.
     pub fn cluster_task(&self) -> Option<ClusterTask> {
@@ -35,9 +80,7 @@ impl GraphAction {
             return None;
         }
         Some(match (&*self.head.operation, self.attributes.get("CRM_meta_stonith_action")) {
-            ("stonith", Some("reboot")) => ClusterTask::Fence(FenceTask::Reboot),
-            ("stonith", Some("off" | "poweroff")) => ClusterTask::Fence(FenceTask::Off),
-            ("stonith", Some("on")) => ClusterTask::Fence(FenceTask::On),
+            ("stonith", Some(action)) => ClusterTask::Fence(FenceTask::parse(action)?),
             ("do_shutdown", _) => ClusterTask::ShutDown,
             ("clear_failcount", _) => ClusterTask::ClearFailures,
             ("lrm_delete", _) => ClusterTask::DeleteHistory,

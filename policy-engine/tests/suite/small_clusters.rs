@@ -278,7 +278,8 @@ fn clean_ups_cancellations_and_shutdowns_are_simulated_once() {
     let story = crate::simulate(&cluster.document(), &[], now, Bounds::default()).unwrap();
     assert_eq!(story.execution().ending, Ending::Stable);
     assert_eq!(story.after.up, ["n1"]);
-    let done = format!("{:?}", story.execution().rounds);
+    let steps = story.execution().rounds.iter().flat_map(|round| &round.steps);
+    let done = format!("{:?}", Vec::from_iter(steps.map(|step| step.entry())));
     for task in ["cancel", "delete", "clear_failcount", "do_shutdown"] {
         assert_eq!(done.matches(task).count(), 1, "{task} in {done}");
     }

@@ -128,9 +128,9 @@ impl Findings {
 
 fn actions(rounds: &[Round]) -> Vec<String> {
     let named = rounds.iter().flat_map(|round| &round.steps).filter_map(|step| match step {
-        Step::Resource { resource, op, node, .. }
-        | Step::Cluster { task: op, node, resource: Some(resource) } => {
-            Some(format!("{op} {resource} on {node}"))
+        Step::Resource { resource, op, node, .. } => Some(format!("{op} {resource} on {node}")),
+        Step::Cluster { task, node, resource: Some(resource) } => {
+            Some(format!("{task} {resource} on {node}"))
         }
         Step::Cluster { task, node, resource: None } => Some(format!("{task} on {node}")),
         Step::Fencing { target, op } => Some(format!("fence {target} ({op})")),

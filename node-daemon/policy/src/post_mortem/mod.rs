@@ -13,8 +13,9 @@ use cib_model::{DateTime, Document};
 use cluster_incident::secrets::{MASK, mask_sentence};
 use policy_engine::forecast::{Change, Operation, replay};
 use policy_engine::report::monitor::{Monitored, monitor_with_status};
-use policy_engine::report::summary::NodeLine;
+use policy_engine::report::summary::{NodeLine, NodeTask};
 use policy_engine::status::{Status, without_number};
+use policy_engine::transition::FenceTask;
 use serde::Serialize;
 
 pub use changes::{changes, node_state};
@@ -107,10 +108,10 @@ impl Item {
     fn of_node(line: NodeLine) -> Item {
         // The name of a guest is followed by its resource.
         let node = line.node.split(' ').next().unwrap_or_default();
-        let item = match line.task.strip_prefix("Fence ") {
-            Some("(on)") => Item::new("unfence", format!("unfence {node}")),
-            Some(action) => Item::new("fence", format!("fence {node} {action}")),
-            None => Item::new("shutdown", format!("shut down {node}")),
+        let item = match line.task {
+            NodeTask::Fence(FenceTask::On) => Item::new("unfence", format!("unfence {node}")),
+            NodeTask::Fence(action) => Item::new("fence", format!("fence {node} ({action})")),
+            NodeTask::Shutdown => Item::new("shutdown", format!("shut down {node}")),
         };
         Item { reason: Some(line.reason), ..item.on(node) }
     }

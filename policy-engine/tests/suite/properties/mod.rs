@@ -6,7 +6,7 @@ use cib_model::{DateTime, Document};
 use cluster::{Cluster, Incident};
 use policy_engine::forecast::Forecast;
 use policy_engine::simulate::{self, Bounds, Ending, Event, Places, Request, Step};
-use policy_engine::transition::{ActionKind, Transition};
+use policy_engine::transition::{ActionKind, FenceTask, Transition};
 use policy_engine::{Options, Plan, plan};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -180,7 +180,7 @@ fn double_starts(cluster: &Cluster, story: &Forecast, hit: &Places) -> Vec<Strin
     let mut out = Vec::new();
     for step in story.execution().rounds.iter().flat_map(|r| &r.steps) {
         match step {
-            Step::Fencing { target, op } if op != "on" => {
+            Step::Fencing { target, op } if *op != FenceTask::On => {
                 for nodes in active.values_mut() {
                     nodes.remove(target);
                 }
