@@ -32,21 +32,19 @@ macro_rules! codes {
     };
 }
 
-// Discriminants are public, so new codes go last.
 codes! {
     NotRunning CheckFailed MembershipForming NoQuorum NoDc NodeUnclean NodeOffline NodePending QuorumDevice
-    QuorumAtRisk LinkDown NoFencing FencingDisabled FencingFailed UnfenceableNode Watchdog FenceDevice DrillAlarm
-    RollUnfinished Maintenance NodeStandby NodeUnhealthy StopAllResources ResourceBlocked ResourceMultipleActive
-    ResourceFailed ResourceStopped ResourceNotPromoted ResourceDegraded OperationFailed ResourceUnmanaged
-    LeftoverConstraint ConfigurationError RestartDue ReloadDue ResourceDisabled Transition UnknownOption
-    UnknownMetaAttribute UnknownAgent UnknownParameter UnknownOperation UnknownNode UnknownAttribute InvalidValue
-    MissingParameter DuplicateResource DuplicateSetting IneffectiveSetting FormerName ShortTimeout
-    DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
+    QuorumAtRisk LinkDown LateToken NoFencing FencingDisabled FencingFailed UnfenceableNode Watchdog FenceDevice
+    DlmCannotFence DrillAlarm RollUnfinished ApplyUnfinished Maintenance NodeStandby NodeUnhealthy DiskFailing
+    AddressLinkDown AgentStuck StopAllResources ResourceBlocked ResourceMultipleActive ResourceFailed ResourceStopped
+    ResourceNotPromoted AgentOutage ResourceDegraded AgentDegraded NoPromotableReplica AgentWaiting OperationFailed
+    AlertFailed ResourceUnmanaged LeftoverConstraint ConfigurationError RestartDue ReloadDue ResourceDisabled
+    Transition UnknownOption UnknownMetaAttribute UnknownAgent UnknownParameter UnknownOperation UnknownNode
+    UnknownAttribute InvalidValue MissingParameter DuplicateResource DuplicateSetting IneffectiveSetting FormerName
+    ShortTimeout DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
-    NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster
-    ApplyUnfinished MissingAgent UnsupportedSetting LateToken PowerLoss DlmCannotFence AddressLinkDown
-    AgentDegraded NoPromotableReplica AlertFailed NoSelfHealing AgentOutage AgentWaiting AgentStuck
-    DiskFailing ServiceDown Unconfirmed NotEnabled
+    NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster MissingAgent
+    UnsupportedSetting PowerLoss NoSelfHealing ServiceDown Unconfirmed NotEnabled
 }
 
 #[cfg(test)]
