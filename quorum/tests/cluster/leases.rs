@@ -64,7 +64,7 @@ struct Remote {
     connection: u32,
     up: Path,
     down: Path,
-    /// False if the node or the arbiter runs release 0.4.0.
+    /// Whether both sides have agreed on Understudy's ALPN name.
     can_resume: bool,
 }
 

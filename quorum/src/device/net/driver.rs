@@ -17,7 +17,7 @@ use crate::votes::{DeviceRequest, NodeState};
 
 use super::client::{Client, Input, NetNotice, Output};
 use super::commands::Run;
-use super::server::RESUMING_PROTOCOL;
+use super::server::NATIVE_PROTOCOL;
 use super::settings::{IpVersion, NetSettings};
 use super::socket::{flush, open, seal};
 use super::tls::{Credentials, TlsError};
@@ -306,7 +306,7 @@ impl NetDevice {
             let opened = open(tls, &mut bytes);
             let sealed = seal(tls, outgoing);
             let secured = shaking && !tls.is_handshaking();
-            let can_resume = tls.alpn_protocol() == Some(RESUMING_PROTOCOL);
+            let can_resume = tls.alpn_protocol() == Some(NATIVE_PROTOCOL);
             let clear = match (opened, sealed) {
                 (Ok(clear), Ok(())) => clear,
                 (Err(error), _) | (Ok(_), Err(error)) => {

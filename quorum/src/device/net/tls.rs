@@ -23,7 +23,7 @@ use rustls::{
 
 use super::der::common_name;
 use super::nss;
-use super::server::{NATIVE_PROTOCOLS, SERVER_NAME};
+use super::server::{NATIVE_PROTOCOL, SERVER_NAME};
 use super::settings::{NetSettings, TlsMode};
 
 /// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
@@ -130,7 +130,7 @@ impl Credentials {
         settings.tls != TlsMode::Off && nss::database(directory).is_some()
     }
 
-    /// The database wins, because `pcs` renews only that. Release 0.1.0 needed the file and no tools.
+    /// The database wins, because `pcs` renews only that. The file is for a host that lacks the database or NSS's tools.
     fn read_either(database: &Path, file: &Path, cluster: &str) -> Result<Credentials, TlsError> {
         match Credentials::read_one(database, cluster) {
             Err(_) if file.exists() => Credentials::read_one(file, cluster),
@@ -186,7 +186,7 @@ impl Credentials {
             .with_client_auth_cert(own, key)
             .map_err(|error| content(error.to_string()))?;
         config.enable_sni = false;
-        config.alpn_protocols = NATIVE_PROTOCOLS.map(<[u8]>::to_vec).into();
+        config.alpn_protocols = vec![NATIVE_PROTOCOL.to_vec()];
         config.resumption = rustls::client::Resumption::disabled();
         Ok(Credentials { config: Arc::new(config), certificates })
     }

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use mio::net::TcpStream;
 use rustls::ServerConnection;
 
-use super::{Closure, Identity, NATIVE_PROTOCOLS, sni};
+use super::{Closure, Identity, NATIVE_PROTOCOL, sni};
 use crate::device::net::socket::{flush, open, seal};
 
 /// Bytes that may wait to be sent.
@@ -72,7 +72,7 @@ impl Connection {
         }
         if was_handshaking && !tls.is_handshaking() {
             let certificate = tls.peer_certificates().and_then(<[_]>::first);
-            let native = tls.alpn_protocol().is_some_and(|name| NATIVE_PROTOCOLS.contains(&name));
+            let native = tls.alpn_protocol() == Some(NATIVE_PROTOCOL);
             received.peer = certificate.map(|certificate| (certificate.to_vec(), native));
         }
         if tls.process_new_packets().is_ok_and(|state| state.peer_has_closed()) {

@@ -22,11 +22,9 @@ pub use tls::Identity;
 
 /// The common name that clients expect in the server's certificate.
 pub const SERVER_NAME: &str = "Qnetd Server";
-/// The ALPN name with which a client may keep its vote while it reconnects. It then sends `VoteInfo` before its members.
-pub(super) const RESUMING_PROTOCOL: &[u8] = b"understudy-qdevice/2";
-/// The ALPN names by which Understudy's client identifies itself, since its lease is shorter than `corosync-qdevice`'s.
-/// The first is preferred; release 0.4.0 has only the second.
-pub(super) const NATIVE_PROTOCOLS: [&[u8]; 2] = [RESUMING_PROTOCOL, b"understudy-qdevice"];
+/// The ALPN name by which Understudy's client and server recognise each other. Such a client has a shorter lease than
+/// `corosync-qdevice`, and may keep its vote while it reconnects. It then sends `VoteInfo` before its members.
+pub(super) const NATIVE_PROTOCOL: &[u8] = b"understudy-qdevice/2";
 
 /// Most connections that have not identified a node yet. A further one replaces one of them.
 pub const MAX_PENDING: usize = 256;

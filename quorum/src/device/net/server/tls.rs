@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
 
-use super::{NATIVE_PROTOCOLS, sni};
+use super::{NATIVE_PROTOCOL, sni};
 
 /// The server's key and certificate, and the certificate authority of its clients.
 #[derive(Clone)]
@@ -45,7 +45,7 @@ impl Identity {
             .with_client_cert_verifier(verifier.build().map_err(io::Error::other)?)
             .with_single_cert(vec![own], key)
             .map_err(io::Error::other)?;
-        config.alpn_protocols = NATIVE_PROTOCOLS.map(<[u8]>::to_vec).into();
+        config.alpn_protocols = vec![NATIVE_PROTOCOL.to_vec()];
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(Identity(Arc::new(config)))
