@@ -1,9 +1,8 @@
 //! A change on trial: the DC reverts it at a failure, or at a deadline unless the required resources are running.
 //!
-//! The trial is a set of cluster options that is committed together with the change. So it is on every node's disk,
-//! outlives the client and the DC, and needs no message that an older release would not understand. [`Baseline`] and
-//! [`Revert`] are further pairs in the set, which older releases neither write nor read. The DC removes the set when it
-//! is done, and records the outcome in the status.
+//! The trial is a set of cluster options that is committed together with the change. So it is on every node's disk, and
+//! outlives the client and the DC. [`Baseline`] and [`Revert`] are further pairs in the set. The DC removes the set
+//! when it is done, and records the outcome in the status.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +20,6 @@ use crate::{Document, Element};
 pub const ID: &str = "understudy-trial";
 /// LZ4 expands a block by less than this factor.
 const MAX_EXPANSION: usize = 256;
-/// More instances than any resource has.
-const UNATTAINABLE: usize = 1_000_000;
 
 /// How many instances of a primitive run, or have to.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -321,7 +318,7 @@ impl Trial {
         let plain = without_status(cib);
         let mut staged = plain.clone();
         stage.write(&mut staged);
-        // A DC of an older release does not know stages, so the patch removes this one.
+        // The revert must also remove the stage.
         let undo = Patch::between(&staged, &plain, AttributeOrder::Ignored).into_iter();
         let changes = undo.chain(Patch::read(self.undo.root())).flat_map(|patch| patch.changes);
         self.write_failed(cib, &mut staged, changes.collect(), revert);
@@ -340,12 +337,9 @@ impl Trial {
         changes: Vec<Change>,
         revert: &Revert,
     ) {
-        // A DC of an older release only counts instances, and must not keep the change.
-        let mut required = self.required.clone();
-        required.resources.iter_mut().for_each(|it| it.active = UNATTAINABLE);
         let undo = Patch { changes, ..Patch::default() }.to_document();
         remove(new);
-        Trial { deadline: self.deadline, required, undo }.write(new);
+        Trial { deadline: self.deadline, required: self.required.clone(), undo }.write(new);
         Baseline::read(cib).inspect(|baseline| baseline.write(new));
         revert.write(new);
     }

@@ -8,13 +8,8 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 /// Why a node gave no answer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum NoAnswer {
-    /// Its release has no `drill`.
-    OlderRelease,
-    /// Any other reason.
-    Failed(String),
-}
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NoAnswer(pub String);
 
 /// The state of a node that does not depend on a resource.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -46,7 +41,7 @@ pub struct Host {
     pub quorum_ms: Option<u64>,
 }
 
-/// The votes of a partition. Only older releases read more than `device`.
+/// The votes of a partition. Only `device` is read, but a node of 0.5.0 rejects an answer that lacks a field.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Votes {
     /// The votes of each member.

@@ -11,11 +11,7 @@ pub(crate) fn answered(hosts: &Hosts) -> impl Iterator<Item = (&str, &Host)> + C
 }
 
 pub(crate) fn unanswered(node: &str, cause: &NoAnswer, check: Check) -> Finding {
-    let text = match cause {
-        NoAnswer::OlderRelease => "not checked: the node runs an older release".to_owned(),
-        NoAnswer::Failed(reason) => format!("not checked: {reason}"),
-    };
-    Finding::new(Verdict::Unknown, check, text).on(node)
+    Finding::new(Verdict::Unknown, check, format!("not checked: {}", cause.0)).on(node)
 }
 
 pub(crate) fn judge(hosts: &Hosts, has_remote_nodes: bool) -> Vec<Finding> {
@@ -28,9 +24,6 @@ pub(crate) fn judge(hosts: &Hosts, has_remote_nodes: bool) -> Vec<Finding> {
                 if host.votes.as_ref().is_some_and(|votes| votes.device == Some(0)) {
                     out.push(at_risk(Check::Quorum, "the quorum device does not vote"));
                 }
-            }
-            Err(NoAnswer::OlderRelease) => {
-                out.push(at_risk(Check::Agreement, "the node runs an older release"));
             }
             Err(cause) => out.push(unanswered(node, cause, Check::Node)),
         }

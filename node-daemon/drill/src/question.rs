@@ -20,7 +20,7 @@ pub struct ResourceQuestion {
     /// The configured timeout of `validate-all`, or else of the start.
     #[serde(default)]
     pub timeout: Option<Duration>,
-    /// Whether the asker has honoured `resource-discovery`, which older releases do not.
+    /// Whether the asker has honoured `resource-discovery`. Without that, `validate-all` is not run.
     #[serde(default)]
     pub may_validate: bool,
 }

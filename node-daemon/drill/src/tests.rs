@@ -342,7 +342,7 @@ fn nodes_must_agree() {
         (|it| host(it, "bert").configuration = Some(BTreeMap::new()), Verdict::AtRisk, "bert: corosync.conf (totem.token) differs"),
         (|it| drop(host(it, "cleo").settings.insert("the release".into(), "2".into())), Verdict::AtRisk, "cleo: the release differs"),
         (|it| host(it, "cleo").remote_key = Some("a".into()), Verdict::Ok, ""),
-        (|it| drop(it.insert("bert".into(), Err(NoAnswer::Failed("busy".into())))), Verdict::Unknown, "bert: not checked: busy"),
+        (|it| drop(it.insert("bert".into(), Err(NoAnswer("busy".into())))), Verdict::Unknown, "bert: not checked: busy"),
     ];
     for (plant, verdict, text) in cases {
         let mut hosts = hosts();

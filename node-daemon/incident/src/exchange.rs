@@ -70,7 +70,6 @@ impl Message {
 #[serde(rename_all = "snake_case")]
 pub enum Absence {
     NotAMember,
-    OlderRelease,
     NoAnswer,
     /// Only files were read.
     NotAsked,

@@ -426,7 +426,6 @@ impl Display for Missing {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let reason = match self.reason {
             Absence::NotAMember => "down or unreachable",
-            Absence::OlderRelease => "runs an older release, which keeps no record",
             Absence::NoAnswer => "did not answer in time",
             Absence::NotAsked => "not among the files that were read",
         };

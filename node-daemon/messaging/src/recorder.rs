@@ -206,10 +206,7 @@ impl Messaging {
     }
 
     fn absence_of(&self, node: NodeId) -> Option<Absence> {
-        if node != self.me && !self.membership.members.contains(&node) {
-            return Some(Absence::NotAMember);
-        }
-        self.runs_older_release(node).then_some(Absence::OlderRelease)
+        (node != self.me && !self.membership.members.contains(&node)).then_some(Absence::NotAMember)
     }
 
     fn page(&self, cursor: Cursor) -> Message {

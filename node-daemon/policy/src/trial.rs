@@ -6,7 +6,7 @@ use std::time::Duration;
 use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
 use cib_model::settings::ClusterOption;
-use cib_model::{Document, Element, Version};
+use cib_model::{Document, Element};
 use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::healing;
@@ -48,9 +48,8 @@ impl Plan {
         deadline: i64,
     ) -> Result<Trial, Error> {
         let version = recorded(current, ClusterOption::DcVersion.name());
-        let release = version.and_then(|version| version.split_once("-understudy-"));
-        if release.is_none_or(|(_, release)| Version(release) < Version("0.2.0")) {
-            return Err(Error::NoTrial("only a DC that runs Understudy 0.2.0 or later reverts it"));
+        if !version.is_some_and(|version| version.contains("-understudy-")) {
+            return Err(Error::NoTrial("only a DC that runs Understudy reverts it"));
         }
         if !cib_model::scalar::is_true(current.root().attribute("have-quorum")) {
             return Err(Error::NoTrial("the cluster has no quorum"));

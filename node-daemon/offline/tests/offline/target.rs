@@ -67,8 +67,7 @@ fn settings_are_spelt_as_the_dc_reads_them() {
         ("none", "stonith-action", "suicide"),
         ("3.0.1+20250807", "stonith-action", "fence"),
         ("3.0.2", "fencing-action", "fence"),
-        ("0.1.0-understudy", "fencing-action", "fence"),
-        ("3.0.1-understudy-0.2.0", "fencing-action", "fence"),
+        ("3.0.1-understudy-0.5.0", "fencing-action", "fence"),
     ] {
         let lines = "options = { fencing-action = 'off', no-quorum-policy = 'fence' }
             resource.power = { agent = 'stonith:fence_x', params.pcmk_host_list = 'a' }";

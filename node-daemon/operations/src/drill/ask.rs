@@ -13,7 +13,7 @@ use cluster_policy::installed::{self, Presence, Questions};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
 use super::store;
-use crate::calls::{Call, CallError};
+use crate::calls::Call;
 
 /// Calls in flight. A node serves 8, and other commands need some too.
 const WORKERS: usize = 6;
@@ -33,13 +33,6 @@ pub(super) struct Asker<'a> {
     longest_call: Duration,
 }
 
-pub(super) fn reason(cause: &NoAnswer) -> String {
-    match cause {
-        NoAnswer::OlderRelease => CallError::OlderRelease.to_string(),
-        NoAnswer::Failed(reason) => reason.clone(),
-    }
-}
-
 impl Asker<'_> {
     pub fn new(state: &Path, timeout: Option<Duration>) -> Asker<'_> {
         let terms = Terms {
@@ -53,10 +46,8 @@ impl Asker<'_> {
     /// `agents` is how long the call's agents may take.
     fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
         let timeout = OVERHEAD.saturating_add(agents).min(self.longest_call);
-        crate::peers::ask(self.state, node, call, timeout).map_err(|error| match error {
-            CallError::OlderRelease => NoAnswer::OlderRelease,
-            error => NoAnswer::Failed(error.to_string()),
-        })
+        crate::peers::ask(self.state, node, call, timeout)
+            .map_err(|error| NoAnswer(error.to_string()))
     }
 
     pub fn hosts(&self, members: &[&str]) -> Hosts {
@@ -98,7 +89,7 @@ impl Asker<'_> {
         let call = InspectResources { terms: self.terms.clone(), questions };
         let mut answers = self.ask(node, &call, call.timeout());
         let entries = call.questions.into_iter().map(|question| {
-            let missing = || NoAnswer::Failed("the answer is incomplete".to_owned());
+            let missing = || NoAnswer("the answer is incomplete".to_owned());
             let answers = answers.as_mut().map_err(|cause| cause.clone());
             let answer = answers.and_then(|all| all.remove(&question.id).ok_or_else(missing));
             ((node.to_owned(), question.id), answer)
@@ -117,8 +108,8 @@ impl Asker<'_> {
         let pieces = store::pieces(&json, is_private);
         Ok(in_parallel(members, |node| {
             match pieces.iter().try_for_each(|piece| self.ask(node, piece, Duration::ZERO)) {
-                Ok(()) | Err(NoAnswer::OlderRelease) => Vec::new(),
-                Err(cause) => vec![((*node).to_owned(), reason(&cause))],
+                Ok(()) => Vec::new(),
+                Err(cause) => vec![((*node).to_owned(), cause.0)],
             }
         }))
     }
@@ -144,11 +135,7 @@ pub fn installed(state: &Path, questions: Questions<'_>) -> installed::Answers {
 
 fn presence(answer: Result<ResourceAnswer, NoAnswer>) -> Presence {
     match answer.map(|it| (it.unusable, it.validation)) {
-        Err(cause) => Presence::Unknown(reason(&cause)),
-        // Older releases answer "stonith:NAME is not installed" for every fence agent.
-        Ok((Some(fault), _)) if fault.starts_with("stonith:") => {
-            presence(Err(NoAnswer::OlderRelease))
-        }
+        Err(cause) => Presence::Unknown(cause.0),
         Ok((Some(fault), _)) => Presence::Missing(fault),
         Ok((None, Some(Validation::Inconclusive(reason)))) => Presence::Unknown(reason),
         Ok(_) => Presence::Installed,

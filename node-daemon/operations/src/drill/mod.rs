@@ -78,7 +78,7 @@ pub fn drill(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Repor
     let asker = Asker::new(options.state, options.timeout);
     let hosts = asker.hosts(&members);
     if let Some(Err(cause)) = hosts.get(local) {
-        return Err(Error::NoAnswer(ask::reason(cause)));
+        return Err(Error::NoAnswer(cause.0.clone()));
     }
     let votes = crate::votes::of_report(&ring);
     let start = Start { cib: &cib, now, node: local, skipped: options.skip, votes: votes.as_ref() };

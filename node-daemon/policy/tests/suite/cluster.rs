@@ -39,7 +39,7 @@ impl Cluster {
             commits: Vec::new(),
             after_commit: None,
         };
-        cluster.option("dc-version", "3.0.1-understudy-0.1.0");
+        cluster.option("dc-version", "3.0.1-understudy-0.5.0");
         cluster.cib.set_attribute(cluster.cib.root_id(), "dc-uuid", "1");
         cluster
     }

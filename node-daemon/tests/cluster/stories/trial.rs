@@ -6,7 +6,7 @@ use cib_model::configuration::Configuration;
 use cib_model::configuration::trial::{self, Outcome, Trial};
 use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
-use cluster_census::{census, failures};
+use cluster_census::failures;
 use cluster_client::cib::CibError;
 use cluster_policy::{Applied, Context, Policy, Store, plan};
 use node_daemon::subsystem::{CibUpdate, Scope, SharedDocument};
@@ -308,9 +308,8 @@ fn the_record_of_an_older_client_is_decided_at_its_deadline() {
     });
 }
 
-/// Such a DC compares the census and applies the patch.
 #[test]
-fn an_older_dc_can_finish_the_revert_in_any_phase() {
+fn the_undo_patch_restores_the_configuration_in_any_phase() {
     each_seed(|seed| {
         let mut it = Fixture::new(Bed::three(), seed);
         it.fail_rename("");
@@ -318,7 +317,6 @@ fn an_older_dc_can_finish_the_revert_in_any_phase() {
             it.scene.until(name, |world| phase(world) == Some(name));
             let mut cib = cib(&it.scene.world).clone();
             let trial = Trial::read(&cib).unwrap();
-            assert!(!trial.required.shortfall(&census(&cib, it.now())).is_empty());
             trial::remove(&mut cib);
             Patch::read(trial.undo.root()).unwrap().apply_changes(&mut cib).unwrap();
             assert_eq!(export(&cib), it.original);

@@ -8,7 +8,7 @@ use super::state::{Shortfall, shortfall, wanted};
 use crate::Severity::Warning;
 use crate::{Code, Finding};
 
-/// A DC of an older release does not remove those of its predecessor, so they are skipped.
+/// Skips those of a former DC, which are out of date.
 pub(super) fn read(cib: &Document) -> Vec<RefusedAction> {
     let all = cib.root().child("status").into_iter().flat_map(|it| it.children_named(ELEMENT));
     all.filter(|element| element.attribute("dc") == cib.root().attribute("dc-uuid"))
