@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER, Room,
-    WrittenValue,
+    ToController, WrittenValue,
 };
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};

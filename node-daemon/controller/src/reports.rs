@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::self_healing::{Kind, Record};
 use cluster_incident::event::agent_text;
-use cluster_mailbox::CibOperation;
-use cluster_mailbox::internal::Delivery;
+use cluster_mailbox::{CibOperation, Delivery};
 
 use crate::context::Context;
 use crate::options::alerts::Alert;

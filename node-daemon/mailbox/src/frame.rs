@@ -3,6 +3,8 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::Room;
+
 /// The maximum size of an encoded message between subsystems, in bytes. It is enough for a CIB of tens of megabytes; a
 /// longer message is a sender error.
 pub const MAX_FRAME: usize = 64 << 20;
@@ -20,6 +22,17 @@ pub enum FrameError {
         length: usize,
         /// The decoder's error.
         source: postcard::Error,
+    },
+    /// The message has an unknown version or kind.
+    #[error("unknown message format; it may come from a newer release")]
+    UnknownFormat,
+    /// The message is not one that this sender may send to this receiver.
+    #[error("{sender} may not send this message to {receiver}")]
+    Misaddressed {
+        /// The subsystem that sent it.
+        sender: Room,
+        /// The subsystem to which it is addressed.
+        receiver: Room,
     },
     /// Encoding failed.
     #[error("failed to encode message: {0}")]

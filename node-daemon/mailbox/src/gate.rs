@@ -7,13 +7,10 @@ use cluster_tenure::{
     Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
 };
 
-use crate::internal::{
-    Addressed, Message, ToController, ToExecutor, ToFencer, ToMessaging, ToObserver,
-};
 use crate::tenure::{HolderListing, Listing, TenureRequest};
 use crate::{
-    Address, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now, Room, Target, decode,
-    encode,
+    Address, Addressed, Body, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now, Room,
+    Target, ToController, ToExecutor, ToFencer, ToMessaging, ToObserver, decode, encode,
 };
 
 /// What the messaging layer has to do for a [`StartGate`], in sequence.
@@ -184,18 +181,7 @@ impl StartGate {
         self.is_dirty = true;
     }
 
-    /// Takes an envelope of a local subsystem for [`Room::Messaging`], whatever its [`Target`]. Ignores those that do
-    /// not concern the gate.
-    pub fn handle(&mut self, now: Now, envelope: &Envelope) {
-        let from = envelope.from.room;
-        if let Some(Message::Messaging(message)) =
-            Message::from_body(from, Room::Messaging, envelope.body.clone())
-        {
-            self.handle_message(now, from, message);
-        }
-    }
-
-    #[doc(hidden)]
+    /// Takes a message of a local subsystem.
     pub fn handle_message(&mut self, now: Now, from: Room, message: ToMessaging) {
         match message {
             ToMessaging::Tenure(request) => {
@@ -381,8 +367,8 @@ impl StartGate {
         self.deliver(Target::Here(M::RECEIVER), message);
     }
 
-    fn deliver(&mut self, to: Target, message: impl Into<Message>) {
-        let Some(body) = message.into().into_body() else { return };
+    fn deliver(&mut self, to: Target, message: impl Into<Body>) {
+        let body = message.into();
         let from = Address { node: self.me, room: Room::Messaging };
         self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope { from, to, body })));
     }

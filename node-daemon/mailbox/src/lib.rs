@@ -54,6 +54,7 @@
 #![warn(missing_debug_implementations)]
 
 mod address;
+mod codec;
 mod frame;
 mod gate;
 mod message;
@@ -83,7 +84,7 @@ pub const PACEMAKER: &str = cib_text::pacemaker::VERSION;
 pub const SMALL_CLUSTER: usize = 16;
 
 /// A message between subsystems, with its sender and recipient addresses.
-#[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
+#[derive(Debug, Clone)]
 pub struct Envelope {
     /// The node and subsystem that sent the message.
     pub from: Address,

@@ -1,6 +1,6 @@
 //! Envelopes that are routed by their addresses without decoding the body.
 
-use super::{Address, Envelope, FrameError, MAX_FRAME, Target, decode};
+use super::{Address, Envelope, FrameError, MAX_FRAME, Target};
 
 /// A message between subsystems whose addresses are decoded, but whose body is still encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +82,7 @@ impl Sealed {
     /// # Errors
     /// When the body cannot be decoded.
     pub fn open(&self) -> Result<Envelope, FrameError> {
-        Ok(Envelope { from: self.from, to: self.to, body: decode(&self.body)? })
+        Envelope::decode_body(self.from, self.to, &self.body)
     }
 }
 
@@ -106,7 +106,7 @@ mod tests {
             let changed = Sealed { from: other, ..sealed };
             let frame = changed.clone().into_frame();
             assert_eq!(frame[..4], (frame.len() as u32 - 4).to_le_bytes());
-            let read: Envelope = decode(&frame[4..]).unwrap();
+            let read = Envelope::decode(&frame[4..]).unwrap();
             assert_eq!((read.from, read.to), (other, to));
             assert!(
                 matches!(changed.open().unwrap().body, Body::HealthQuestion(q) if q.round == 77)

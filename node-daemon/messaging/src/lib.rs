@@ -80,9 +80,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::internal::{Addressed, ToController, ToFencer};
 use cluster_mailbox::{
-    Address, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
+    Address, Addressed, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
+    ToController, ToFencer,
 };
 use cpg::GroupName;
 use cpg::group::{ClientId, ProcessId};
@@ -363,9 +363,7 @@ impl Messaging {
     }
 
     fn notify<M: Addressed>(&mut self, message: M) {
-        if let Some(body) = message.into().into_body() {
-            self.tell(M::RECEIVER, body);
-        }
+        self.tell(M::RECEIVER, message);
     }
 
     fn tell(&mut self, room: Room, body: impl Into<Body>) {

@@ -1,7 +1,6 @@
 //! Notifies subsystems when others exit or start, so that nobody waits for a process that is gone.
 
-use cluster_mailbox::Room;
-use cluster_mailbox::internal::{ToAttributes, ToClients};
+use cluster_mailbox::{Room, ToAttributes, ToClients};
 use cpg::group::{ChangeReason, View};
 
 use super::Messaging;

@@ -9,8 +9,7 @@ use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
-use cluster_mailbox::internal::ToObserver;
-use cluster_mailbox::{NodeId, NodeName, Now, Room};
+use cluster_mailbox::{NodeId, NodeName, Now, Room, ToObserver};
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 

@@ -1,7 +1,6 @@
 //! Sending of messages from local subsystems to the ring.
 
-use cluster_mailbox::internal::{Message, ToMessaging};
-use cluster_mailbox::{Envelope, Room, Sealed, encode};
+use cluster_mailbox::{Body, Envelope, Room, Sealed, ToMessaging, encode};
 use cpg::Guarantee;
 use cpg::node::Node;
 
@@ -12,11 +11,8 @@ impl Messaging {
     pub fn send(&mut self, envelope: &Envelope) {
         let room = envelope.to.room();
         if room == Room::Messaging {
-            let from = envelope.from.room;
-            if let Some(Message::Messaging(message)) =
-                Message::from_body(from, room, envelope.body.clone())
-            {
-                self.handle_message(from, message);
+            if let Body::ToMessaging(message) = &envelope.body {
+                self.handle_message(envelope.from.room, message.clone());
             }
             return;
         }

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_control::{Claims, Holder};
-use cluster_mailbox::internal::ToMessaging;
 use cluster_mailbox::tenure::{HolderListing, Listing, TenureRequest};
-use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target};
+use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, ToMessaging};
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 

@@ -154,7 +154,7 @@ fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
 
 #[test]
 fn the_clients_subsystem_learns_which_subsystems_are_down() {
-    use cluster_mailbox::internal::{Message, ToClients};
+    use cluster_mailbox::ToClients;
     let Alone { mut messaging, mut node, time } = Alone::new();
     for room in [Room::Cib, Room::Fencer, Room::Executor, Room::Clients] {
         messaging.attach(room);
@@ -163,10 +163,9 @@ fn the_clients_subsystem_learns_which_subsystems_are_down() {
     messaging.attach(Room::Attributes);
     let mut down = Vec::new();
     while let Some(parcel) = messaging.poll_parcel() {
-        let Envelope { from, to, body } = parcel.open().unwrap();
-        match Message::from_body(from.room, to.room(), body) {
-            Some(Message::Clients(ToClients::SubsystemDown(room))) => down.push((room, true)),
-            Some(Message::Clients(ToClients::SubsystemUp(Room::Attributes))) => {
+        match parcel.open().unwrap().body {
+            Body::ToClients(ToClients::SubsystemDown(room)) => down.push((room, true)),
+            Body::ToClients(ToClients::SubsystemUp(Room::Attributes)) => {
                 down.push((Room::Attributes, false))
             }
             _ => {}

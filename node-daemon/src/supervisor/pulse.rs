@@ -5,7 +5,7 @@ use std::sync::mpsc::Sender;
 use std::thread;
 use std::time::Duration;
 
-use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target, decode};
+use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target};
 use cluster_transport::connection::Connection;
 use cluster_transport::incoming::Incoming;
 
@@ -21,7 +21,7 @@ const PATIENCE: u32 = 5;
 fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
     let mut answered = false;
     while let Some(bytes) = incoming.next_frame()? {
-        match decode::<Envelope>(bytes) {
+        match Envelope::decode(bytes) {
             Ok(envelope) => answered |= matches!(envelope.body, Body::HealthAnswer(_)),
             Err(error) => log::warn!(
                 "supervisor: failed to decode a health check reply from messaging: {error}"

@@ -26,12 +26,11 @@ use cib_model::attribute_table::{
     Task, Token,
 };
 use cluster_mailbox::candidate;
-use cluster_mailbox::internal::{self, ToAttributes};
 use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
 use cluster_mailbox::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body,
     ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, Room, SMALL_CLUSTER,
-    Subsystem, WrittenValue,
+    Subsystem, ToAttributes, WrittenValue,
 };
 use quorum::election::{self, Election};
 
@@ -385,18 +384,8 @@ impl Subsystem for Attributes {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
-        let body =
-            match internal::Message::from_body(envelope.from.room, Room::Attributes, envelope.body)
-            {
-                Some(internal::Message::Plain(body)) => body,
-                Some(internal::Message::Attributes(message)) => {
-                    let ToAttributes::PeersExited(nodes) = message;
-                    self.restarting.extend(nodes);
-                    return self.drain(now, Some(sender), out);
-                }
-                _ => return,
-            };
-        match body {
+        match envelope.body {
+            Body::ToAttributes(ToAttributes::PeersExited(nodes)) => self.restarting.extend(nodes),
             Body::AttributesRequest(request) => self.request(now, envelope.from, request, out),
             Body::AttributesPeer(AttributesPeer::Ballot(ballot)) => {
                 self.ballot(now, sender, &ballot)

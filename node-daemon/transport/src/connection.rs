@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use cluster_mailbox::{Envelope, Room, decode};
+use cluster_mailbox::{Envelope, Room};
 
 pub use crate::frame::frame;
 use crate::incoming::Incoming;
@@ -43,7 +43,7 @@ impl Connection {
     /// # Errors
     /// When reading fails or the frame is not a valid envelope.
     pub fn receive(&mut self) -> io::Result<Envelope> {
-        decode(self.incoming.wait_for_frame()?).map_err(io::Error::other)
+        Envelope::decode(self.incoming.wait_for_frame()?).map_err(io::Error::other)
     }
 
     /// Sets the timeout of [`Connection::receive`].
@@ -72,7 +72,7 @@ impl Connection {
         let outgoing = Outgoing::new(incoming.stream().try_clone()?, "to messaging")?;
         thread::Builder::new().name("from messaging".to_owned()).spawn(move || {
             while let Ok(bytes) = incoming.wait_for_frame() {
-                match decode::<Envelope>(bytes) {
+                match Envelope::decode(bytes) {
                     Ok(envelope) => {
                         if !mailbox.put(Mail::Envelope(Box::new(envelope))) {
                             break;

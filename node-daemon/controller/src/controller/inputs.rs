@@ -2,11 +2,11 @@
 
 use cib_model::Document;
 use cib_model::settings::ClusterOption;
-use cluster_mailbox::internal::{Message, ToController};
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
     ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
-    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room,
+    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room, ToController,
+    ToExecutor,
 };
 
 use super::Controller;
@@ -21,15 +21,8 @@ use crate::{alerts, joiner, leader, older_release, remote, reports, requests, su
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
-        match Message::from_body(from.room, Room::Controller, body) {
-            Some(Message::Controller(message)) => self.message(from, message),
-            Some(Message::Plain(body)) => self.plain_message(from, body),
-            _ => {}
-        }
-    }
-
-    fn plain_message(&mut self, from: Address, body: Body) {
         match body {
+            Body::ToController(message) => self.message(from, message),
             Body::ControllerPeer(message) => self.peer_message(from.node, *message),
             Body::CibChanged(changed) => {
                 if changed.touches_options() {
@@ -131,7 +124,7 @@ impl Controller {
             }
             ToController::CancelWait(resource) => {
                 if self.cx.dc == Some(from.node) {
-                    self.cx.out.send(cluster_mailbox::internal::ToExecutor::CancelWait(resource));
+                    self.cx.out.send(ToExecutor::CancelWait(resource));
                 }
             }
             ToController::ProbeDeleted(resource) => {
@@ -165,8 +158,7 @@ impl Controller {
                 let confirmation = Confirmation { state, remote, connected };
                 self.as_leader(|leader, cx| leader.confirmed(cx, from, round, confirmation));
             }
-            // `Message::from_body` has turned it into `ToController::Invoke`.
-            ControllerPeer::Invoke(_) => {}
+            ControllerPeer::Invoke(action) => self.invoked(from, action, Terms::STRICTEST),
             ControllerPeer::Acknowledge(record) => {
                 self.as_leader(|leader, cx| leader.acknowledged(cx, &record))
             }
@@ -191,7 +183,7 @@ impl Controller {
         }
     }
 
-    fn invoked(&mut self, from: NodeId, action: ActionRequest, terms: Option<Terms>) {
+    fn invoked(&mut self, from: NodeId, action: ActionRequest, terms: Terms) {
         let starts = self.cx.dc == Some(from) && Task::named(&action.operation) == Task::Start;
         if starts && self.cx.shutting_down {
             self.as_leader(|leader, cx| leader.await_own_wish(cx));
@@ -300,7 +292,7 @@ impl Controller {
         if std::mem::replace(&mut self.cx.self_healing, is_on) != is_on
             || matches!(self.role, Role::Starting(_))
         {
-            self.cx.out.send(cluster_mailbox::internal::ToExecutor::SelfHealing(is_on));
+            self.cx.out.send(ToExecutor::SelfHealing(is_on));
         }
         let limit = values.configured(ClusterOption::FencingMaxAttempts.name());
         self.cx.fencing_limit = limit.map_or(u32::MAX, |_| self.cx.options.fencing_max_attempts);
@@ -311,9 +303,7 @@ impl Controller {
             let remotes = cluster_fence_config::remotes_with_watchdog(configuration, &self.cx.name);
             let required =
                 remotes.into_iter().filter_map(|node| Some((node.to_owned(), timeout?.to_owned())));
-            self.cx
-                .out
-                .send(cluster_mailbox::internal::ToExecutor::RemoteWatchdogs(required.collect()));
+            self.cx.out.send(ToExecutor::RemoteWatchdogs(required.collect()));
         }
         // A later change of the options does not take this back while the controller runs.
         self.panics_without_quorum |= self.cx.has_watchdog && self.cx.options.panic_without_quorum;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
     ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
+    ToController,
 };
 use cluster_tenure::Role;
 use cluster_tenure::terms::{GatedAction, Policy};
@@ -127,7 +127,7 @@ impl Run {
         let target = if local { Some(cx.me) } else { cx.peers.by_name(&through) };
         match target {
             Some(node) if cx.peers.is_active(node) => {
-                let terms = self.terms(action).filter(|_| cx.tenures.is_upgraded(node));
+                let terms = self.terms(action).unwrap_or(Terms::STRICTEST);
                 cx.out.send_to(node, ToController::Invoke { action: request, terms });
             }
             _ => match cancelled {

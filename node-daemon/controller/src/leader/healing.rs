@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::self_healing::{Kind, Record};
-use cluster_mailbox::internal::ToController;
-use cluster_mailbox::{ActionRequest, AgentName, CibOperation, Scope};
+use cluster_mailbox::tenure::Terms;
+use cluster_mailbox::{ActionRequest, AgentName, CibOperation, Scope, ToController};
 use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Moment, Occasion, Step};
 use policy_engine::transition::{ActionResource, GraphAction};
 
@@ -185,7 +185,7 @@ pub(super) fn publish(cx: &mut Context, cib: &Document, kind: Kind, wanted: &BTr
 fn invoke(cx: &mut Context, mut action: ActionRequest) {
     action.transition_key = format!("-1:{}:0:{}", cx.token() % (1 << 31), cx.uuid);
     if let Some(host) = host_of(cx, &action.on_node) {
-        cx.out.send_to(host, ToController::Invoke { action, terms: None });
+        cx.out.send_to(host, ToController::Invoke { action, terms: Terms::STRICTEST });
     }
 }
 

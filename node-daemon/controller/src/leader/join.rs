@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::mutation::Mistake;
 use cluster_mailbox::{
     CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
+    ToController,
 };
 
 use super::run::Run;

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::tenure::{TenureRequest, Terms};
-use cluster_mailbox::{ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, Room};
+use cluster_mailbox::{
+    ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, Room, ToController,
+};
 use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Claim, Holder, Refusal, State};
 use policy_engine::transition::TransitionKey;

@@ -11,10 +11,9 @@ use cluster_incident::event::{
     Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
     agent_text,
 };
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
-    RemoteNews,
+    RemoteNews, ToController,
 };
 use policy_engine::transition::{ActionKind, GraphAction, Transition};
 

@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::internal::{Definition, ToExecutor};
-use cluster_mailbox::{ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation};
+use cluster_mailbox::tenure::Terms;
+use cluster_mailbox::{
+    Definition, ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation, ToExecutor,
+};
 use lrm::outcome::OcfExit;
 
 use super::Resources;
@@ -88,7 +90,11 @@ impl Resources {
             parameters: parameters.into(),
             key: KEY.to_owned(),
         };
-        cx.out.send(ToExecutor::Execute { place: place.clone(), operation: probe, terms: None });
+        cx.out.send(ToExecutor::Execute {
+            place: place.clone(),
+            operation: probe,
+            terms: Terms::STRICTEST,
+        });
     }
 
     /// Returns true if the event belongs to such a probe.

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::internal::{Definition, ToController};
-use cluster_mailbox::{AgentName, ExecutorPlace, Operation, OperationEnd, decode, encode};
+use cluster_mailbox::{
+    AgentName, Definition, ExecutorPlace, Operation, OperationEnd, ToController, decode, encode,
+};
 use lrm::outcome::OcfExit;
 
 use super::history::DONE;

@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cluster_mailbox::internal::Definition;
-use cluster_mailbox::{Acceptance, AgentName, ExecutorPlace, NodeId};
+use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, NodeId};
 
 use super::definitions::Attempt;
 

@@ -1,9 +1,8 @@
 //! Passes actions from the DC and from clients to the executor.
 
-use cluster_mailbox::internal::ToExecutor;
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation,
+    ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation, ToExecutor,
 };
 
 use super::history::Known;
@@ -26,7 +25,7 @@ impl Resources {
         cx: &mut Context,
         from: NodeId,
         action: ActionRequest,
-        terms: Option<Terms>,
+        terms: Terms,
         state: State,
     ) {
         if cx.dc != Some(from) {
@@ -146,7 +145,7 @@ impl Resources {
             transition_key: format!("-1:{}:7:{}", cx.token() % (1 << 31), cx.uuid),
             shutdown_lock: None,
         };
-        self.invoked(cx, from, probe, None, state);
+        self.invoked(cx, from, probe, Terms::STRICTEST, state);
     }
 
     fn execute(
@@ -155,7 +154,7 @@ impl Resources {
         place: &ExecutorPlace,
         action: &ActionRequest,
         resource: String,
-        terms: Option<Terms>,
+        terms: Terms,
     ) {
         let Some(agent) = action.agent.clone() else { return };
         let millis =

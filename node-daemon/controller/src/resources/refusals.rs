@@ -1,7 +1,9 @@
 //! A node's handling of a refused claim: it reports the refusal to the DC, and probes resources at the DC's request.
 
-use cluster_mailbox::internal::ToController;
-use cluster_mailbox::{ActionRequest, ControllerPeer, ExecutorPlace, NodeId, Operation};
+use cluster_mailbox::tenure::Terms;
+use cluster_mailbox::{
+    ActionRequest, ControllerPeer, ExecutorPlace, NodeId, Operation, ToController,
+};
 use cluster_tenure::{Holder, Refusal};
 
 use super::Resources;
@@ -56,7 +58,7 @@ impl Resources {
         };
         let has_history = self.places.known(&place, resource).is_some_and(|it| it.has_history());
         if may_run && !has_history {
-            self.invoked(cx, from, probe, None, state);
+            self.invoked(cx, from, probe, Terms::STRICTEST, state);
         } else {
             self.delete_resource(cx, &place, resource);
         }

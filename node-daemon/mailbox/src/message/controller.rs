@@ -211,7 +211,7 @@ pub enum ControllerPeer {
         /// there, but that is not in `remote`, was started by another node and its result will never arrive.
         connected: Vec<String>,
     },
-    /// The DC instructs a node's controller to execute an action of a transition.
+    /// From a DC of 0.5.0: [`ToController::Invoke`](super::ToController::Invoke) with the strictest terms.
     Invoke(ActionRequest),
     /// An action result that is sent directly to the requester instead of being recorded in the CIB.
     Acknowledge(HistoryRecord),

@@ -1,23 +1,21 @@
 //! The messages between subsystems, with one module per recipient.
 
+mod addressed;
 mod attributes;
 mod cib;
 mod controller;
 mod executor;
 mod fencer;
 mod hidden;
-#[doc(hidden)]
-pub mod internal;
 mod membership;
 pub mod recent;
 mod relay;
 mod remote;
 mod scheduler;
-#[doc(hidden)]
 pub mod tenure;
 mod watchdog;
-mod wire;
 
+pub use addressed::*;
 pub use attributes::{
     AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, WrittenValue,
 };
@@ -43,12 +41,10 @@ pub use remote::{ExecutorPlace, RemoteEvent, RemoteNews, RemoteOrder, RemoteRequ
 pub use scheduler::{ScheduleAnswer, ScheduleRequest};
 pub use watchdog::{HealthAnswer, HealthQuestion};
 
-use serde::{Deserialize, Serialize};
-
 macro_rules! bodies {
     ($($(#[$doc:meta])* $name:ident($content:ty),)*) => {
         /// A message between subsystems, without its sender and recipient.
-        #[derive(Debug, Clone, Serialize, Deserialize)]
+        #[derive(Debug, Clone)]
         pub enum Body {
             $($(#[$doc])* $name($content),)*
             /// To a subsystem: shut down gracefully. From a subsystem: it is about to exit.
@@ -124,4 +120,20 @@ bodies! {
     HealthAnswer(HealthAnswer),
     /// From messaging: all nodes have received this node's messages to the CIB managers.
     Stable(Stable),
+    /// To the attribute manager.
+    ToAttributes(ToAttributes),
+    /// To the server of local clients.
+    ToClients(ToClients),
+    /// To the controller.
+    ToController(ToController),
+    /// To the executor.
+    ToExecutor(ToExecutor),
+    /// To the fencer.
+    ToFencer(ToFencer),
+    /// To messaging.
+    ToMessaging(ToMessaging),
+    /// To an observer.
+    ToObserver(ToObserver),
+    /// To the supervisor's watchdog thread.
+    ToWatchdog(ToWatchdog),
 }

@@ -5,8 +5,7 @@
 use cluster_tenure::{Claim, Holder, Role, Stamp, State, Ticket};
 use serde::{Deserialize, Serialize};
 
-use super::ExecutorPlace;
-use super::internal::ToMessaging;
+use super::{ExecutorPlace, ToMessaging};
 use crate::{NodeId, NodeName, Outputs};
 
 pub use cluster_tenure::terms::{GatedAction, Terms};

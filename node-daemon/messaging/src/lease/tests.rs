@@ -2,8 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use cluster_mailbox::Now;
-use cluster_mailbox::internal::Message;
+use cluster_mailbox::{Body, Now};
 use cpg::configuration::{ClusterConfiguration, ConfigurationMap, IpVersion, LocalHost, Names};
 use cpg::endpoint::{EndpointConfiguration, EndpointOutput};
 use quorum::options::{Entry, NodeVotes, Section, Settings};
@@ -95,9 +94,7 @@ impl Host {
         }
         endpoint.with_node(time, |node| messaging.flush(node, time));
         while let Some(parcel) = messaging.poll_parcel() {
-            let message =
-                Message::from_body(Room::Messaging, Room::Fencer, parcel.open().unwrap().body);
-            if let Some(Message::Fencer(ToFencer::Lease(state))) = message {
+            if let Body::ToFencer(ToFencer::Lease(state)) = parcel.open().unwrap().body {
                 self.others_expire
                     .extend(state.others.iter().map(|(node, rest)| (*node, time + *rest)));
                 if !state.is_held {

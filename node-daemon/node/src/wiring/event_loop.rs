@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem, decode};
+use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem};
 use cluster_transport::incoming::Incoming;
 use cluster_transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;
@@ -83,7 +83,7 @@ impl Sources {
         loop {
             match incoming.next_frame() {
                 Ok(None) => return Ok(None),
-                Ok(Some(bytes)) => match decode::<Envelope>(bytes) {
+                Ok(Some(bytes)) => match Envelope::decode(bytes) {
                     Ok(envelope) => return Ok(Some(Mail::Envelope(Box::new(envelope)))),
                     // It may come from a node of another version.
                     Err(error) => {

@@ -24,11 +24,10 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::manager::{Input, Manager, Output, Ring, Settings};
 use cib_model::schema::Schema;
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
     Address, Body, CibAnswer, CibError, CibOperation, CibOutdated, Ending, Envelope, GroupView,
-    Membership, NodeId, Now, Outputs, Room, Stable, Subsystem,
+    Membership, NodeId, Now, Outputs, Room, Stable, Subsystem, ToController,
 };
 
 use self::backlog::Backlog;

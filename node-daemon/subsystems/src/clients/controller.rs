@@ -2,10 +2,9 @@
 
 use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;
-use cluster_mailbox::internal::ToController;
 use cluster_mailbox::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
-    NodeId, Now, Outputs, PeerListing, Room, Scope,
+    NodeId, Now, Outputs, PeerListing, Room, Scope, ToController,
 };
 
 use super::authority::{Permit, Right};
@@ -374,14 +373,9 @@ mod tests {
     fn only_a_user_who_may_clean_up_pauses_the_scheduler() {
         let begin = "<create_request crm_task='ping' crm_sys_to='crmd' reference='3' understudy_cleanup='begin'/>";
         let pauses = |out: Outputs| {
-            use cluster_mailbox::internal::Message;
-            let first = out
-                .envelopes
-                .front()
-                .and_then(|(to, body)| Message::from_body(Room::Clients, to.room(), body.clone()));
             matches!(
-                first,
-                Some(Message::Controller(ToController::Cleanup { is_complete: false, .. }))
+                out.envelopes.front(),
+                Some((_, Body::ToController(ToController::Cleanup { is_complete: false, .. })))
             )
         };
         for (privileged, allowed) in [(true, true), (false, true), (false, false)] {

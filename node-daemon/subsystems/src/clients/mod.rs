@@ -34,7 +34,6 @@ use cib_model::Document;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
-use cluster_mailbox::internal::{self};
 use cluster_mailbox::{Body, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room};
 
 use self::session::Session;
@@ -245,16 +244,8 @@ impl Clients {
 
     /// Handles a message from a subsystem.
     pub fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
-        let body =
-            match internal::Message::from_body(envelope.from.room, Room::Clients, envelope.body) {
-                Some(internal::Message::Plain(body)) => body,
-                Some(internal::Message::Clients(notice)) => {
-                    self.presence_changed(&notice, out);
-                    return self.fail_unanswerable(now, out);
-                }
-                _ => return,
-            };
-        match body {
+        match envelope.body {
+            Body::ToClients(notice) => self.presence_changed(&notice, out),
             Body::CibAnswer(answer) if self.permission(now, &answer, out) => {}
             Body::CibAnswer(answer) if self.subscription_answer(&answer) => {}
             Body::CibAnswer(answer) if self.fence_permission(&answer, out) => {}

@@ -3,8 +3,7 @@
 //! CIB clients get an error reply. Clients of the other protocols could mistake any reply for success or for an empty
 //! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
-use cluster_mailbox::internal::ToClients;
-use cluster_mailbox::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room};
+use cluster_mailbox::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room, ToClients};
 
 use super::{Clients, Kind};
 
@@ -110,11 +109,7 @@ mod tests {
     }
 
     fn notify(clients: &mut Clients, notice: ToClients) -> Outputs {
-        deliver(
-            clients,
-            Room::Messaging,
-            cluster_mailbox::internal::Message::from(notice).into_body().unwrap(),
-        )
+        deliver(clients, Room::Messaging, notice)
     }
 
     fn ask(clients: &mut Clients, endpoint: Endpoint, texts: &[&str], is_proxied: bool) {

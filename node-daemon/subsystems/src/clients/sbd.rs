@@ -80,7 +80,7 @@ impl Clients {
 #[cfg(test)]
 mod tests {
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::internal::{self, ToClients};
+    use cluster_mailbox::ToClients;
     use cluster_mailbox::{Address, Body, Envelope, NodeId, Room, Target};
 
     use super::super::{Access, Action, Message};
@@ -97,12 +97,7 @@ mod tests {
     fn without_controller() -> Clients {
         let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());
         clients.sbd.awaits_ping = true;
-        deliver(
-            &mut clients,
-            internal::Message::from(ToClients::SubsystemDown(Room::Controller))
-                .into_body()
-                .unwrap(),
-        );
+        deliver(&mut clients, ToClients::SubsystemDown(Room::Controller));
         clients
     }
 
@@ -160,10 +155,7 @@ mod tests {
     fn a_stop_beside_a_running_controller_is_no_clean_shutdown() {
         let mut clients = without_controller();
         let (id, _) = ping(&mut clients, "sbd:pcmk", true);
-        deliver(
-            &mut clients,
-            internal::Message::from(ToClients::SubsystemUp(Room::Controller)).into_body().unwrap(),
-        );
+        deliver(&mut clients, ToClients::SubsystemUp(Room::Controller));
         deliver(&mut clients, Body::Stop);
         clients.actions.clear();
         let text = "<m crm_task='ping' crm_sys_from='7_sbd'/>".to_owned();

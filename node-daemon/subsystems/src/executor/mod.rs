@@ -25,13 +25,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::internal::{Delivery, Message, ToController, ToExecutor};
 use cluster_mailbox::operation::{acceptance, agent_of, attributes, context, lrm_request};
 use cluster_mailbox::tenure::Terms;
 use cluster_mailbox::{
-    Address, AgentName, AlertRun, Body, DeviceQuestion, Ending, Envelope, ExecutorEvent,
+    Address, AgentName, AlertRun, Body, Delivery, DeviceQuestion, Ending, Envelope, ExecutorEvent,
     ExecutorPlace, ExecutorRequest, FenceAnswer, FenceRequest, FencerEvent, FencingTask, Now,
-    Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem,
+    Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem, ToController, ToExecutor,
 };
 use cluster_tenure::Refusal;
 use lrm::agent::AgentSpec;
@@ -170,7 +169,6 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         match message {
             ToExecutor::Execute { place, operation, terms } => {
                 let request = ExecutorRequest::Execute(operation);
-                let terms = terms.unwrap_or(Terms::STRICTEST);
                 self.admit(now, Asked { place, request, terms }, out);
             }
             ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
@@ -577,15 +575,8 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let Envelope { from: Address { room, .. }, body, .. } = envelope;
-        let body = match Message::from_body(room, Room::Executor, body) {
-            Some(Message::Plain(body)) => body,
-            Some(Message::Executor(message)) => {
-                self.message(now, message, out);
-                return self.drain(now, out);
-            }
-            _ => return,
-        };
         match body {
+            Body::ToExecutor(message) => self.message(now, message, out),
             Body::RelayAnswer(answer) if room == Room::Clients => {
                 if let Some((node, message)) = self.visitors.answer(answer) {
                     self.connections.tell_program(now, &node, message);

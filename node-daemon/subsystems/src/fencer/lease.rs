@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
-use cluster_mailbox::internal::LeaseState;
+use cluster_mailbox::{LeaseState, NodeId};
 use fencing::watchdog::{FeedingPlan, least_wait};
 
 /// The local watchdog's timeout, and the time that the other nodes wait for it.

@@ -43,12 +43,11 @@ use self::own_watchdog::{OwnWatchdog, Quorum};
 use self::peer_watchdogs::PeerWatchdogs;
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
-use cluster_mailbox::internal::{Message, ToController, ToFencer, WatchdogState};
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
     FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
-    Outputs, RemoteState, Room, Scope, Subsystem,
+    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer, WatchdogState,
 };
 
 /// Most requests that may wait for an answer.
@@ -489,9 +488,8 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let sender = envelope.from.node;
-        let body = match Message::from_body(envelope.from.room, Room::Fencer, envelope.body) {
-            Some(Message::Plain(body)) => body,
-            Some(Message::Fencer(message)) => {
+        match envelope.body {
+            Body::ToFencer(message) => {
                 match message {
                     ToFencer::SharedQuorum(is_shared) => self.quorum_is_shared = is_shared,
                     ToFencer::QuorumNeedsHalf(is_so) => self.peers.quorum_needs_half = is_so,
@@ -513,9 +511,6 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 self.update_evidence(now);
                 return self.report_watchdog(out);
             }
-            _ => return,
-        };
-        match body {
             Body::FenceRequest(request) if request.client.starts_with(lock_manager::CLIENT) => {
                 self.lock_manager_request(now, envelope.from, request, out);
             }

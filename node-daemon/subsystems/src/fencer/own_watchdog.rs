@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use cib_model::configuration::watchdog::{Setting, UNARMED};
 use cib_model::{DateTime, Document};
-use cluster_mailbox::internal::{ToWatchdog, WatchdogDuty, WatchdogState};
-use cluster_mailbox::{Ending, Membership, NodeId, Now, Outputs};
+use cluster_mailbox::{
+    Ending, Membership, NodeId, Now, Outputs, ToWatchdog, WatchdogDuty, WatchdogState,
+};
 use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 

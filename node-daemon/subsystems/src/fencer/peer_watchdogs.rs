@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::settings::{ClusterOption, NodeAttribute, Settings};
-use cluster_mailbox::internal::{ToFencer, WatchdogReport, WatchdogState};
-use cluster_mailbox::{Membership, NodeId, Now, Outputs};
+use cluster_mailbox::{Membership, NodeId, Now, Outputs, ToFencer, WatchdogReport, WatchdogState};
 use cluster_tenure::{State, Summary};
 use fencing::fencer::{Configuration, Host};
 use fencing::name::NodeName;

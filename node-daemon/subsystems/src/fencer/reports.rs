@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use cluster_mailbox::internal::{WatchdogReport, WatchdogState};
-use cluster_mailbox::{NodeId, decode, encode};
+use cluster_mailbox::{NodeId, WatchdogReport, WatchdogState, decode, encode};
 
 const HEADER: &[u8] = b"understudy watchdog reports 1\n";
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::internal::WatchdogState;
+use cluster_mailbox::WatchdogState;
 
 use super::reports::{ReportStore, Reports};
 

@@ -1,9 +1,8 @@
 mod pair;
 mod trio;
 
-use cluster_mailbox::internal::LeaseState;
 use cluster_mailbox::{
-    CibAnswer, FenceVerb, Membership, NodeName as Named, SharedDocument, Target,
+    CibAnswer, FenceVerb, LeaseState, Membership, NodeName as Named, SharedDocument, Target,
 };
 
 use super::*;
@@ -267,7 +266,7 @@ fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> Option<u64> {
                     return result.ok.then_some(second);
                 }
                 // What is told to all comes back.
-                Body::FencerPeer(_) => {
+                Body::FencerPeer(_) | Body::ToFencer(_) => {
                     let from = Address { room: Room::Fencer, ..me };
                     fencer.handle(now, Envelope { from, to, body }, &mut out);
                 }
@@ -299,7 +298,7 @@ fn with_lease(state: LeaseState) -> FencerRoom<Nobody> {
     let mut fencer = room(Some(5));
     configure(&mut fencer, "10s", "");
     quorum(&mut fencer, true, true);
-    hear(&mut fencer, Message::from(ToFencer::Lease(state)).into_body().unwrap());
+    hear(&mut fencer, ToFencer::Lease(state));
     fencer
 }
 

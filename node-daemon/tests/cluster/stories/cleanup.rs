@@ -1,7 +1,6 @@
 //! The steps of a cleanup, as `cluster-client` takes them, from a slow client.
 
-use node_daemon::subsystem::internal::{Message, ToController};
-use node_daemon::subsystem::{ControllerRequest, Room};
+use node_daemon::subsystem::{ControllerRequest, Room, ToController};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -10,7 +9,7 @@ fn announce(scene: &mut Scene, session: u64, is_complete: bool) {
     scene.world.deliver(
         id(1),
         Room::Controller,
-        Message::from(ToController::Cleanup { session, is_complete }).into_body().unwrap(),
+        ToController::Cleanup { session, is_complete }.into(),
     );
     scene.run(0.1);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::internal::{Message, ToController};
+use cluster_mailbox::ToController;
 use node_daemon::subsystem::{NodeId, Room};
 
 use crate::agents::{Deed, FenceMode};
@@ -75,15 +75,10 @@ fn a_dc_whose_controller_is_started_again_soon_is_not_fenced() {
 fn a_controller_may_be_away_for_the_tolerance_even_if_another_node_dies() {
     each_seed(|seed| {
         let mut scene = Bed::of(5).settled(seed);
-        let tolerance = Message::from(ToController::Tolerance(Duration::from_secs(10)));
+        let tolerance = ToController::Tolerance(Duration::from_secs(10));
         let (dc, node) = (scene.dc(), scene.other_than(&[]));
         let dead = scene.other_than(&[node]);
-        scene.world.deliver_from(
-            Room::Messaging,
-            dc,
-            Room::Controller,
-            tolerance.into_body().unwrap(),
-        );
+        scene.world.deliver_from(Room::Messaging, dc, Room::Controller, tolerance.into());
         crash(&mut scene, node, Room::Controller, 8000);
         scene.run(0.5);
         scene.world.fault(Fault::Kill(dead));

@@ -10,8 +10,7 @@ use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
 use node_daemon::messaging::Messaging;
-use node_daemon::subsystem::internal::{self, ToMessaging, ToObserver};
-use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
+use node_daemon::subsystem::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
 
 use super::{EPOCH, World, name};
 
@@ -84,9 +83,8 @@ impl Records {
     }
 
     pub(super) fn take_answer(&mut self, body: &Body) {
-        let message = internal::Message::from_body(Room::Messaging, Room::Observer, body.clone());
-        if let Some(internal::Message::Observer(ToObserver::Events(answer))) = message {
-            self.answers.push_back(*answer);
+        if let Body::ToObserver(ToObserver::Events(answer)) = body {
+            self.answers.push_back((**answer).clone());
         }
     }
 }

@@ -35,11 +35,10 @@ use node_daemon::executor::ExecutorRoom;
 use node_daemon::fencer::FencerRoom;
 use node_daemon::messaging::Messaging;
 use node_daemon::scheduler::Scheduler;
-use node_daemon::subsystem::internal::{Message, ToController};
 use node_daemon::subsystem::tenure::Listing;
 use node_daemon::subsystem::{
     Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
-    Subsystem, Target, decode, encode,
+    Subsystem, Target, ToController, encode,
 };
 use policy_engine::transition::FEATURE_SET;
 use quorum::Votes;
@@ -509,14 +508,7 @@ impl World {
             }
             while let Some(parcel) = sim.messaging.poll_parcel() {
                 let envelope = parcel.open().expect("of the same version");
-                let is_for_gate = || {
-                    let message = Message::from_body(
-                        envelope.from.room,
-                        envelope.to.room(),
-                        envelope.body.clone(),
-                    );
-                    matches!(message, Some(Message::Executor(_)))
-                };
+                let is_for_gate = || matches!(envelope.body, Body::ToExecutor(_));
                 if !(WITHOUT_GATE.get() && is_for_gate()) {
                     sim.put(envelope.to.room(), envelope);
                 }
@@ -571,18 +563,15 @@ impl World {
                 let text = format!("{:?}: node {node} without quorum: {request:?}", self.now);
                 self.reality.lock().unwrap().violations.push(text);
             }
-            if to == Target::Here(Room::Controller)
-                && from.room == Room::Executor
-                && let Some(Message::Controller(message)) =
-                    Message::from_body(from.room, Room::Controller, body.clone())
-                && let ToController::OperationRefused { operation, refusal, .. } = message
+            if let Body::ToController(ToController::OperationRefused { operation, refusal, .. }) =
+                &body
                 && matches!(refusal, Refusal::Held { .. } | Refusal::Unfenced(_))
             {
-                self.refused.push((operation.action, operation.resource));
+                self.refused.push((operation.action.clone(), operation.resource.clone()));
             }
             let mut envelope = Envelope { from, to, body };
             if self.encode_all {
-                envelope = decode(&encode(&envelope).unwrap()).unwrap();
+                envelope = Envelope::decode(&encode(&envelope).unwrap()).unwrap();
             }
             match to {
                 Target::Here(room) => sim.put(room, envelope),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::internal::ToController;
+use cluster_mailbox::ToController;
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;

@@ -4,8 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster_configuration::WatchdogSettings;
-use cluster_mailbox::internal::{ToFencer, WatchdogDuty};
-use cluster_mailbox::{Body, HealthQuestion};
+use cluster_mailbox::{Body, HealthQuestion, ToFencer, WatchdogDuty};
 use cluster_operations::watchdog::{Host, Record};
 use cluster_types::threads::inherit;
 use fencing::watchdog::{FeederInput, FeedingPlan, Watchdog, WatchdogError};

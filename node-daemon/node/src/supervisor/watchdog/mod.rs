@@ -21,8 +21,10 @@ use std::time::Duration;
 
 use cluster_configuration::sbd::Sbd;
 use cluster_incident::event::Event;
-use cluster_mailbox::internal::{Message, ToFencer, ToWatchdog, WatchdogDuty};
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target};
+use cluster_mailbox::{
+    Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target, ToFencer, ToWatchdog,
+    WatchdogDuty,
+};
 use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
 use cluster_transport::Mailbox;
@@ -170,9 +172,7 @@ impl Link {
     }
 
     fn notify(&self, message: ToFencer) {
-        if let Some(body) = Message::from(message).into_body() {
-            self.send(Room::Fencer, body);
-        }
+        self.send(Room::Fencer, message.into());
     }
 
     fn receive(&mut self, until: Duration) -> Option<Input> {
@@ -183,21 +183,20 @@ impl Link {
             Ok(Some(Mail::Attach(_)) | None) => return None,
         };
         let sender = Some(envelope.from).filter(|from| from.node == self.me)?.room;
-        match Message::from_body(sender, Room::Watchdog, envelope.body)? {
-            Message::Plain(Body::Stop) if sender == Room::Watchdog && self.is_awaited => {
+        match envelope.body {
+            Body::Stop if sender == Room::Watchdog && self.is_awaited => {
                 log::error!(
                     "watchdog: this node has shut down while cut off from nodes that may be waiting for its reset"
                 );
                 Some(Input::Abandon)
             }
-            Message::Plain(Body::Stop) if sender == Room::Watchdog => Some(Input::Release),
-            Message::Plain(body) => Some(Input::Message(sender, body)),
-            Message::Watchdog(ToWatchdog::Duty(duty)) => {
+            Body::Stop if sender == Room::Watchdog => Some(Input::Release),
+            Body::ToWatchdog(ToWatchdog::Duty(duty)) => {
                 self.is_awaited = duty.is_awaited;
                 Some(Input::Duty(duty))
             }
-            Message::Watchdog(ToWatchdog::ShutDown) => Some(Input::ShutDown),
-            _ => None,
+            Body::ToWatchdog(ToWatchdog::ShutDown) => Some(Input::ShutDown),
+            body => Some(Input::Message(sender, body)),
         }
     }
 }
@@ -339,7 +338,7 @@ mod tests {
     fn a_shutdown_that_the_other_nodes_cannot_see_does_not_disarm() {
         let Guarded { guard, noted, mailbox, _state } = guarded(true, true);
         let duty = WatchdogDuty { wanted: None, is_relied_on: true, is_awaited: true };
-        let body = Message::from(ToWatchdog::Duty(duty)).into_body().unwrap();
+        let body = ToWatchdog::Duty(duty).into();
         let from = Address { node: NodeId::new(1).unwrap(), room: Room::Fencer };
         mailbox.put(Mail::Envelope(Box::new(Envelope {
             from,

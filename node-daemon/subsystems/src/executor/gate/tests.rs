@@ -1,5 +1,4 @@
-use cluster_mailbox::internal::{Message, ToMessaging};
-use cluster_mailbox::{HiddenValues, Room};
+use cluster_mailbox::{Body, HiddenValues, ToMessaging};
 use cluster_tenure::Role;
 use lrm::outcome::ExecStatus;
 
@@ -49,9 +48,8 @@ fn end(gate: &mut Gate, operation: Operation, exit: i32, status: ExecStatus) -> 
     };
     let mut out = Outputs::default();
     gate.ended(&ExecutorPlace::Here, &end, &mut out);
-    let sent = out.envelopes.pop_back();
-    match sent.and_then(|(to, body)| Message::from_body(Room::Executor, to.room(), body)) {
-        Some(Message::Messaging(ToMessaging::Tenure(TenureRequest::Result {
+    match out.envelopes.pop_back().map(|(_, body)| body) {
+        Some(Body::ToMessaging(ToMessaging::Tenure(TenureRequest::Result {
             observed,
             released,
             ..

@@ -229,7 +229,7 @@ fn the_wait_follows_the_longest_timeout_that_a_node_has_reported() {
     pair.step(Step::Cut);
     let lease =
         LeaseState { others: [(Some(id(1)), Duration::ZERO)].into(), ..LeaseState::default() };
-    pair.deliver(0, Message::from(ToFencer::Lease(lease)).into_body());
+    pair.deliver(0, Some(ToFencer::Lease(lease).into()));
     assert!(pair.step(Step::Fence) && pair.wait(17));
     assert_eq!(pair.successes(), 0);
     assert!(pair.wait(2));

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use cluster_mailbox::internal::{ToWatchdog, WatchdogReport};
-use cluster_mailbox::{GroupView, decode, encode};
+use cluster_mailbox::{GroupView, ToWatchdog, WatchdogReport, decode, encode};
 use cluster_tenure::{Stamp, State};
 
 use super::super::*;
@@ -231,7 +230,7 @@ impl Trio {
                     [Target::All(Room::Fencer), Target::Node(id(*other), Room::Fencer)]
                         .contains(&to)
                 };
-                self.observe(at, to.room(), &body);
+                self.observe(at, &body);
                 for other in self.partition(at).into_iter().filter(is_meant) {
                     let arrived = self.transmit([at, other], body.clone());
                     queue.extend(arrived.map(|body| (Room::Fencer, at, other, Some(body))));
@@ -240,12 +239,12 @@ impl Trio {
         }
     }
 
-    fn observe(&mut self, sender: usize, receiver: Room, body: &Body) {
-        match Message::from_body(Room::Fencer, receiver, body.clone()) {
-            Some(Message::Plain(Body::FenceAnswer(FenceAnswer::Ended { result, .. }))) => {
+    fn observe(&mut self, sender: usize, body: &Body) {
+        match body {
+            Body::FenceAnswer(FenceAnswer::Ended { result, .. }) => {
                 self.is_fenced |= result.ok;
             }
-            Some(Message::Watchdog(ToWatchdog::Duty(duty))) if sender == TARGET => {
+            Body::ToWatchdog(ToWatchdog::Duty(duty)) if sender == TARGET => {
                 self.is_awaited = duty.is_awaited;
             }
             _ => {}
@@ -254,22 +253,18 @@ impl Trio {
 
     fn transmit(&self, ends: [usize; 2], body: Body) -> Option<Body> {
         let has_old_end = self.setup.old.is_some_and(|old| ends.contains(&old));
-        match Message::from_body(Room::Fencer, Room::Fencer, body.clone()) {
-            Some(Message::Fencer(ToFencer::LastKnown(_) | ToFencer::ForgotWatchdogs))
-                if has_old_end =>
-            {
+        match body.clone() {
+            Body::ToFencer(ToFencer::LastKnown(_) | ToFencer::ForgotWatchdogs) if has_old_end => {
                 None
             }
-            Some(Message::Fencer(ToFencer::LastKnown(_))) if self.is(Mutation::NoRelay) => {
-                Message::from(ToFencer::LastKnown(BTreeMap::new())).into_body()
+            Body::ToFencer(ToFencer::LastKnown(_)) if self.is(Mutation::NoRelay) => {
+                Some(ToFencer::LastKnown(BTreeMap::new()).into())
             }
-            Some(Message::Fencer(ToFencer::LastKnown(mut reports)))
-                if self.is(Mutation::AlwaysFinal) =>
-            {
+            Body::ToFencer(ToFencer::LastKnown(mut reports)) if self.is(Mutation::AlwaysFinal) => {
                 reports.values_mut().for_each(|report| report.is_final = true);
-                Message::from(ToFencer::LastKnown(reports)).into_body()
+                Some(ToFencer::LastKnown(reports).into())
             }
-            Some(Message::Fencer(ToFencer::Watchdogs(_)))
+            Body::ToFencer(ToFencer::Watchdogs(_))
                 if self.is_shrinking && self.setup.old == Some(ends[0]) =>
             {
                 None
@@ -279,7 +274,7 @@ impl Trio {
     }
 
     fn tell(&mut self, from: usize, at: usize, message: ToFencer) {
-        let body = Message::from(message).into_body();
+        let body = Some(message.into());
         self.deliver_all(VecDeque::from([(Room::Fencer, from, at, body)]));
     }
 

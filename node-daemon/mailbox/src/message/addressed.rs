@@ -1,7 +1,5 @@
-//! The messages that the daemon's subsystems send and receive. [`crate::tenure`] defines *claim* and *tenure*.
-//!
-//! [`Body`] is released and cannot grow. A new message is a variant of its receiver's enum here, which that receiver
-//! matches without a wildcard.
+//! Messages whose type names their receiver, which matches them without a wildcard. [`crate::tenure`] defines *claim*
+//! and *tenure*.
 
 #![allow(missing_docs, reason = "items are documented where the name does not suffice")]
 
@@ -16,49 +14,38 @@ use serde::{Deserialize, Serialize};
 
 use super::tenure::{Listing, TenureRequest, Terms};
 use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation};
-use crate::{NodeId, Outputs, Room, SharedDocument, Target};
+use crate::{NodeId, Outputs, Room, SharedDocument};
 
 /// A message whose type names its receiver, so that it cannot be misaddressed.
-pub trait Addressed: Into<Message> {
+pub trait Addressed: Into<Body> {
     const RECEIVER: Room;
 }
 
-macro_rules! messages {
-    ($($receiver:ident($content:ty),)*) => {
-        #[derive(Debug, Clone)]
-        pub enum Message {
-            $($receiver($content),)*
-            /// A message that is unchanged since release 0.1.0.
-            Plain(Body),
-        }
-        impl Message {
-            pub(super) fn is_for(&self, receiver: Room) -> bool {
+macro_rules! receivers {
+    ($($message:ident => $receiver:ident,)*) => {
+        $(impl Addressed for $message {
+            const RECEIVER: Room = Room::$receiver;
+        })*
+        impl Body {
+            pub(crate) fn receiver(&self) -> Option<Room> {
                 match self {
-                    $(Message::$receiver(_) => receiver == Room::$receiver,)*
-                    Message::Plain(_) => true,
+                    $(Body::$message(_) => Some(Room::$receiver),)*
+                    _ => None,
                 }
             }
         }
-        $(impl From<$content> for Message {
-            fn from(content: $content) -> Message {
-                Message::$receiver(content)
-            }
-        }
-        impl Addressed for $content {
-            const RECEIVER: Room = Room::$receiver;
-        })*
     };
 }
 
-messages! {
-    Attributes(ToAttributes),
-    Clients(ToClients),
-    Controller(ToController),
-    Executor(ToExecutor),
-    Fencer(ToFencer),
-    Messaging(ToMessaging),
-    Observer(ToObserver),
-    Watchdog(ToWatchdog),
+receivers! {
+    ToAttributes => Attributes,
+    ToClients => Clients,
+    ToController => Controller,
+    ToExecutor => Executor,
+    ToFencer => Fencer,
+    ToMessaging => Messaging,
+    ToObserver => Observer,
+    ToWatchdog => Watchdog,
 }
 
 #[derive(Debug, Clone)]
@@ -83,8 +70,8 @@ pub enum ToController {
     Synced(u64),
     /// Claims of this node were forcibly released.
     ClaimsRevoked(NodeId),
-    /// From the DC: execute an action. It has no terms if it needs no claim, or if either node runs release 0.1.0.
-    Invoke { action: ActionRequest, terms: Option<Terms> },
+    /// From the DC: execute an action. The terms apply if it needs a claim.
+    Invoke { action: ActionRequest, terms: Terms },
     /// From the executor: an operation did not run, because its claim was refused.
     OperationRefused { place: ExecutorPlace, operation: Operation, refusal: Refusal },
     /// To the DC: the action with this transition key did not run, because its claim was refused.
@@ -126,7 +113,6 @@ pub enum ToController {
 
 /// The result of an alert agent.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Delivery {
     pub alert: String,
     /// The agent's environment.
@@ -146,8 +132,8 @@ impl Delivery {
 
 #[derive(Debug, Clone)]
 pub enum ToExecutor {
-    /// Run an operation. If it needs a claim but has no terms, the strictest apply.
-    Execute { place: ExecutorPlace, operation: Operation, terms: Option<Terms> },
+    /// Run an operation. The terms apply if it needs a claim.
+    Execute { place: ExecutorPlace, operation: Operation, terms: Terms },
     /// The current position in the history of claims. Sent when the executor starts, and whenever a claim changes
     /// that it may release.
     Progress(Stamp),
@@ -278,72 +264,27 @@ pub struct DcState {
     pub unrecovered: BTreeMap<String, SharedDocument>,
 }
 
-impl ToController {
-    pub(super) fn may_come_from(&self, sender: Room) -> bool {
-        match self {
-            Self::Tenures(_)
-            | Self::Synced(_)
-            | Self::ClaimsRevoked(_)
-            | Self::Tolerance(_)
-            | Self::SchedulerStarted => sender == Room::Messaging,
-            Self::DiskFailing(_) => sender == Room::Cib,
-            Self::FencerReady => sender == Room::Fencer,
-            Self::OperationRefused { .. }
-            | Self::DeadLinks(_)
-            | Self::StuckAgents(_)
-            | Self::Alerted(_) => sender == Room::Executor,
-            Self::Invoke { terms, .. } => terms.is_none() || sender == Room::Controller,
-            Self::ActionRefused { .. }
-            | Self::Reprobe { .. }
-            | Self::RemoteDefinition { .. }
-            | Self::DcState(_)
-            | Self::TestAlerts(_)
-            | Self::DcTerminates
-            | Self::CancelWait(_)
-            | Self::ProbeDeleted(_) => sender == Room::Controller,
-            Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
-        }
-    }
-}
-
-impl ToExecutor {
-    pub(super) fn may_come_from(&self, sender: Room) -> bool {
-        match self {
-            Self::Execute { .. }
-            | Self::RemoteWatchdogs(_)
-            | Self::CancelWait(_)
-            | Self::SelfHealing(_) => sender == Room::Controller,
-            Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
-        }
-    }
-}
-
-#[doc(hidden)]
 impl Outputs {
     /// Sends a message to its receiver on this node.
     pub fn send<M: Addressed>(&mut self, message: M) {
         match M::RECEIVER {
             // Every wiring hands `Target::All` to its messaging layer, which keeps these on the node.
             Room::Messaging => self.broadcast(message),
-            receiver => self.push(Target::Here(receiver), message.into()),
+            receiver => self.here(receiver, message),
         }
     }
 
     pub fn send_to<M: Addressed>(&mut self, node: NodeId, message: M) {
-        self.push(Target::Node(node, M::RECEIVER), message.into());
+        self.node(node, M::RECEIVER, message);
     }
 
     /// Sends a message to its receiver on all nodes, including this one, in total order.
     pub fn broadcast<M: Addressed>(&mut self, message: M) {
-        self.push(Target::All(M::RECEIVER), message.into());
+        self.all(M::RECEIVER, message);
     }
 
     /// Sends an event to this node's record.
     pub fn record(&mut self, event: Event) {
         self.send(ToMessaging::Events(Box::new(exchange::Message::Record(event))));
-    }
-
-    fn push(&mut self, to: Target, message: Message) {
-        self.envelopes.extend(message.into_body().map(|body| (to, body)));
     }
 }

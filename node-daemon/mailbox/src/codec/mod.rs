@@ -1,0 +1,379 @@
+//! The encoding of envelopes, which is that of release 0.5.0. Its nodes must understand it, and so must its `messaging`
+//! process, which outlives an upgrade of the other subsystems.
+//!
+//! [`Positions`] numbers the kinds of message. The `To...` messages have no number: each travels inside that of
+//! `FencerPeer`, as a marker, a format version and a [`Wire`]. No message of a fencer begins with that marker.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cluster_incident::exchange;
+use cluster_tenure::{Refusal, Stamp, Summary};
+use serde::ser::Error;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::message::*;
+use crate::tenure::{Listing, TenureRequest, Terms};
+use crate::{Address, Envelope, FrameError, NodeId, Room, Target, decode, encode};
+
+const MARKER: &[u8] = b"\0EXT";
+/// Changes only if an existing variant changes.
+const VERSION: u8 = 1;
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Body")]
+enum Positions {
+    Membership(Membership),
+    GroupView(GroupView),
+    CibRequest(CibRequest),
+    CibAnswer(CibAnswer),
+    CibChanged(CibChanged),
+    CibOutdated(CibOutdated),
+    CibKept(CibKept),
+    CibPeer(CibPeer),
+    AttributesRequest(AttributesRequest),
+    AttributesAnswer(AttributesAnswer),
+    AttributesPeer(AttributesPeer),
+    ExecutorRequest(ExecutorRequest),
+    ExecutorEvent(ExecutorEvent),
+    RelayedClient(RelayedClient),
+    RelayAnswer(RelayAnswer),
+    RemoteRequest(RemoteRequest),
+    RemoteEvent(RemoteEvent),
+    FenceRequest(FenceRequest),
+    FenceAnswer(FenceAnswer),
+    FencerNotice(FencerNotice),
+    FencerEvent(FencerEvent),
+    FencerPeer(Vec<u8>),
+    ScheduleRequest(ScheduleRequest),
+    ScheduleAnswer(ScheduleAnswer),
+    ControllerPeer(Box<ControllerPeer>),
+    ControllerRequest(ControllerRequest),
+    ControllerAnswer(ControllerAnswer),
+    HealthQuestion(HealthQuestion),
+    HealthAnswer(HealthAnswer),
+    Stable(Stable),
+    Stop,
+    #[serde(skip)]
+    ToAttributes(ToAttributes),
+    #[serde(skip)]
+    ToClients(ToClients),
+    #[serde(skip)]
+    ToController(ToController),
+    #[serde(skip)]
+    ToExecutor(ToExecutor),
+    #[serde(skip)]
+    ToFencer(ToFencer),
+    #[serde(skip)]
+    ToMessaging(ToMessaging),
+    #[serde(skip)]
+    ToObserver(ToObserver),
+    #[serde(skip)]
+    ToWatchdog(ToWatchdog),
+}
+
+#[derive(Deserialize)]
+struct Decoded(#[serde(with = "Positions")] Body);
+
+struct Encoded<'b>(&'b Body);
+
+/// Encoded by position. A new variant goes to the end, and older nodes drop it.
+#[derive(Serialize, Deserialize)]
+enum Wire {
+    Reserved,
+    SubsystemDown(Room),
+    SubsystemUp(Room),
+    PeersExited(Vec<NodeId>),
+    Tenure(TenureRequest),
+    Gate(Gate),
+    Invoke { action: ActionRequest, terms: Terms },
+    Execute { place: ExecutorPlace, operation: Operation, terms: Terms },
+    OperationRefused { place: ExecutorPlace, operation: Operation, refusal: Refusal },
+    ActionRefused { key: String, refusal: Refusal },
+    Reprobe { probe: ActionRequest, may_run: bool },
+    ClaimsRevoked(NodeId),
+    Events(Vec<u8>),
+    RemoteDefinition { node: String, resource: String, definition: Option<Definition> },
+    ProbeDeleted(String),
+    Cleanup { session: u64, is_complete: bool },
+    ListedNodes(Vec<NodeName>),
+    SharedQuorum(bool),
+    DcState(DcState),
+    Tolerance(Duration),
+    SchedulerStarted,
+    FencerReady,
+    Lease(LeaseState),
+    FeederStarted,
+    Feeding(Option<Duration>),
+    Watchdogs(BTreeMap<NodeId, WatchdogState>),
+    Watchdog(ToWatchdog),
+    RemoteWatchdogs(BTreeMap<String, String>),
+    DeadLinks(BTreeMap<String, String>),
+    Alerted(Delivery),
+    TestAlerts(String),
+    DcTerminates,
+    CancelWait(String),
+    CancelLocalWait(String),
+    LastKnown(BTreeMap<NodeId, WatchdogReport>),
+    ForgotWatchdogs,
+    QuorumNeedsHalf(bool),
+    StuckAgents(BTreeMap<String, String>),
+    DiskFailing(bool),
+    SelfHealing(bool),
+}
+
+#[derive(Serialize, Deserialize)]
+enum Gate {
+    Tenures(Summary),
+    Progress(Stamp),
+    Decided { key: String, refusal: Option<Refusal> },
+    Synced(u64),
+    Listing(Listing),
+}
+
+impl Serialize for Encoded<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Some(wire) = Wire::of(self.0) else { return Positions::serialize(self.0, serializer) };
+        let value = encode(&wire).map_err(S::Error::custom)?;
+        Positions::serialize(&Body::FencerPeer([MARKER, &[VERSION], &value].concat()), serializer)
+    }
+}
+
+impl Serialize for Envelope {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.from, self.to, Encoded(&self.body)).serialize(serializer)
+    }
+}
+
+impl Envelope {
+    /// Decodes an envelope.
+    ///
+    /// # Errors
+    /// When the bytes are malformed, or the message is not one that its sender may send to its receiver.
+    pub fn decode(bytes: &[u8]) -> Result<Envelope, FrameError> {
+        let (from, to, Decoded(body)) = decode(bytes)?;
+        unwrap(from, to, body)
+    }
+
+    pub(crate) fn decode_body(from: Address, to: Target, body: &[u8]) -> Result<Self, FrameError> {
+        unwrap(from, to, decode::<Decoded>(body)?.0)
+    }
+}
+
+fn unwrap(from: Address, to: Target, body: Body) -> Result<Envelope, FrameError> {
+    let (sender, receiver) = (from.room, to.room());
+    let body = match &body {
+        Body::FencerPeer(bytes) => match bytes.strip_prefix(MARKER) {
+            Some([VERSION, value @ ..]) => decode::<Wire>(value)?.into_body(receiver)?,
+            Some(_) => return Err(FrameError::UnknownFormat),
+            None => body,
+        },
+        _ => body,
+    };
+    let is_allowed = match &body {
+        Body::ToController(message) => message.may_come_from(sender),
+        Body::ToExecutor(message) => message.may_come_from(sender),
+        Body::ToWatchdog(_) => sender == Room::Fencer,
+        _ => true,
+    };
+    if !is_allowed || body.receiver().is_some_and(|only| only != receiver) {
+        return Err(FrameError::Misaddressed { sender, receiver });
+    }
+    Ok(Envelope { from, to, body })
+}
+
+impl ToController {
+    fn may_come_from(&self, sender: Room) -> bool {
+        match self {
+            Self::Tenures(_)
+            | Self::Synced(_)
+            | Self::ClaimsRevoked(_)
+            | Self::Tolerance(_)
+            | Self::SchedulerStarted => sender == Room::Messaging,
+            Self::DiskFailing(_) => sender == Room::Cib,
+            Self::FencerReady => sender == Room::Fencer,
+            Self::OperationRefused { .. }
+            | Self::DeadLinks(_)
+            | Self::StuckAgents(_)
+            | Self::Alerted(_) => sender == Room::Executor,
+            Self::Invoke { .. }
+            | Self::ActionRefused { .. }
+            | Self::Reprobe { .. }
+            | Self::RemoteDefinition { .. }
+            | Self::DcState(_)
+            | Self::TestAlerts(_)
+            | Self::DcTerminates
+            | Self::CancelWait(_)
+            | Self::ProbeDeleted(_) => sender == Room::Controller,
+            Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
+        }
+    }
+}
+
+impl ToExecutor {
+    fn may_come_from(&self, sender: Room) -> bool {
+        match self {
+            Self::Execute { .. }
+            | Self::RemoteWatchdogs(_)
+            | Self::CancelWait(_)
+            | Self::SelfHealing(_) => sender == Room::Controller,
+            Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
+        }
+    }
+}
+
+impl Wire {
+    /// `None` for a message that has a number of its own.
+    fn of(body: &Body) -> Option<Wire> {
+        Some(match body {
+            Body::ToAttributes(message) => match message.clone() {
+                ToAttributes::PeersExited(nodes) => Wire::PeersExited(nodes),
+            },
+            Body::ToClients(message) => match message.clone() {
+                ToClients::SubsystemDown(room) => Wire::SubsystemDown(room),
+                ToClients::SubsystemUp(room) => Wire::SubsystemUp(room),
+            },
+            Body::ToController(message) => match message.clone() {
+                ToController::Invoke { action, terms } => Wire::Invoke { action, terms },
+                ToController::OperationRefused { place, operation, refusal } => {
+                    Wire::OperationRefused { place, operation, refusal }
+                }
+                ToController::ActionRefused { key, refusal } => {
+                    Wire::ActionRefused { key, refusal }
+                }
+                ToController::Reprobe { probe, may_run } => Wire::Reprobe { probe, may_run },
+                ToController::ClaimsRevoked(node) => Wire::ClaimsRevoked(node),
+                ToController::RemoteDefinition { node, resource, definition } => {
+                    Wire::RemoteDefinition { node, resource, definition }
+                }
+                ToController::ProbeDeleted(resource) => Wire::ProbeDeleted(resource),
+                ToController::Cleanup { session, is_complete } => {
+                    Wire::Cleanup { session, is_complete }
+                }
+                ToController::DcState(state) => Wire::DcState(state),
+                ToController::Tolerance(time) => Wire::Tolerance(time),
+                ToController::SchedulerStarted => Wire::SchedulerStarted,
+                ToController::FencerReady => Wire::FencerReady,
+                ToController::DeadLinks(links) => Wire::DeadLinks(links),
+                ToController::Alerted(delivery) => Wire::Alerted(delivery),
+                ToController::TestAlerts(id) => Wire::TestAlerts(id),
+                ToController::DcTerminates => Wire::DcTerminates,
+                ToController::CancelWait(resource) => Wire::CancelWait(resource),
+                ToController::StuckAgents(agents) => Wire::StuckAgents(agents),
+                ToController::DiskFailing(is_failing) => Wire::DiskFailing(is_failing),
+                ToController::Tenures(summary) => Wire::Gate(Gate::Tenures(summary)),
+                ToController::Synced(token) => Wire::Gate(Gate::Synced(token)),
+            },
+            Body::ToExecutor(message) => match message.clone() {
+                ToExecutor::Execute { place, operation, terms } => {
+                    Wire::Execute { place, operation, terms }
+                }
+                ToExecutor::CancelWait(resource) => Wire::CancelLocalWait(resource),
+                ToExecutor::SelfHealing(is_on) => Wire::SelfHealing(is_on),
+                ToExecutor::RemoteWatchdogs(nodes) => Wire::RemoteWatchdogs(nodes),
+                ToExecutor::Progress(stamp) => Wire::Gate(Gate::Progress(stamp)),
+                ToExecutor::Decided { key, refusal } => Wire::Gate(Gate::Decided { key, refusal }),
+            },
+            Body::ToFencer(message) => match message.clone() {
+                ToFencer::Lease(state) => Wire::Lease(state),
+                ToFencer::FeederStarted => Wire::FeederStarted,
+                ToFencer::Feeding(timeout) => Wire::Feeding(timeout),
+                ToFencer::Watchdogs(states) => Wire::Watchdogs(states),
+                ToFencer::LastKnown(reports) => Wire::LastKnown(reports),
+                ToFencer::ForgotWatchdogs => Wire::ForgotWatchdogs,
+                ToFencer::QuorumNeedsHalf(is_so) => Wire::QuorumNeedsHalf(is_so),
+                ToFencer::SharedQuorum(is_shared) => Wire::SharedQuorum(is_shared),
+                ToFencer::Tenures(summary) => Wire::Gate(Gate::Tenures(summary)),
+            },
+            Body::ToMessaging(message) => match message.clone() {
+                ToMessaging::ListedNodes(nodes) => Wire::ListedNodes(nodes),
+                ToMessaging::Tenure(request) => Wire::Tenure(request),
+                ToMessaging::Events(message) => Wire::Events(message.encode()),
+            },
+            Body::ToObserver(message) => match message.clone() {
+                ToObserver::Listing(listing) => Wire::Gate(Gate::Listing(listing)),
+                ToObserver::Synced(token) => Wire::Gate(Gate::Synced(token)),
+                ToObserver::Events(message) => Wire::Events(message.encode()),
+            },
+            Body::ToWatchdog(message) => Wire::Watchdog(message.clone()),
+            _ => return None,
+        })
+    }
+
+    fn into_body(self, receiver: Room) -> Result<Body, FrameError> {
+        Ok(match self {
+            Wire::Reserved => return Err(FrameError::UnknownFormat),
+            Wire::Invoke { action, terms } => ToController::Invoke { action, terms }.into(),
+            Wire::Execute { place, operation, terms } => {
+                ToExecutor::Execute { place, operation, terms }.into()
+            }
+            Wire::SharedQuorum(is_shared) => ToFencer::SharedQuorum(is_shared).into(),
+            Wire::SubsystemDown(room) => ToClients::SubsystemDown(room).into(),
+            Wire::SubsystemUp(room) => ToClients::SubsystemUp(room).into(),
+            Wire::PeersExited(nodes) => ToAttributes::PeersExited(nodes).into(),
+            Wire::OperationRefused { place, operation, refusal } => {
+                ToController::OperationRefused { place, operation, refusal }.into()
+            }
+            Wire::ActionRefused { key, refusal } => {
+                ToController::ActionRefused { key, refusal }.into()
+            }
+            Wire::Reprobe { probe, may_run } => ToController::Reprobe { probe, may_run }.into(),
+            Wire::ClaimsRevoked(node) => ToController::ClaimsRevoked(node).into(),
+            Wire::RemoteDefinition { node, resource, definition } => {
+                ToController::RemoteDefinition { node, resource, definition }.into()
+            }
+            Wire::ProbeDeleted(resource) => ToController::ProbeDeleted(resource).into(),
+            Wire::Cleanup { session, is_complete } => {
+                ToController::Cleanup { session, is_complete }.into()
+            }
+            Wire::DcState(state) => ToController::DcState(state).into(),
+            Wire::Tolerance(time) => ToController::Tolerance(time).into(),
+            Wire::SchedulerStarted => ToController::SchedulerStarted.into(),
+            Wire::FencerReady => ToController::FencerReady.into(),
+            Wire::DeadLinks(links) => ToController::DeadLinks(links).into(),
+            Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
+            Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
+            Wire::DcTerminates => ToController::DcTerminates.into(),
+            Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
+            Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
+            Wire::StuckAgents(agents) => ToController::StuckAgents(agents).into(),
+            Wire::DiskFailing(is_failing) => ToController::DiskFailing(is_failing).into(),
+            Wire::SelfHealing(is_on) => ToExecutor::SelfHealing(is_on).into(),
+            Wire::Lease(state) => ToFencer::Lease(state).into(),
+            Wire::FeederStarted => ToFencer::FeederStarted.into(),
+            Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),
+            Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
+            Wire::LastKnown(reports) => ToFencer::LastKnown(reports).into(),
+            Wire::ForgotWatchdogs => ToFencer::ForgotWatchdogs.into(),
+            Wire::QuorumNeedsHalf(is_so) => ToFencer::QuorumNeedsHalf(is_so).into(),
+            Wire::RemoteWatchdogs(nodes) => ToExecutor::RemoteWatchdogs(nodes).into(),
+            Wire::Watchdog(message) => message.into(),
+            Wire::ListedNodes(nodes) => ToMessaging::ListedNodes(nodes).into(),
+            Wire::Gate(Gate::Progress(stamp)) => ToExecutor::Progress(stamp).into(),
+            Wire::Gate(Gate::Decided { key, refusal }) => {
+                ToExecutor::Decided { key, refusal }.into()
+            }
+            Wire::Gate(Gate::Listing(listing)) => ToObserver::Listing(listing).into(),
+            Wire::Gate(Gate::Tenures(summary)) => match receiver {
+                Room::Fencer => ToFencer::Tenures(summary).into(),
+                _ => ToController::Tenures(summary).into(),
+            },
+            Wire::Gate(Gate::Synced(token)) => match receiver {
+                Room::Controller => ToController::Synced(token).into(),
+                _ => ToObserver::Synced(token).into(),
+            },
+            Wire::Tenure(request) => ToMessaging::Tenure(request).into(),
+            Wire::Events(json) => {
+                let message =
+                    Box::new(exchange::Message::decode(&json).ok_or(FrameError::UnknownFormat)?);
+                match receiver {
+                    Room::Messaging => ToMessaging::Events(message).into(),
+                    _ => ToObserver::Events(message).into(),
+                }
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;
