@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
-use node_daemon::subsystem::{
+use cluster_mailbox::{
     Address, AttributesAnswer, AttributesRequest, Body, CibAnswer, CibOperation, CibRequest,
     CibUpdate, Envelope, NodeId, Room, Scope, SharedDocument, Target,
 };
-use node_daemon::wiring::connection::Connection;
+use cluster_transport::connection::Connection;
 
 type Failure = Box<dyn std::error::Error>;
 

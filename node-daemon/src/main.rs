@@ -11,11 +11,12 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::program;
+use cluster_tools::demo;
 use cluster_tools::host::Native;
 use cluster_tools::{adopt, check, claims, install, keygen, page, ring, rollback, simulate};
 use cluster_tools::{completion, init, join, token};
 use cluster_tools::{drill, manual, status, why};
-use node_daemon::{demo, remote, supervisor};
+use node_daemon::{remote, supervisor};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
 #[cfg(test)]

@@ -4,9 +4,9 @@
 
 use super::agents::PROVIDER;
 use super::{Fallible, Finished, PARAMETERS, Subject, TIMEOUT};
-use node_daemon::ipc::client::Client;
-use node_daemon::ipc::endpoint::Place;
-use node_daemon::ipc::frame::Layout;
+use cluster_ipc::client::Client;
+use cluster_ipc::endpoint::Place;
+use cluster_ipc::frame::Layout;
 use std::collections::VecDeque;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};

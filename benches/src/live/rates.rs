@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
-use node_daemon::ipc::client::Client;
-use node_daemon::ipc::{Endpoint, Place};
+use cluster_ipc::client::Client;
+use cluster_ipc::{Endpoint, Place};
 
 use super::cluster::{Cluster, Setup};
 use super::node::Node;

@@ -1,7 +1,7 @@
 //! A cluster node's configuration: its `corosync.conf`, its paths, and the changes that an administrator can make at
 //! run time.
 //!
-//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//! **Internal to `node-daemon`.**
 //!
 //! `settings` reads the file, `node_list` checks its addresses, and `advice` suggests fixes for errors. `reload`
 //! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `edit` changes

@@ -1,9 +1,11 @@
 //! The cluster controller (Pacemaker's controld): it elects a DC, joins nodes, and executes the scheduler's
 //! transitions.
 //!
+//! **Internal to `node-daemon`.** To run a node in another program, use `cluster-node`.
+//!
 //! A [`Controller`] is a state machine without I/O. Every node runs one. It communicates with the membership layer, the
 //! CIB manager, the executor and the fencer through envelopes; the crate `cluster-mailbox` defines their types and the
-//! drain contract. It works with any subsystems that implement those messages.
+//! drain contract.
 //!
 //! A controller has one role at a time, and the DC one phase. Each owns its data and timeouts, which are dropped with
 //! it:
@@ -28,22 +30,8 @@
 //! In a join, the highest version alone does not decide which CIB wins: the CIB of a node that was in a quorate
 //! partition more recently takes precedence. So after a split brain, a minority that made more changes does not undo
 //! changes that a majority acknowledged.
-//!
-//! # Example
-//! A controller's first requests. `examples/one_node.rs` answers all its requests until a resource is running.
-//!
-//! ```
-//! use cluster_controller::{Controller, State};
-//! use cluster_mailbox::{NodeId, Now, Outputs, Room, Subsystem};
-//!
-//! let mut controller = Controller::new(NodeId::new(1).unwrap(), "alice", 7);
-//! let mut out = Outputs::default();
-//! controller.start(Now::default(), &mut out);
-//! let asked: Vec<Room> = out.envelopes.iter().map(|(to, _)| to.room()).collect();
-//! assert_eq!(asked, [Room::Executor, Room::Cib, Room::Cib]);
-//! assert_eq!(controller.state(), State::Starting);
-//! ```
 
+#![doc(hidden)]
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 
@@ -72,7 +60,6 @@ mod role;
 
 mod controller;
 
-pub use context::{Expected, Meter, Peer, Peers, Phase};
+pub use context::Meter;
 pub use controller::Controller;
-pub use options::Options;
 pub use state::State;

@@ -1,6 +1,8 @@
 //! The interface of a cluster node's subsystems, which are state machines with mailboxes, and the messages between
 //! them.
 //!
+//! **Internal to `node-daemon`.** To run a node in another program, use `cluster-node`.
+//!
 //! A [`Subsystem`] receives [`Envelope`]s and adds the envelopes that it sends to [`Outputs`]. An [`Address`] is one
 //! subsystem of one node. The caller chooses the transport: in memory, as bytes ([`encode`]), or by totally ordered
 //! multicast. A [`Sealed`] envelope is forwarded without decoding its body.
@@ -8,48 +10,8 @@
 //! # Drain contract
 //! After [`Subsystem::handle`] or [`Subsystem::handle_timeout`], drain the [`Outputs`] and execute them. Then wait for
 //! an envelope, at most until [`Subsystem::poll_timeout`]. Spurious calls of `handle_timeout` do nothing.
-//!
-//! # Example
-//! A subsystem that answers health checks:
-//!
-//! ```
-//! use cluster_mailbox::{
-//!     Address, Body, Ending, Envelope, HealthAnswer, HealthQuestion, NodeId, Now, Outputs, Room, Subsystem, Target,
-//! };
-//! use std::time::Duration;
-//!
-//! struct Observer;
-//!
-//! impl Subsystem for Observer {
-//!     fn room(&self) -> Room {
-//!         Room::Observer
-//!     }
-//!     fn start(&mut self, _: Now, _: &mut Outputs) {}
-//!     fn handle(&mut self, _: Now, envelope: Envelope, out: &mut Outputs) {
-//!         match envelope.body {
-//!             Body::HealthQuestion(HealthQuestion { round }) => {
-//!                 out.reply(envelope.from, HealthAnswer { round, is_fit: true });
-//!             }
-//!             Body::Stop => out.end(Ending::Done),
-//!             _ => {}
-//!         }
-//!     }
-//!     fn handle_timeout(&mut self, _: Now, _: &mut Outputs) {}
-//!     fn poll_timeout(&self) -> Option<Duration> {
-//!         None
-//!     }
-//! }
-//!
-//! let asker = Address { node: NodeId::new(1).unwrap(), room: Room::Watchdog };
-//! let question = HealthQuestion { round: 7 }.into();
-//! let mut out = Outputs::default();
-//! let envelope = Envelope { from: asker, to: Target::Here(Room::Observer), body: question };
-//! Observer.handle(Now::default(), envelope, &mut out);
-//! let (to, answer) = out.envelopes.pop_front().unwrap();
-//! assert_eq!(to, Target::Node(asker.node, asker.room));
-//! assert!(matches!(answer, Body::HealthAnswer(HealthAnswer { round: 7, is_fit: true })));
-//! ```
 
+#![doc(hidden)]
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 
@@ -58,7 +20,6 @@ mod codec;
 mod frame;
 mod gate;
 mod message;
-#[cfg_attr(not(feature = "mutations"), doc(hidden))]
 pub mod mutation;
 pub mod operation;
 mod sealed;

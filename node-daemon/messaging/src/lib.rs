@@ -1,6 +1,6 @@
 //! Totally ordered messaging between the subsystems of a cluster's nodes, and the quorum state of each membership.
 //!
-//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//! **Internal to `node-daemon`.**
 //!
 //! Each kind of subsystem that communicates between nodes has a process group. Its broadcasts and unicasts are
 //! delivered in that group in one total order, and the group's membership shows the nodes on which the subsystem runs.

@@ -17,8 +17,10 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
 use cluster_ipc::Place;
+use cluster_node::wiring::rooms::{alert_user, journal};
 use cluster_operations::check::{Environment, Findings, variables};
 use cluster_subsystems::executor::RealExecutor;
+use cluster_transport::clock::Clock;
 use cluster_transport::make_private;
 use cpg::configuration::Facility;
 use lrm::driver::DriverConfig;
@@ -26,9 +28,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 
 use self::node::driver::{Driver, Settings};
 use crate::logging::{self, Given};
-use crate::wiring::Clock;
-use crate::wiring::memory::{self, Hold};
-use crate::wiring::rooms::{alert_user, journal};
+use crate::memory::{self, Hold};
 
 /// The link name under which the program is this daemon; older configurations have underscores.
 pub const LINK_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];

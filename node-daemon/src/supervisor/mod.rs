@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::{io, thread};
 
+use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_ipc::Place;
@@ -32,8 +33,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::logging;
-use crate::wiring::NodeSettings;
-use crate::wiring::memory::{self, Hold};
+use crate::memory::{self, Hold};
 
 /// The variable that passes [`NodeSettings::resolved_names`] to the subsystems, so that their restart needs no DNS.
 const ADDRESSES: &str = "UNDERSTUDY_RESOLVED_NAMES";

@@ -8,11 +8,17 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_mailbox::{Ending, Room};
+use cluster_messaging::driver::Wish;
+use cluster_node::wiring::event_loop::EventLoop;
+use cluster_node::wiring::{attribute_snapshot, definitions, precedence, rooms};
+use cluster_transport::clock::Clock;
 use cluster_transport::connection::Connection;
 use cluster_transport::socket;
+use cluster_transport::{Mail, Mailboxes};
 use rustix::process::{Signal, kill_process};
 
 use super::family::Family;
@@ -26,11 +32,6 @@ use super::{
 };
 use super::{pulse, sbd};
 use crate::logging;
-use crate::wiring::event_loop::EventLoop;
-use crate::wiring::ring::Wish;
-use crate::wiring::{
-    Clock, Mail, Mailboxes, NodeSettings, attribute_snapshot, definitions, precedence, rooms,
-};
 
 /// How long a subsystem may take to begin.
 const BEGIN: Duration = Duration::from_secs(10);

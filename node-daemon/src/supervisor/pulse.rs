@@ -1,16 +1,16 @@
-//! Health check of the messaging subsystem, which in turn checks the others: see [`crate::wiring`].
+//! Health check of the messaging subsystem, which in turn checks the others.
 
 use std::io;
 use std::sync::mpsc::Sender;
 use std::thread;
 use std::time::Duration;
 
+use cluster_configuration::NodeSettings;
 use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target};
 use cluster_transport::connection::Connection;
 use cluster_transport::incoming::Incoming;
 
 use super::{News, send_news};
-use crate::wiring::NodeSettings;
 
 /// Time between questions.
 const PACE: Duration = Duration::from_secs(2);

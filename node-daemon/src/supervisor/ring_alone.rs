@@ -7,16 +7,19 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::Duration;
 
+use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::Room;
+use cluster_messaging::driver::{RingLoop, Wish};
+use cluster_node::wiring::precedence;
+use cluster_transport::clock::Clock;
 use cluster_transport::socket;
+use cluster_transport::{Mail, Mailboxes};
 use rustix::process::{Signal, kill_process};
 
 use super::instance::{self, Instance};
 use super::{PANIC, boot_mark, family, notify, status, stop_envelope, watch_signals};
 use crate::logging;
-use crate::wiring::ring::{RingLoop, Wish};
-use crate::wiring::{Clock, Mail, Mailboxes, NodeSettings, precedence};
 
 /// How often to check whether the supervisor has exited.
 const POLL: Duration = Duration::from_millis(20);

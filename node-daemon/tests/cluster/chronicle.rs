@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cluster_mailbox::NodeId;
+use cluster_subsystems::scheduler::Scheduler;
+use cluster_subsystems::scheduler::inputs::{Input, Inputs};
 use log::{LevelFilter, Log, Metadata, Record};
-use node_daemon::scheduler::Scheduler;
-use node_daemon::scheduler::inputs::{Input, Inputs};
-use node_daemon::subsystem::NodeId;
 
 /// A line of the source that logs.
 type Place = (&'static str, u32);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use crate::configuration;
 use crate::world::{Fault, World, id};

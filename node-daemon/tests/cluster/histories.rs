@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::Room;
+use cluster_mailbox::Room;
 
 use crate::circumstances::Circumstances;
 use crate::scene::Bed;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cluster_lab::prediction::{Case, Failure, Mistake, PROMOTABLE, generate};
+use cluster_mailbox::NodeId;
 use cluster_policy::{Event, Impact, Policy, Prediction, Simulation};
 use fastrand::Rng;
-use node_daemon::subsystem::NodeId;
 
 use crate::agents::{Deed, Reality, Role};
 use crate::predictions::start;

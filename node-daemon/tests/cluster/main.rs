@@ -35,8 +35,8 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 use std::time::Duration;
 
-use node_daemon::attributes::Attributes;
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_mailbox::{NodeId, Room};
+use cluster_subsystems::attributes::Attributes;
 use world::{Fault, World, id, name};
 
 #[global_allocator]

@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use node_daemon::mutation::{Mistake, Mutation, plant};
+use cluster_mailbox::mutation::{Mistake, Mutation, plant};
 
 use crate::stories::outdated;
 use crate::*;

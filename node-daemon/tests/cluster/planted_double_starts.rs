@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node_daemon::mutation::{Mistake, Mutation, plant};
+use cluster_mailbox::mutation::{Mistake, Mutation, plant};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene};

@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use cib_model::Document;
 use cib_model::patch::{AttributeOrder, Patch};
-use node_daemon::cib::{Certificate, Loaded, Store};
-use node_daemon::subsystem::SharedPatch;
+use cluster_mailbox::SharedPatch;
+use cluster_subsystems::cib::{Certificate, Loaded, Store};
 
 use crate::world::{Disk, VirtualStore};
 

@@ -13,9 +13,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
+use cluster_ipc::Endpoint;
+use cluster_ipc::client::{Client, ClientError};
 use node::Node;
-use node_daemon::ipc::Endpoint;
-use node_daemon::ipc::client::{Client, ClientError};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 

@@ -9,6 +9,8 @@ use std::process::{Command as Process, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_ipc::client::Client;
+use cluster_ipc::{Endpoint, Place};
 use cluster_lab::{Kind, Lab, Setup, Signal, Stack, TIMEOUT, wait_for, wait_until};
 use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
 use lrm::protocol::{
@@ -16,8 +18,6 @@ use lrm::protocol::{
     Service, VERSION,
 };
 use lrm::remote::{ConnectionError, PresharedKey, RemoteExecutor};
-use node_daemon::ipc::client::Client;
-use node_daemon::ipc::{Endpoint, Place};
 
 use crate::PROGRAM;
 use crate::bed::Bed;

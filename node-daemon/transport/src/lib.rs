@@ -1,7 +1,7 @@
 //! Message transport between the subsystems of one node: mailboxes within a process, and a Unix socket between
 //! processes.
 //!
-//! **Internal to `node-daemon`.** Released items keep working, but none is supported for new programs.
+//! **Internal to `node-daemon`.**
 //!
 //! `Mailboxes` is the routing table. The messaging process owns it and listens on the node's `socket`. A subsystem in a
 //! separate process opens a `connection`, which has an `outgoing` and an `incoming` half. Envelopes for other nodes are

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_mailbox::{NodeId, Now};
+use cluster_subsystems::executor::LocalExecutor;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{
     Alert, CancelError, Config, Event, ExecuteError, Executor, FenceRequest, Input, Now as LrmNow,
@@ -11,8 +13,6 @@ use lrm::executor::{
 };
 use lrm::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
 use lrm::outcome::{Outcome, ProcessEnd};
-use node_daemon::executor::LocalExecutor;
-use node_daemon::subsystem::{NodeId, Now};
 
 use super::resource::Call;
 use super::{Delay, Reality, node_named};

@@ -3,13 +3,13 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_mailbox::{NodeId, Now};
+use cluster_subsystems::fencer::FenceAgents;
 use fencing::agent::{Action as FenceAction, Metadata};
 use fencing::executor::{AgentReport, AgentRun};
 use fencing::name::AgentName;
 use fencing::outcome::Outcome as FenceOutcome;
 use fencing::process::Finished;
-use node_daemon::fencer::FenceAgents;
-use node_daemon::subsystem::{NodeId, Now};
 
 use super::Reality;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cluster_lab::order::{self, Event, Trace};
 use cluster_lab::sweep::Held;
+use cluster_mailbox::NodeId;
 use lrm::operation::Parameters;
-use node_daemon::subsystem::NodeId;
 
 use super::Call;
 use crate::world::name;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use cluster_mailbox::NodeId;
 use fastrand::Rng;
-use node_daemon::subsystem::NodeId;
 
 use super::{Deed, Delay, Reality, Role};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use cluster_mailbox::NodeId;
 use fastrand::Rng;
-use node_daemon::subsystem::NodeId;
 
 use super::settings::Setting;
 use super::shape::{Feature, REMOTE, Shape};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::Room;
+use cluster_mailbox::Room;
 
 use super::shape::{Feature, Shape};
 use crate::world::{Fault, World, id};

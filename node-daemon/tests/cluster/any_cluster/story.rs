@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use cluster_mailbox::NodeId;
 use fastrand::Rng;
-use node_daemon::subsystem::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::draw::{self, Mix};

@@ -7,7 +7,7 @@ mod scenarios;
 use cib_model::Document;
 use cib_model::configuration::initial;
 use cluster_lab::order::{self, Event};
-use node_daemon::subsystem::{Body, Room};
+use cluster_mailbox::{Body, Room};
 
 use crate::scene::{Bed, Scene};
 use crate::world::id;

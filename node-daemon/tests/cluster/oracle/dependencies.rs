@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 #[derive(Debug, Default)]
 pub struct Dependencies {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::Document;
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use crate::agents::{Call, Reality, Role, is_promotable};
 

@@ -8,7 +8,7 @@ mod policy;
 use std::time::Duration;
 
 use cib_model::Document;
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 pub use claims::assert_claimed;
 pub use dependencies::Dependencies;

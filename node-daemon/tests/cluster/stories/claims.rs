@@ -5,8 +5,8 @@ use std::time::Duration;
 use cib_model::DateTime;
 use cluster_health::{Facts, Probe, assess};
 use cluster_incident::analysis::explain;
-use node_daemon::subsystem::tenure::TenureRequest;
-use node_daemon::subsystem::{
+use cluster_mailbox::tenure::TenureRequest;
+use cluster_mailbox::{
     CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Room, Scope,
 };
 
@@ -19,7 +19,7 @@ fn was_refused(scene: &Scene) -> bool {
 }
 
 fn holders(scene: &Scene, viewer: NodeId) -> Vec<String> {
-    let mut holders = scene.world.nodes[&viewer].claims().holders;
+    let mut holders = scene.world.nodes[&viewer].claims();
     holders.retain(|holder| holder.claims.iter().any(|claim| claim.resource == "d"));
     holders.into_iter().map(|holder| holder.name).collect()
 }

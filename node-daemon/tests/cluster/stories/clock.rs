@@ -1,6 +1,6 @@
 //! What happens because time has passed: failures expire, rules come into effect.
 
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id};

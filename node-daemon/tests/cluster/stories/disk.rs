@@ -1,7 +1,7 @@
 //! Disks are full: the cluster goes on in memory, and calls nothing durable that is not.
 
 use cib_model::Document;
-use node_daemon::subsystem::{
+use cluster_mailbox::{
     Body, CibError, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument,
 };
 

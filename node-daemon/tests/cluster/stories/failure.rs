@@ -1,6 +1,6 @@
 //! Resources that fail, and what administrators do then.
 
-use node_daemon::subsystem::{AgentName, Body, ControllerRequest, NodeId, Room};
+use cluster_mailbox::{AgentName, Body, ControllerRequest, NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use node_daemon::controller::State;
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_controller::State;
+use cluster_mailbox::{NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};

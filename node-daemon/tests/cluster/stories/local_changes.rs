@@ -1,6 +1,6 @@
 //! Configuration changes that are acknowledged without a majority.
 
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_mailbox::{NodeId, Room};
 
 use crate::agents::FenceMode;
 use crate::assert_recorded;

@@ -1,7 +1,7 @@
 //! The DC crashes, alone or with others.
 
-use node_daemon::controller::State;
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_controller::State;
+use cluster_mailbox::{NodeId, Room};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::{World, id, name};

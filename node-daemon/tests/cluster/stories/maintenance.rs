@@ -1,6 +1,6 @@
 //! Things that go wrong while the cluster keeps its hands off.
 
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_mailbox::{NodeId, Room};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::id;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cib_model::elements::TransitionKey;
-use node_daemon::controller::State;
-use node_daemon::subsystem::{
+use cluster_controller::State;
+use cluster_mailbox::{
     Address, Body, ControllerPeer, Envelope, Membership, Now, Outputs, Room, Subsystem, Target,
 };
 

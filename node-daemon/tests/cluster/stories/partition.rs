@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use node_daemon::controller::State;
-use node_daemon::subsystem::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
+use cluster_controller::State;
+use cluster_mailbox::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{DateTime, Document, Score};
+use cluster_mailbox::{CibUpdate, Scope};
 use fastrand::Rng;
-use node_daemon::subsystem::{CibUpdate, Scope};
 use policy_engine::forecast::{Assumptions, Change, ChangeKind, Forecast, predict};
 
 use crate::scene::{Bed, Scene};

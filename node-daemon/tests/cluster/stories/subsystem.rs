@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_mailbox::ToController;
-use node_daemon::subsystem::{NodeId, Room};
+use cluster_mailbox::{NodeId, Room};
 
 use crate::agents::{Deed, FenceMode};
 use crate::assert_sound;

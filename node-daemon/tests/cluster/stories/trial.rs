@@ -8,8 +8,8 @@ use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
 use cluster_census::failures;
 use cluster_client::cib::CibError;
+use cluster_mailbox::{CibUpdate, Scope, SharedDocument};
 use cluster_policy::{Applied, Context, Policy, Store, plan};
-use node_daemon::subsystem::{CibUpdate, Scope, SharedDocument};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{EPOCH, Fault, World, id};

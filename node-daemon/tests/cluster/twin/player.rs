@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use super::history::{Defect, Event, History, NODES, SERVICES, bed, primitive};
 use crate::agents::{Delay, Role};

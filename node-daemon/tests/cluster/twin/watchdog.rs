@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use cluster_mailbox::Room;
 use fastrand::Rng;
-use node_daemon::subsystem::Room;
 
 use super::history::{NODES, pick};
 use crate::agents::Delay;

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use node_daemon::messaging::VotesStore;
-use node_daemon::subsystem::{CibKept, NodeId, Room};
+use cluster_mailbox::{CibKept, NodeId, Room};
+use cluster_messaging::VotesStore;
 use quorum::store::Persistent;
 
 use super::{Disk, Event, World};

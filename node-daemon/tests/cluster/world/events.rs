@@ -9,8 +9,8 @@ use cluster_incident::event::Event;
 use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
-use node_daemon::messaging::Messaging;
-use node_daemon::subsystem::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
+use cluster_mailbox::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
+use cluster_messaging::Messaging;
 
 use super::{EPOCH, World, name};
 

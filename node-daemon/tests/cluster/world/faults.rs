@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use node_daemon::cib::CibManager;
-use node_daemon::executor::ExecutorRoom;
-use node_daemon::subsystem::{Body, NodeId, Outputs, Room};
+use cluster_mailbox::{Body, NodeId, Outputs, Room};
+use cluster_subsystems::cib::CibManager;
+use cluster_subsystems::executor::ExecutorRoom;
 
 use super::remote::VirtualLinks;
 use super::{Command, Event, Traced, VirtualStore, World, attributes, name, with};

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use node_daemon::cib::{Directory, OpenFile};
+use cluster_subsystems::cib::{Directory, OpenFile};
 
 /// A write of so many bytes arrives whole or not at all.
 const SECTOR: usize = 512;

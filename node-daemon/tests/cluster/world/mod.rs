@@ -21,25 +21,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cib_model::Document;
+use cluster_controller::Controller;
 use cluster_lab::order::Event as Traced;
+use cluster_mailbox::tenure::Listing;
+use cluster_mailbox::{
+    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
+    Subsystem, Target, ToController, encode,
+};
+use cluster_messaging::Messaging;
+use cluster_subsystems::attributes::Attributes;
+use cluster_subsystems::cib::CibManager;
+use cluster_subsystems::executor::ExecutorRoom;
+use cluster_subsystems::fencer::FencerRoom;
+use cluster_subsystems::scheduler::Scheduler;
 use cluster_tenure::Refusal;
 use cpg::Reservation;
 use cpg::identity::Incarnation;
 use cpg::node::Node;
 use cpg::protocol::{Boot, Output as RingOutput};
 use cpg::ring::{RingConfiguration, Timing};
-use node_daemon::attributes::Attributes;
-use node_daemon::cib::CibManager;
-use node_daemon::controller::Controller;
-use node_daemon::executor::ExecutorRoom;
-use node_daemon::fencer::FencerRoom;
-use node_daemon::messaging::Messaging;
-use node_daemon::scheduler::Scheduler;
-use node_daemon::subsystem::tenure::Listing;
-use node_daemon::subsystem::{
-    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
-    Subsystem, Target, ToController, encode,
-};
 use policy_engine::transition::FEATURE_SET;
 use quorum::Votes;
 use quorum::device::{Arbiter, LocalDevice};

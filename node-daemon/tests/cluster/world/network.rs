@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use super::{Event, World};
 

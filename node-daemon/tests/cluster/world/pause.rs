@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use node_daemon::subsystem::NodeId;
+use cluster_mailbox::NodeId;
 
 use super::{Event, Fault, SimNode, World};
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_mailbox::{NodeId, Now};
+use cluster_subsystems::executor::{LinkEvent, LinkOrder, Links, LocalExecutor};
 use lrm::executor::EventKind;
 use lrm::operation::{ClientId, Resource};
-use node_daemon::executor::{LinkEvent, LinkOrder, Links, LocalExecutor};
-use node_daemon::subsystem::{NodeId, Now};
 
 use super::{Event, Traced, World, name};
 use crate::agents::VirtualExecutor;

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 
 use cib_model::Document;
-use node_daemon::cib::{
+use cluster_mailbox::SharedPatch;
+use cluster_subsystems::cib::{
     Certificate, CibFiles, Directory, Health, Loaded, LocalChanges, Record, Store,
 };
-use node_daemon::subsystem::SharedPatch;
 use quorum::store::Persistent;
 
 use super::file_system::FileSystem;

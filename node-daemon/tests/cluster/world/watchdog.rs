@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
+use cluster_messaging::driver::has_claims;
+use cluster_subsystems::fencer::{BootMark, FencerRoom, ReportStore};
 use fencing::watchdog::FeedingPlan;
-use node_daemon::fencer::{BootMark, FencerRoom, ReportStore};
-use node_daemon::subsystem::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
-use node_daemon::wiring::ring::has_claims;
 use tempfile::TempDir;
 
 use super::{Event, World};
