@@ -1,7 +1,6 @@
 //! Detection of process stalls. After the process or the whole host was paused, its state is stale and other nodes may
 //! have taken over, so a subsystem with external side effects must not simply continue.
 
-use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
@@ -13,8 +12,7 @@ const LEAST: Duration = Duration::from_secs(2);
 
 /// Tells an absence from sleep.
 pub(super) struct Absence {
-    /// It only reads, so the public `EventLoop` stays unwind safe.
-    limit: AssertUnwindSafe<Box<dyn Fn() -> Duration + Send + Sync>>,
+    limit: Box<dyn Fn() -> Duration + Send + Sync>,
     due: Duration,
 }
 
@@ -22,7 +20,7 @@ impl Absence {
     /// Detects stalls longer than `limit`, the time after which other nodes declare this one dead. It is called only
     /// after a stall.
     pub fn longer_than(limit: impl Fn() -> Duration + Send + Sync + 'static) -> Absence {
-        Absence { limit: AssertUnwindSafe(Box::new(limit)), due: Duration::MAX }
+        Absence { limit: Box::new(limit), due: Duration::MAX }
     }
 
     /// Records that the loop is about to sleep for at most `wanted`; returns the permitted sleep time.
@@ -34,7 +32,7 @@ impl Absence {
 
     /// Called when the loop wakes; returns the length of the stall if it exceeded the limit.
     pub fn woken(&self, now: Duration) -> Option<Duration> {
-        Some(now.saturating_sub(self.due)).filter(|late| *late > LEAST && *late > (self.limit.0)())
+        Some(now.saturating_sub(self.due)).filter(|late| *late > LEAST && *late > (self.limit)())
     }
 }
 

@@ -3,7 +3,6 @@
 //! A manager saves a snapshot of its node's values, from which its successor starts. Meanwhile the other managers leave
 //! that node's values in the CIB, so the DC sees no change.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cib_model::Document;
@@ -22,8 +21,7 @@ const PAUSE_PER_SAVED_VALUE: Duration = Duration::from_micros(20);
 type Save = Box<dyn FnMut(&Document) + Send>;
 
 pub(super) struct Snapshots {
-    /// Never locked: the mutex keeps [`Attributes`] `Sync` and unwind safe, as it was released.
-    save: Mutex<Save>,
+    save: Save,
     saved: Vec<Update>,
     is_stale: bool,
     not_before: Duration,
@@ -43,7 +41,7 @@ impl Attributes {
         let previous = previous.and_then(|snapshot| Message::read(snapshot.root()).ok());
         let saved = previous.map(|message| message.parts).unwrap_or_default();
         self.is_restored = !saved.is_empty();
-        let (save, not_before) = (Mutex::new(Box::new(save) as Save), Duration::ZERO);
+        let (save, not_before) = (Box::new(save), Duration::ZERO);
         self.snapshots = Some(Snapshots { save, saved, is_stale: false, not_before });
         self
     }
@@ -113,8 +111,7 @@ impl Attributes {
         (snapshots.is_stale, snapshots.not_before) = (false, now.elapsed + pause);
         if parts != snapshots.saved {
             let message = Message { parts, ..Message::new(Task::SyncResponse) };
-            let save = snapshots.save.get_mut().unwrap_or_else(PoisonError::into_inner);
-            save(&message.to_document(&self.name));
+            (snapshots.save)(&message.to_document(&self.name));
             snapshots.saved = message.parts;
         }
     }

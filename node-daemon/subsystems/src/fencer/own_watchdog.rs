@@ -1,7 +1,5 @@
 //! This node's watchdog: whether it must be armed, whether it may be fed, and what the other nodes know of it.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cib_model::configuration::watchdog::{Setting, UNARMED};
@@ -46,7 +44,7 @@ pub(super) struct OwnWatchdog {
     has_supervisor: bool,
     is_fed_by_sbd: bool,
     /// Whether something is known to be active on this host. Without it, that is assumed.
-    activity: Option<Box<dyn Fn() -> bool + Send + Sync + UnwindSafe + RefUnwindSafe>>,
+    activity: Option<Box<dyn Fn() -> bool + Send>>,
     /// Whether the configuration lets a resource start here without quorum, or run unnoticed. So does a remote node with
     /// a watchdog, which is reset only if it loses its connection.
     allows_more_activity: bool,
@@ -81,10 +79,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_activity(mut self, is_active: impl Fn() -> bool + Send + 'static) -> Self {
-        // The mutex keeps this type `Sync` and unwind safe, as released.
-        let is_active = Mutex::new(is_active);
-        self.watchdog.activity =
-            Some(Box::new(move || is_active.lock().unwrap_or_else(PoisonError::into_inner)()));
+        self.watchdog.activity = Some(Box::new(is_active));
         self
     }
 
