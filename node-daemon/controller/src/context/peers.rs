@@ -11,25 +11,15 @@ use cluster_mailbox::{Membership, NodeId};
 pub enum Expected {
     /// The node is expected to be a member.
     Member,
-    /// The node has requested a shutdown and is expected to leave.
-    Leaving,
     /// The node is expected to be down.
     Down,
-    /// The node has returned after being expected down; whether its next departure is clean is not yet known.
-    Back,
-    /// The node is expected to join soon.
-    Pending,
-    /// The node is banned from joining.
-    Banned,
 }
 
 impl Expected {
     pub(crate) const fn name(self) -> &'static str {
         match self {
-            Expected::Member | Expected::Back => "member",
-            Expected::Leaving | Expected::Down => "down",
-            Expected::Pending => "pending",
-            Expected::Banned => "banned",
+            Expected::Member => "member",
+            Expected::Down => "down",
         }
     }
 }
@@ -69,9 +59,6 @@ pub struct Peer {
     pub seen: bool,
     /// The node's expected state.
     pub expected: Option<Expected>,
-    /// Obsolete and always false. Whether the node may have left resources running is now tracked by its tenure, the
-    /// period in which it may be running resources.
-    pub abandons: bool,
     /// The node's phase in the join protocol.
     pub phase: Phase,
     /// From the last hello message of the node's controller: the node that it regards as DC, and whether it is waiting
@@ -89,30 +76,9 @@ impl Peer {
             when_online: 0,
             seen: false,
             expected: None,
-            abandons: false,
             phase: Phase::None,
             hello: None,
         }
-    }
-
-    /// Whether the node was seen earlier and is now absent, with no record of how it left.
-    #[deprecated(note = "a node that may run resources has `expected == Some(Expected::Member)`")]
-    pub fn is_missing(&self) -> bool {
-        self.seen && !self.is_active() && self.expected.is_none()
-    }
-
-    /// Records that the node runs resources, so it is expected to be a member until it shuts down cleanly or is fenced.
-    #[deprecated(note = "a controller derives `expected` from the node's tenure")]
-    pub fn serves(&mut self) {
-        if matches!(self.expected, None | Some(Expected::Back)) {
-            self.expected = Some(Expected::Member);
-        }
-    }
-
-    /// Records that the node has been fenced.
-    #[deprecated(note = "a controller derives `expected` from the node's tenure")]
-    pub fn fenced(&mut self) {
-        (self.expected, self.abandons) = (Some(Expected::Down), false);
     }
 
     /// Whether the node is a cluster member and its controller is in the process group.
