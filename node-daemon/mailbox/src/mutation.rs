@@ -6,17 +6,17 @@
 pub enum Mutation {
     /// The DC keeps scheduling and executing actions after a membership change, before quorum is recalculated.
     ActBeforeVerdict,
-    /// Deliberate bug: failed fencing counts as successful.
+    /// Failed fencing counts as successful.
     TrustFailedFencing,
-    /// Deliberate bug: the CIB that the DC chooses in a join replaces a node's CIB only if its version is not lower.
+    /// The CIB that the DC chooses in a join replaces a node's CIB only if its version is not lower.
     JoinByVersion,
-    /// Deliberate bug: a restarted node forgets the last quorate version of its CIB.
+    /// A restarted node forgets the last quorate version of its CIB.
     ForgetCertificate,
-    /// Deliberate bug: a DC does not detect other DCs.
+    /// A DC does not detect other DCs.
     IgnoreOtherDc,
     /// A lost node is treated as if it had shut down cleanly.
     ExpectLossOfAll,
-    /// Deliberate bug: a CIB change that is delivered during a CIB sync is missing from the synced CIB.
+    /// A CIB change that is delivered during a CIB sync is missing from the synced CIB.
     ForgetOvertaken,
     /// A change of the CIB is acknowledged before the other nodes have it.
     AcknowledgeEarly,
@@ -24,11 +24,40 @@ pub enum Mutation {
     AcknowledgeOpen,
     /// Failures are not counted, and unexpected results do not trigger a new transition.
     IgnoreFailures,
+    /// A new CIB file replaces the old one before it is synced to disk.
+    RenameBeforeSync,
+    /// The CIB file is replaced before the change journal for the new file exists.
+    ReplaceBeforeJournal,
+    /// A record of the CIB journal counts as durable before it is synced to disk.
+    JournalNotSynced,
+    /// A new CIB file counts as durable before its directory entry is synced to disk.
+    DirectoryNotSynced,
+    /// A journal record is applied without verifying its digest.
+    TrustTornRecord,
+    /// A result from an earlier transition confirms the current transition's action with the same
+    /// number.
+    ConfirmByOldResult,
+    /// A transition abort has too low a priority to block any action.
+    AbortTooLow,
+    /// The DC keeps waiting for fencing that has completed, even in later transitions.
+    KeepFencingTokens,
+    /// A stop counts as complete as soon as it is sent.
+    ConfirmWhenSent,
+    /// When a restarted node joins, its operation history from before the restart stays in the CIB.
+    JoinWithoutRemoval,
+    /// A guest node counts as fenced before its VM or container was probed.
+    GuestFencedUnseen,
+    /// The scheduler drops the orderings that make actions wait for a stop.
+    StartBeforeStop,
+    /// The scheduler does not order a promotion after the demotion.
+    PromoteBeforeDemote,
+    /// The scheduler drops the orderings that make actions wait for fencing.
+    StartBeforeFencing,
 }
 
 impl Mutation {
     /// All mutations, for tests that enable each in turn.
-    pub const ALL: [Mutation; 10] = [
+    pub const ALL: [Mutation; 24] = [
         Mutation::ActBeforeVerdict,
         Mutation::TrustFailedFencing,
         Mutation::JoinByVersion,
@@ -39,6 +68,20 @@ impl Mutation {
         Mutation::AcknowledgeEarly,
         Mutation::AcknowledgeOpen,
         Mutation::IgnoreFailures,
+        Mutation::RenameBeforeSync,
+        Mutation::ReplaceBeforeJournal,
+        Mutation::JournalNotSynced,
+        Mutation::DirectoryNotSynced,
+        Mutation::TrustTornRecord,
+        Mutation::ConfirmByOldResult,
+        Mutation::AbortTooLow,
+        Mutation::KeepFencingTokens,
+        Mutation::ConfirmWhenSent,
+        Mutation::JoinWithoutRemoval,
+        Mutation::GuestFencedUnseen,
+        Mutation::StartBeforeStop,
+        Mutation::PromoteBeforeDemote,
+        Mutation::StartBeforeFencing,
     ];
 }
 
@@ -63,76 +106,4 @@ pub fn planted(mutation: Mutation) -> bool {
 #[cfg(not(feature = "mutations"))]
 pub const fn planted(_: Mutation) -> bool {
     false
-}
-
-/// Further deliberate bugs for mutation tests. Unlike [`Mutation`], which callers may match exhaustively, this list can
-/// grow.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Mistake {
-    /// Deliberate bug: a new CIB file replaces the old one before it is synced to disk.
-    RenameBeforeSync,
-    /// Deliberate bug: the CIB file is replaced before the change journal for the new file exists.
-    ReplaceBeforeJournal,
-    /// Deliberate bug: a record of the CIB journal counts as durable before it is synced to disk.
-    JournalNotSynced,
-    /// Deliberate bug: a new CIB file counts as durable before its directory entry is synced to disk.
-    DirectoryNotSynced,
-    /// A journal record is applied without verifying its digest.
-    TrustTornRecord,
-    /// Deliberate bug: a result from an earlier transition confirms the current transition's action with the same
-    /// number.
-    ConfirmByOldResult,
-    /// A transition abort has too low a priority to block any action.
-    AbortTooLow,
-    /// The DC keeps waiting for fencing that has completed, even in later transitions.
-    KeepFencingTokens,
-    /// A stop counts as complete as soon as it is sent.
-    ConfirmWhenSent,
-    /// Deliberate bug: when a restarted node joins, its operation history from before the restart stays in the CIB.
-    JoinWithoutRemoval,
-    /// A guest node counts as fenced before its VM or container was probed.
-    GuestFencedUnseen,
-    /// The scheduler drops the orderings that make actions wait for a stop.
-    StartBeforeStop,
-    /// The scheduler does not order a promotion after the demotion.
-    PromoteBeforeDemote,
-    /// The scheduler drops the orderings that make actions wait for fencing.
-    StartBeforeFencing,
-}
-
-thread_local! {
-    static MISTAKE: std::cell::Cell<Option<Mistake>> = const { std::cell::Cell::new(None) };
-}
-
-impl Mistake {
-    /// All mutations of this type, for tests that enable each in turn.
-    pub const ALL: &[Mistake] = &[
-        Mistake::RenameBeforeSync,
-        Mistake::ReplaceBeforeJournal,
-        Mistake::JournalNotSynced,
-        Mistake::DirectoryNotSynced,
-        Mistake::TrustTornRecord,
-        Mistake::ConfirmByOldResult,
-        Mistake::AbortTooLow,
-        Mistake::KeepFencingTokens,
-        Mistake::ConfirmWhenSent,
-        Mistake::JoinWithoutRemoval,
-        Mistake::GuestFencedUnseen,
-        Mistake::StartBeforeStop,
-        Mistake::PromoteBeforeDemote,
-        Mistake::StartBeforeFencing,
-    ];
-
-    /// Enables a mutation in this thread, or disables the current one with `None`.
-    #[cfg(feature = "mutations")]
-    pub fn plant(mistake: Option<Mistake>) {
-        MISTAKE.set(mistake);
-    }
-
-    /// Whether this mutation is enabled. Always false without the feature `mutations`.
-    #[inline]
-    pub fn is_planted(self) -> bool {
-        cfg!(feature = "mutations") && MISTAKE.get() == Some(self)
-    }
 }

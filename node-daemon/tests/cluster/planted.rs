@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use cluster_mailbox::mutation::{Mistake, Mutation, plant};
+use cluster_mailbox::mutation::{Mutation, plant};
 
 use crate::stories::outdated;
 use crate::*;
@@ -37,7 +37,8 @@ fn any_history(seed: u64) {
     }
 }
 
-fn assert_found<M: Copy + std::fmt::Debug>(mistakes: &[M], plant: fn(Option<M>)) {
+#[test]
+fn every_mutation_is_found() {
     let seeds = variable("CLUSTER_SEEDS").unwrap_or(1000);
     world::WITHOUT_GATE.set(true);
     let fails = |mistake, seed| {
@@ -45,7 +46,7 @@ fn assert_found<M: Copy + std::fmt::Debug>(mistakes: &[M], plant: fn(Option<M>))
         failure_of(|| any_history(seed)).is_some()
     };
     let mut missed = Vec::new();
-    for &mistake in mistakes {
+    for mistake in Mutation::ALL {
         let began = Instant::now();
         match (1..=seeds).find(|seed| fails(Some(mistake), *seed) && !fails(None, *seed)) {
             Some(seed) => println!("{mistake:?}: found by seed {seed} in {:.1?}", began.elapsed()),
@@ -53,14 +54,4 @@ fn assert_found<M: Copy + std::fmt::Debug>(mistakes: &[M], plant: fn(Option<M>))
         }
     }
     assert!(missed.is_empty(), "not found in {seeds} seeds: {missed:?}");
-}
-
-#[test]
-fn every_mutation_is_found() {
-    assert_found(&Mutation::ALL, plant);
-}
-
-#[test]
-fn every_further_mistake_is_found() {
-    assert_found(Mistake::ALL, Mistake::plant);
 }

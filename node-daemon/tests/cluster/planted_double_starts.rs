@@ -2,28 +2,22 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::mutation::{Mistake, Mutation, plant};
+use cluster_mailbox::mutation::{Mutation, plant};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene};
 use crate::world::{Fault, WITHOUT_GATE, id};
 
-#[derive(Debug, Clone, Copy)]
-enum Defect {
-    Mutation(Mutation),
-    Mistake(Mistake),
-}
-
 /// The fault that brings a defect out.
 type Trigger = fn(&mut Scene);
 
-const DEFECTS: [(Defect, Trigger); 6] = [
-    (Defect::Mistake(Mistake::StartBeforeStop), move_slowly),
-    (Defect::Mistake(Mistake::ConfirmWhenSent), move_slowly),
-    (Defect::Mistake(Mistake::PromoteBeforeDemote), switch_over_slowly),
-    (Defect::Mistake(Mistake::StartBeforeFencing), cut_off),
-    (Defect::Mutation(Mutation::TrustFailedFencing), cut_off),
-    (Defect::Mutation(Mutation::ExpectLossOfAll), cut_off),
+const DEFECTS: [(Mutation, Trigger); 6] = [
+    (Mutation::StartBeforeStop, move_slowly),
+    (Mutation::ConfirmWhenSent, move_slowly),
+    (Mutation::PromoteBeforeDemote, switch_over_slowly),
+    (Mutation::StartBeforeFencing, cut_off),
+    (Mutation::TrustFailedFencing, cut_off),
+    (Mutation::ExpectLossOfAll, cut_off),
 ];
 
 fn move_slowly(scene: &mut Scene) {
@@ -43,17 +37,13 @@ fn cut_off(scene: &mut Scene) {
     scene.world.fault(Fault::Cut(vec![id(2)]));
 }
 
-fn play(defect: Defect, fault: Trigger, has_gate: bool) -> Scene {
+fn play(defect: Mutation, fault: Trigger, has_gate: bool) -> Scene {
     WITHOUT_GATE.set(!has_gate);
     let mut scene = Bed::three().option("no-quorum-policy", "freeze").settled(1);
-    match defect {
-        Defect::Mutation(mutation) => plant(Some(mutation)),
-        Defect::Mistake(mistake) => Mistake::plant(Some(mistake)),
-    }
+    plant(Some(defect));
     fault(&mut scene);
     scene.run(20.0);
     plant(None);
-    Mistake::plant(None);
     scene
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cib_model::self_healing::{Kind, Record};
-use cluster_mailbox::mutation::{Mistake, Mutation, planted};
+use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
 use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
@@ -23,7 +23,7 @@ impl Leader {
         self.holder_fenced(cx, token, &result);
         let Some(run) = &mut self.run else { return };
         let Some((number, target)) = run.fences.remove(&token) else { return };
-        if Mistake::KeepFencingTokens.is_planted() {
+        if planted(Mutation::KeepFencingTokens) {
             run.fences.insert(token, (number, target.clone()));
         }
         if !result.ok && !planted(Mutation::TrustFailedFencing) {

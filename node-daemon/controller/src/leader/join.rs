@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
     CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
     ToController,
@@ -235,7 +235,7 @@ impl Leader {
         self.join.written.insert(from, false);
         let name = cx.peers.name(from).to_owned();
         let mut updates = status::history_removal(cx, &name);
-        if Mistake::JoinWithoutRemoval.is_planted() {
+        if planted(Mutation::JoinWithoutRemoval) {
             updates.clear();
         }
         for node in &connected {

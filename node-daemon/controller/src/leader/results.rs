@@ -5,7 +5,7 @@ use std::time::Duration;
 use cib_model::elements::TransitionKey;
 use cib_model::patch::{Change, Content};
 use cib_model::{Document, Element};
-use cluster_mailbox::mutation::{Mistake, Mutation, planted};
+use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::recent::WRITTEN_WITHIN;
 use cluster_mailbox::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
@@ -269,7 +269,7 @@ impl Leader {
         let recurring = number("interval").is_some_and(|interval| interval > 0);
         let ours = key.uuid == cx.uuid;
         let run = self.run.as_ref();
-        let is_of = |id| key.transition == id || Mistake::ConfirmByOldResult.is_planted();
+        let is_of = |id| key.transition == id || planted(Mutation::ConfirmByOldResult);
         let current = run.is_some_and(|run| ours && is_of(run.id) && !run.is_over());
         let action = run.filter(|_| current && key.action >= 0);
         let action = action.and_then(|run| run.action(key.action as u32)).cloned();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
 use cluster_mailbox::is_connection;
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_types::Timers;
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};
@@ -394,7 +394,7 @@ impl Driver for Collector<'_, '_> {
             return Outcome::Confirmed;
         }
         let waits = is_awaited(action)
-            && !(Mistake::ConfirmWhenSent.is_planted() && task(action) == Task::Stop);
+            && !(planted(Mutation::ConfirmWhenSent) && task(action) == Task::Stop);
         if waits && burdens_nobody(action) {
             self.idle.insert(head.id);
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_mailbox::NodeId;
-use cluster_mailbox::mutation::{Mistake, Mutation, planted};
+use cluster_mailbox::mutation::{Mutation, planted};
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 
@@ -32,7 +32,7 @@ impl Leader {
         cx.handover.scheduled(&cx.uuid, run.id);
         run.rules = Some((rules, cx.is_quorate()));
         run.waived = std::mem::take(&mut self.refusals.waived);
-        if let Some(last) = self.run.take_if(|_| Mistake::KeepFencingTokens.is_planted()) {
+        if let Some(last) = self.run.take_if(|_| planted(Mutation::KeepFencingTokens)) {
             run.fences = last.fences;
         }
         // In the words, and with the name of the controller, by which `crm history` finds transitions.
@@ -137,7 +137,7 @@ impl Leader {
         let running = self.run.as_mut().filter(|run| !run.over);
         if let Some(run) = running {
             log::info!("controller: transition {} aborted: {reason}", run.id);
-            let priority = if Mistake::AbortTooLow.is_planted() { 0 } else { priority };
+            let priority = if planted(Mutation::AbortTooLow) { 0 } else { priority };
             run.executor.abort(priority, completion, reason);
             if planning {
                 self.wanted = true;

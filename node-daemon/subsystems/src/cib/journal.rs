@@ -15,7 +15,7 @@ use std::io::{self, Write};
 use cib_model::patch::{Change, Patch};
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 
 use super::directory::{Directory, OpenFile};
 
@@ -125,7 +125,7 @@ impl<F: OpenFile> Journal<F> {
             return Ok(false);
         }
         self.file.write(&bytes, self.end as u64)?;
-        if !Mistake::JournalNotSynced.is_planted() {
+        if !planted(Mutation::JournalNotSynced) {
             self.file.sync()?;
         }
         self.end += bytes.len();
@@ -295,7 +295,7 @@ fn next<'b>(bytes: &'b [u8], salt: &str) -> Option<(Record, &'b [u8])> {
     let length: usize = length.parse().ok()?;
     let patch = std::str::from_utf8(behind.get(..length)?).ok()?;
     let behind = behind[length..].strip_prefix(b"\n")?;
-    if sum(salt, patch, certificate) != expected && !Mistake::TrustTornRecord.is_planted() {
+    if sum(salt, patch, certificate) != expected && !planted(Mutation::TrustTornRecord) {
         return None;
     }
     let certificate = certificate.parse().ok()?;

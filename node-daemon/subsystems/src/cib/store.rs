@@ -10,7 +10,7 @@ use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
 use cluster_mailbox::Certificate;
 use cluster_mailbox::SharedPatch;
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 
 use super::directory::{Directory, OpenFile, SystemDirectory};
 use super::journal::{self, Journal, Journals, Record, Turn};
@@ -248,7 +248,7 @@ impl<D: Directory> CibFiles<D> {
     fn write(&self, name: &str, content: &str) -> io::Result<()> {
         let file = self.directory.open(name, true)?;
         file.write(content.as_bytes(), 0)?;
-        if Mistake::RenameBeforeSync.is_planted() { Ok(()) } else { file.sync() }
+        if planted(Mutation::RenameBeforeSync) { Ok(()) } else { file.sync() }
     }
 
     /// Writes a new CIB beside the present one, which stays as it is.
@@ -282,7 +282,7 @@ impl<D: Directory> CibFiles<D> {
         let digest = versions::digest(new);
         let count = repeats.filter(|(old, _)| *old == digest).map_or(0, |(_, count)| count + 1);
         self.repeats = Some((digest, count));
-        if Mistake::DirectoryNotSynced.is_planted() { Ok(()) } else { self.directory.sync() }
+        if planted(Mutation::DirectoryNotSynced) { Ok(()) } else { self.directory.sync() }
     }
 
     /// The CIB of a replacement that was cut off between its two renames.
@@ -452,7 +452,7 @@ impl<D: Directory> CibFiles<D> {
         // If it fails from here on, either of the two may be the CIB on disk.
         let before = self.turn.take().unwrap_or_default();
         self.journal = None;
-        let too_early = Mistake::ReplaceBeforeJournal.is_planted();
+        let too_early = planted(Mutation::ReplaceBeforeJournal);
         if too_early {
             self.replace(document)?;
         }

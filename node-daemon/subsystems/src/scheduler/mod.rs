@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cib_model::settings::{ClusterOption, Settings};
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
     Body, Ending, Envelope, Now, Outputs, Room, ScheduleAnswer, ScheduleRequest, SharedTransition,
     Subsystem,
@@ -138,12 +138,12 @@ fn schedule(
 
 fn drop_orderings_if_planted(transition: &mut Transition) {
     let mistakes = [
-        (Mistake::StartBeforeStop, "start", &["stop"][..]),
-        (Mistake::PromoteBeforeDemote, "promote", &["demote", "demoted", "stop", "stopped"]),
-        (Mistake::StartBeforeFencing, "stop", &["stonith"]),
-        (Mistake::StartBeforeFencing, "start", &["stonith"]),
+        (Mutation::StartBeforeStop, "start", &["stop"][..]),
+        (Mutation::PromoteBeforeDemote, "promote", &["demote", "demoted", "stop", "stopped"]),
+        (Mutation::StartBeforeFencing, "stop", &["stonith"]),
+        (Mutation::StartBeforeFencing, "start", &["stonith"]),
     ];
-    for (_, then, firsts) in mistakes.into_iter().filter(|(mistake, ..)| mistake.is_planted()) {
+    for (_, then, firsts) in mistakes.into_iter().filter(|(mistake, ..)| planted(*mistake)) {
         for step in transition.synapses_mut() {
             if &*step.action.head.operation == then {
                 step.inputs.retain(|input| !firsts.contains(&&*input.operation));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::mutation::Mistake;
+use cluster_mailbox::mutation::{Mutation, planted};
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use crate::leader::run::{base, connection, is_probe, node, task};
@@ -63,7 +63,7 @@ pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
     let fences_guest = |step: &Synapse| {
         step.action.head.kind == ActionKind::Pseudo && task(&step.action) == Task::Fence
     };
-    if !Mistake::GuestFencedUnseen.is_planted() {
+    if !planted(Mutation::GuestFencedUnseen) {
         let_wait(transition, fences_guest, |action| {
             is_probe(action) || task(action) == Task::Fence
         });
