@@ -9,6 +9,7 @@
 
 pub mod admin;
 pub mod calls;
+pub mod release;
 pub mod report;
 pub mod server;
 mod statistics;

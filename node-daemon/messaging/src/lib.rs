@@ -64,6 +64,7 @@ mod orders;
 mod presence;
 mod receiving;
 mod recorder;
+mod releases;
 pub mod reload;
 mod reloading;
 pub mod report_socket;
@@ -163,6 +164,7 @@ pub struct Messaging {
     recorder: Recorder,
     lease: lease::Lease,
     calls: calls::Calls,
+    releases: releases::Releases,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
     /// whether it was the last.
     unstable: VecDeque<bool>,
@@ -219,6 +221,7 @@ impl Messaging {
             recorder: Recorder::default(),
             lease: lease::Lease::default(),
             calls: calls::Calls::default(),
+            releases: releases::Releases::default(),
             unstable: VecDeque::new(),
             together: Vec::new(),
             joins: BTreeMap::new(),

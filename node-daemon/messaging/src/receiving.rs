@@ -7,7 +7,7 @@ use quorum::votes;
 
 use super::fragments::whole;
 use super::orders::{KILL, RELOAD};
-use super::{Connection, Messaging, Speaker, TENURES, calls, reload, reloading};
+use super::{Connection, Messaging, Speaker, TENURES, calls, releases, reload, reloading};
 
 impl Messaging {
     /// Handles an event from the CPG node.
@@ -43,7 +43,13 @@ impl Messaging {
                         }
                     }
                     TENURES if self.ring_events_message(sender, &message.payload) => {}
-                    TENURES => self.tenure_received(sender, &message.payload),
+                    TENURES if message.payload.first() == Some(&releases::MARK) => {
+                        self.release_announced(sender, &message.payload[1..]);
+                    }
+                    TENURES => {
+                        self.ask_release(sender);
+                        self.tenure_received(sender, &message.payload);
+                    }
                     Speaker::Room(room) => {
                         let arrived = self.received(room, sender, &message.payload);
                         let own = sender == self.me && message.sender.process == speaker.process();

@@ -75,7 +75,7 @@ impl Messaging {
 
     /// Follows a quorum result. Nodes join the tenures' group before they vote, so it is complete by then.
     pub(super) fn reload_members_known(&mut self, now: Now) {
-        if self.reloads.is_some() && !self.votes.is_synchronising() {
+        if self.reloads.is_some() {
             let members = self.membership.members.iter().copied();
             let (voters, legacy) = members.partition(|node| self.tenures.group.contains(node));
             self.reload_input(now, Input::Members { voters, legacy });

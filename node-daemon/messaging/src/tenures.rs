@@ -12,7 +12,7 @@ use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, 
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
-use super::{Messaging, split};
+use super::{Messaging, releases, split};
 
 type Store = Box<dyn FnMut(&[u8]) -> io::Result<()> + Send>;
 
@@ -142,6 +142,7 @@ impl Messaging {
         let Tenures { ring, group, greeting, .. } = &mut self.tenures;
         let is_complete = ring.as_ref().is_some_and(|(_, members)| members.len() == group.len());
         if let Some(bytes) = greeting.take_if(|_| is_complete || !self.votes.is_synchronising()) {
+            self.tenures.outbox.push_back((Guarantee::Agreed, releases::announcement()));
             self.tenures.send(Guarantee::Agreed, bytes);
         }
     }

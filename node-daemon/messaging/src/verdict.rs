@@ -50,6 +50,7 @@ impl Messaging {
         };
         self.record_ring(&configuration);
         self.lease.departed.extend(&configuration.left);
+        self.expect_releases(&configuration);
         self.tenure_ring_changed(&configuration);
         self.reload_ring_changed(now, &configuration);
         match configuration.kind {
@@ -141,7 +142,10 @@ impl Messaging {
                             self.membership.sequence
                         );
                     }
-                    self.reload_members_known(now);
+                    if !self.votes.is_synchronising() {
+                        self.refuse_members_without_gate();
+                        self.reload_members_known(now);
+                    }
                     self.tell_all();
                 }
                 votes::Output::Notice(notice) => log_notice(&notice),

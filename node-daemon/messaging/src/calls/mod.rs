@@ -54,7 +54,12 @@ impl Messaging {
 
     /// The next thing to do for calls. If nobody takes them, calls of other nodes time out.
     pub fn poll_call(&mut self) -> Option<Action> {
-        self.calls.poll_action()
+        loop {
+            match self.calls.poll_action()? {
+                Action::Answer(ticket, answer) if self.release_answered(ticket, &answer) => {}
+                action => return Some(action),
+            }
+        }
     }
 
     /// Takes a message that began with [`MARK`].

@@ -76,7 +76,7 @@ pub struct RingLoop {
     clients: Option<CorosyncClients>,
     /// The state that corosync clients see is outdated.
     is_view_stale: bool,
-    /// The node is shutting down because of its `config_version`.
+    /// The node is shutting down because of its `config_version`, or of another node's release.
     is_outdated: bool,
     health: HealthChecks,
     links: events::LinkWatch,
@@ -312,6 +312,9 @@ impl RingLoop {
     /// A starting node that meets a higher `config_version` shuts down, as corosync does: by its outdated node list
     /// it might have quorum alone.
     fn stop_if_outdated(&mut self) {
+        if self.messaging.is_too_new() && !std::mem::replace(&mut self.is_outdated, true) {
+            (self.notify_supervisor)(Wish::ShutDown);
+        }
         let newer = self.driver.endpoint().node().protocol().newer_version();
         if let Some(newer) = newer.filter(|newer| !self.is_outdated && !self.recovers_to(*newer)) {
             self.is_outdated = true;

@@ -10,13 +10,12 @@ use cluster_client::control::Control;
 use cluster_configuration::edit::{Document, Edit, EditError};
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::{NodeSettings, SettingsError};
+use cluster_control::release::RELEASE;
 use cluster_join::{Bytes, Scope, Session};
 use cpg::configuration::Crypto;
 use quorum::device::net::{TLS_FILE, TlsMode};
 
-use super::messages::{
-    Admitted, Application, Content, Offer, PROMPT, Place, RELEASE, Started, Welcome,
-};
+use super::messages::{Admitted, Application, Content, Offer, PROMPT, Place, Started, Welcome};
 use crate::calls::Here;
 use crate::ring::{self, Change, Ring};
 use crate::setup::files::at;

@@ -7,7 +7,6 @@ use std::time::Duration;
 use cluster_join::Bytes;
 use serde::{Deserialize, Serialize};
 
-pub(super) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 /// For an answer that needs no more than a few system calls.
 pub(crate) const PROMPT: Duration = Duration::from_secs(30);
 /// For an answer that needs changes of the ring.
@@ -69,32 +68,4 @@ pub(super) struct Started {}
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Admitted {
     pub warnings: Vec<String>,
-}
-
-/// A release forms a ring with the one before it.
-pub(super) fn are_compatible(one: &str, other: &str) -> bool {
-    let parse = |release: &str| {
-        let mut numbers = release.split('.').map(|number| number.parse::<u32>().ok());
-        numbers.next()?.zip(numbers.next()?)
-    };
-    parse(one).zip(parse(other)).is_some_and(|(a, b)| a.0 == b.0 && a.1.abs_diff(b.1) <= 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_neighbouring_releases_are_compatible() {
-        for (other, expected) in [
-            ("0.3.7", true),
-            ("0.2.0", true),
-            ("0.4.0", true),
-            ("0.5.0", false),
-            ("1.3.0", false),
-            ("", false),
-        ] {
-            assert_eq!(are_compatible("0.3.0", other), expected, "{other}");
-        }
-    }
 }

@@ -17,11 +17,10 @@ use cluster_configuration::environment::Environment;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::staged::Vote;
+use cluster_control::release::{RELEASE, is_compatible};
 use cluster_join::{Channel, Kind, Token};
 
-use self::messages::{
-    Admitted, Application, Offer, PROMPT, Place, RELEASE, SLOW, Started, Welcome, are_compatible,
-};
+use self::messages::{Admitted, Application, Offer, PROMPT, Place, SLOW, Started, Welcome};
 use crate::ring;
 pub use crate::setup::Event;
 use crate::setup::files::Journal;
@@ -152,7 +151,7 @@ pub(crate) fn resolve(host: &str) -> impl Iterator<Item = IpAddr> {
 /// The part of the exchange that changes nothing on this host.
 fn apply(host: &Host, channel: &mut Channel) -> Result<Offer, Error> {
     let Welcome { release, links, watchdog } = channel.receive(PROMPT)?;
-    let application = if are_compatible(&release, RELEASE) {
+    let application = if is_compatible(&release) {
         watchdog
             .map_or(Ok(()), |wanted| check_watchdog(host, &wanted))
             .and_then(|()| own_addresses(host, &links))
