@@ -40,7 +40,7 @@ pub(crate) enum Content {
         entries: Vec<(Holder, Entry)>,
     },
     Change(Change),
-    /// When the sender entered the last view before its restart. Release 0.2.0 ignores it.
+    /// When the sender entered the last view before its restart.
     Forgotten(Duration),
 }
 

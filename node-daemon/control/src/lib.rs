@@ -160,8 +160,8 @@ pub enum Failure {
 /// All tenures and claims, as one node has them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Claims {
-    /// The members that run release 0.1.0. While there are any, the start gate is off.
-    pub not_upgraded: Vec<String>,
+    /// The commands of release 0.5.0 require this field.
+    pub not_upgraded: [String; 0],
     /// The configured nodes, and the remote nodes that hold a claim.
     pub holders: Vec<Holder>,
 }

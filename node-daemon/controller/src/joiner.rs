@@ -8,8 +8,8 @@ use cluster_mailbox::{
     Room, SharedDocument,
 };
 
+use crate::attributes;
 use crate::context::{Call, Context};
-use crate::{attributes, older_release};
 
 /// The offer of a DC to let this node in.
 #[derive(Debug, Clone, Copy)]
@@ -52,7 +52,6 @@ impl Joiner {
             return cx.out.end(Ending::Fatal);
         }
         cx.ask_tenures(TenureRequest::Open);
-        older_release::ask_who_is_down(cx);
         if !self.summarises {
             tell_feature_set(cx);
         }

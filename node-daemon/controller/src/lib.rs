@@ -44,7 +44,6 @@ mod options;
 
 mod alerts;
 mod attributes;
-mod older_release;
 mod recorder;
 mod remote;
 mod reports;

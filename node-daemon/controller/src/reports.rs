@@ -109,7 +109,7 @@ fn write(cx: &mut Context) {
     });
     let disk = cx.reports.is_disk_failing.then_some(disk);
     let current = Vec::from_iter(links.chain(agents).chain(disk).chain(failures).chain(tests));
-    // Unchanged records must cause no patch: a DC of 0.4.0 repeats a node's join for each.
+    // Unchanged records cause no patch.
     let removals = KINDS.map(|kind| {
         let own = current.iter().filter(|(other, _)| *other == kind);
         let kept = String::from_iter(own.map(|(_, it)| format!("[@id!='{}']", kind.id(it))));

@@ -7,8 +7,7 @@
 use cib_model::digest::md5_hex;
 use cib_model::{Document, Element};
 
-/// The suffix that a DC appends to the feature set in its join offer to show that it accepts history digests. Release
-/// 0.1.0 ignores it, because it reads only the first two version numbers.
+/// The suffix that a DC appends to the feature set in its join offer to ask for history digests.
 pub const WELCOME: &str = ".summary";
 const NAME: &str = "summary";
 /// What tells one result of an operation from another.

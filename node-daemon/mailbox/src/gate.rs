@@ -7,20 +7,18 @@ use cluster_tenure::{
     Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
 };
 
-use crate::tenure::{HolderListing, Listing, TenureRequest};
+use crate::tenure::{HolderListing, TenureRequest};
 use crate::{
     Address, Addressed, Body, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now, Room,
-    Target, ToController, ToExecutor, ToFencer, ToMessaging, ToObserver, decode, encode,
+    Target, ToController, ToExecutor, ToFencer, ToMessaging, decode, encode,
 };
 
 /// What the messaging layer has to do for a [`StartGate`], in sequence.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum GateOutput {
     /// Deliver this like any other envelope.
     Deliver(Box<Envelope>),
     /// Pass a message to [`StartGate::receive`] on all members, including this one, in one total order.
-    #[non_exhaustive]
     Broadcast {
         /// The message.
         bytes: Vec<u8>,
@@ -36,9 +34,7 @@ pub enum GateOutput {
 /// Keeps the executor from starting a resource that may still run on another node.
 ///
 /// The messaging layer of each node runs one, and gives it the envelopes that local subsystems address to
-/// [`Room::Messaging`]. Without it, only quorum and fencing prevent a double start, and the controller logs a warning.
-/// Drain [`StartGate::poll_output`] after each call. There are no timers. The example `one_node` of `cluster-controller`
-/// shows the wiring.
+/// [`Room::Messaging`]. Drain [`StartGate::poll_output`] after each call. There are no timers.
 #[derive(Debug)]
 pub struct StartGate {
     me: NodeId,
@@ -46,15 +42,12 @@ pub struct StartGate {
     membership: Membership,
     /// The nodes of the CIB, which may have left the node list.
     listed: Vec<NodeName>,
-    group: Vec<NodeId>,
-    /// Members without a gate. They request no claims, so claims are then recorded but not enforced.
-    not_upgraded: Vec<NodeId>,
     attached: BTreeSet<Room>,
     /// The transition keys of open requests, by id.
     requests: BTreeMap<u64, String>,
     last_request: u64,
-    /// The latest `Sync` of each subsystem.
-    syncs: BTreeMap<Room, u64>,
+    /// The controller's latest `Sync`.
+    sync: Option<u64>,
     reported: Summary,
     discarded_confirmations: Vec<NodeId>,
 
@@ -88,12 +81,10 @@ impl StartGate {
                 configured,
             },
             listed: Vec::new(),
-            group: Vec::new(),
-            not_upgraded: Vec::new(),
             attached: BTreeSet::new(),
             requests: BTreeMap::new(),
             last_request: 0,
-            syncs: BTreeMap::new(),
+            sync: None,
             reported: Summary::default(),
             discarded_confirmations: Vec::new(),
             progress: Stamp::default(),
@@ -112,9 +103,11 @@ impl StartGate {
     /// Reports that a local subsystem has started, before it gets any other envelope.
     pub fn attach(&mut self, room: Room) {
         self.attached.insert(room);
-        self.syncs.remove(&room);
         match room {
-            Room::Controller => self.notify(ToController::Tenures(self.reported.clone())),
+            Room::Controller => {
+                self.sync = None;
+                self.notify(ToController::Tenures(self.reported.clone()));
+            }
             Room::Fencer => self.notify(ToFencer::Tenures(self.reported.clone())),
             Room::Executor => self.notify(ToExecutor::Progress(self.progress)),
             _ => {}
@@ -135,41 +128,20 @@ impl StartGate {
     /// even across restarts; while it is unchanged, nodes may only be added. Follow it with
     /// [`StartGate::set_membership`].
     pub fn install(&mut self, now: Now, ring: u64, group: &[NodeId]) {
-        group.clone_into(&mut self.group);
         self.replica.set_time(now.wall);
         self.replica.install(ring, group);
         self.is_dirty = true;
     }
 
-    /// Takes each [`Membership`] that the subsystems get. While a settled one has a member that was not
-    /// [installed](StartGate::install), the gate refuses nothing.
+    /// Takes each [`Membership`] that the subsystems get.
     pub fn set_membership(&mut self, membership: &Membership) {
         if self.membership != *membership {
             self.membership = membership.clone();
         }
-        if membership.settled {
-            let mut old = membership.members.clone();
-            old.retain(|node| !self.group.contains(node));
-            if old != self.not_upgraded {
-                self.not_upgraded = old;
-                self.log_enforcement();
-            }
-        }
-        let nodes = membership.configured.iter().map(|node| node.id);
-        let nodes: Vec<_> = nodes.filter(|id| !self.not_upgraded.contains(id)).collect();
+        let nodes = Vec::from_iter(membership.configured.iter().map(|node| node.id));
         self.replica.set_nodes(&nodes);
         self.replica.set_quorate(membership.settled && membership.quorate);
         self.is_dirty = true;
-    }
-
-    fn log_enforcement(&self) {
-        if self.not_upgraded.is_empty() {
-            return log::info!("messaging: the start gate is on: all members enforce claims");
-        }
-        log::warn!(
-            "messaging: the start gate is off until all nodes are upgraded (older release on {})",
-            self.listing().not_upgraded.join(", ")
-        );
     }
 
     /// Takes a [`GateOutput::Broadcast`].
@@ -182,19 +154,19 @@ impl StartGate {
     }
 
     /// Takes a message of a local subsystem.
-    pub fn handle_message(&mut self, now: Now, from: Room, message: ToMessaging) {
+    pub fn handle_message(&mut self, now: Now, message: ToMessaging) {
         match message {
             ToMessaging::Tenure(request) => {
                 self.replica.set_time(now.wall);
                 self.is_dirty = true;
-                self.request(from, request);
+                self.request(request);
             }
             ToMessaging::ListedNodes(nodes) => self.listed = nodes,
             ToMessaging::Events(_) => {}
         }
     }
 
-    fn request(&mut self, from: Room, request: TenureRequest) {
+    fn request(&mut self, request: TenureRequest) {
         match request {
             TenureRequest::Claim { key, place, resource, action, terms } => {
                 let named = |name: &str| Some(self.holder_named(name));
@@ -209,8 +181,6 @@ impl StartGate {
                     self.replica.release(holder.clone(), Claim::new(&*resource, role), began);
                 }
             }
-            // An older target would never release the claim.
-            TenureRequest::Arrived { .. } if !self.not_upgraded.is_empty() => {}
             TenureRequest::Arrived { target, resource } => {
                 self.replica.arrived(self.holder_named(&target), Claim::active(resource));
             }
@@ -223,25 +193,19 @@ impl StartGate {
             TenureRequest::Vouch { node, is_open } => self.replica.vouch(node, is_open),
             TenureRequest::Purge(node) => self.purge(node),
             TenureRequest::Revoke { node, resource } => self.revoke(&node, &resource),
-            TenureRequest::Sync(token) => _ = self.syncs.insert(from, token),
-            TenureRequest::List => {
-                self.deliver(Target::Here(from), ToObserver::Listing(self.listing()))
-            }
+            TenureRequest::Sync(token) => self.sync = Some(token),
+            TenureRequest::Reserved => {}
         }
     }
 
     fn claim(&mut self, key: String, request: Request) {
-        let refusal = if !self.membership.settled {
-            Some(Refusal::MembershipChanged)
-        } else if self.not_upgraded.is_empty() {
-            self.last_request += 1;
-            self.requests.insert(self.last_request, key);
-            return self.replica.request(self.last_request, request);
-        } else {
-            self.replica.observe(request.holder, request.claim);
-            None
-        };
-        self.notify(ToExecutor::Decided { key, refusal });
+        if !self.membership.settled {
+            let refusal = Some(Refusal::MembershipChanged);
+            return self.notify(ToExecutor::Decided { key, refusal });
+        }
+        self.last_request += 1;
+        self.requests.insert(self.last_request, key);
+        self.replica.request(self.last_request, request);
     }
 
     fn purge(&mut self, node: NodeId) {
@@ -323,11 +287,8 @@ impl StartGate {
         }
         if self.replica.is_idle() {
             self.log_discarded_confirmations();
-            for (room, token) in std::mem::take(&mut self.syncs) {
-                match room {
-                    Room::Controller => self.notify(ToController::Synced(token)),
-                    _ => self.deliver(Target::Here(room), ToObserver::Synced(token)),
-                }
+            if let Some(token) = self.sync.take() {
+                self.notify(ToController::Synced(token));
             }
         }
     }
@@ -372,10 +333,7 @@ impl StartGate {
         let from = Address { node: self.me, room: Room::Messaging };
         self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope { from, to, body })));
     }
-}
 
-#[doc(hidden)]
-impl StartGate {
     /// Whether [`StartGate::poll_output`] may return something.
     pub fn has_work(&self) -> bool {
         self.is_dirty || !self.outputs.is_empty()
@@ -384,11 +342,6 @@ impl StartGate {
     /// Whether all requests of this node have been applied.
     pub fn is_synced(&self) -> bool {
         self.replica.is_idle()
-    }
-
-    /// Whether this member has no gate.
-    pub fn is_missing_on(&self, node: NodeId) -> bool {
-        self.not_upgraded.contains(&node)
     }
 
     /// A node that was not listed until now and has no vote has never had quorum, so it runs nothing and needs no
@@ -401,7 +354,7 @@ impl StartGate {
     }
 
     /// All tenures and claims as this node has them.
-    pub fn listing(&self) -> Listing {
+    pub fn listing(&self) -> Vec<HolderListing> {
         let (configured, summary) = (self.membership.configured.iter(), self.replica.summary());
         let mut claims: BTreeMap<Holder, Vec<Claim>> =
             configured.map(|node| (Holder::Node(node.id), Vec::new())).collect();
@@ -415,7 +368,6 @@ impl StartGate {
             }
             remote => HolderListing { name: remote.to_string(), tenure: None, claims },
         };
-        let not_upgraded = self.not_upgraded.iter().map(|node| self.name_of(*node)).collect();
-        Listing { not_upgraded, holders: claims.into_iter().map(row).collect() }
+        claims.into_iter().map(row).collect()
     }
 }

@@ -7,7 +7,7 @@ use cluster_mailbox::{NodeId, NodeName};
 
 /// Before a name, among the votes' messages, none of which looks like it.
 const TELLS: &[u8] = b"the name of this node is ";
-/// How long a ring waits for names. Nodes of earlier releases do not tell theirs.
+/// How long a ring waits for names.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Most bytes of a name.
 const LONGEST: usize = 255;

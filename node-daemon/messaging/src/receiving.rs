@@ -37,10 +37,7 @@ impl Messaging {
                         self.reload_received(now, sender, &message.payload[1..]);
                     }
                     TENURES if message.payload.first() == Some(&calls::MARK) => {
-                        // Release 0.1.0 lets its corosync clients join this group.
-                        if message.sender.process == speaker.process() {
-                            self.call_received(sender, &message.payload[1..]);
-                        }
+                        self.call_received(sender, &message.payload[1..]);
                     }
                     TENURES if self.ring_events_message(sender, &message.payload) => {}
                     TENURES if message.payload.first() == Some(&releases::MARK) => {

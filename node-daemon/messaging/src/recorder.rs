@@ -15,7 +15,7 @@ use cpg::protocol::{Configuration, ConfigurationKind};
 
 use super::{Messaging, TENURES};
 
-/// Queries travel in the group of tenures, which older releases do not join. Their first byte differs from that of
+/// Queries travel in the group of tenures. Their first byte differs from that of
 /// the group's other messages. The addressee's id and the message follow.
 const MARK: u8 = 0xe0;
 const _: () = assert!(MARK != super::reloading::MARK);
@@ -205,7 +205,8 @@ impl Messaging {
     }
 
     fn absence_of(&self, node: NodeId) -> Option<Absence> {
-        (node != self.me && !self.membership.members.contains(&node)).then_some(Absence::NotAMember)
+        let is_member = node == self.me || self.membership.members.contains(&node);
+        (!is_member).then_some(Absence::NotAMember)
     }
 
     fn page(&self, cursor: Cursor) -> Message {

@@ -12,7 +12,7 @@ impl Messaging {
         let room = envelope.to.room();
         if room == Room::Messaging {
             if let Body::ToMessaging(message) = &envelope.body {
-                self.handle_message(envelope.from.room, message.clone());
+                self.handle_message(message.clone());
             }
             return;
         }
@@ -24,13 +24,13 @@ impl Messaging {
         }
     }
 
-    pub(super) fn handle_message(&mut self, from: Room, message: ToMessaging) {
+    pub(super) fn handle_message(&mut self, message: ToMessaging) {
         match message {
             ToMessaging::Events(message) => return self.local_events_message(*message),
             ToMessaging::ListedNodes(ref nodes) if self.names.list(nodes) => self.name(),
             ToMessaging::ListedNodes(_) | ToMessaging::Tenure(_) => {}
         }
-        self.tenures.gate.handle_message(self.tenures.now, from, message);
+        self.tenures.gate.handle_message(self.tenures.now, message);
     }
 
     /// Sends a sealed envelope of this node to others.

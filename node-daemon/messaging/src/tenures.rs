@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_control::{Claims, Holder};
-use cluster_mailbox::tenure::{HolderListing, Listing, TenureRequest};
+use cluster_mailbox::tenure::{HolderListing, TenureRequest};
 use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, ToMessaging};
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
@@ -113,10 +113,6 @@ impl Messaging {
         }
     }
 
-    pub(super) fn runs_older_release(&self, node: NodeId) -> bool {
-        self.tenures.gate.is_missing_on(node)
-    }
-
     pub(super) fn tenure_received(&mut self, from: NodeId, piece: &[u8]) {
         if let Some(bytes) = self.fragments.accept(Room::Messaging, from, piece) {
             self.tenures.gate.receive(from, &bytes);
@@ -130,13 +126,12 @@ impl Messaging {
                     Target::Here(_) => self.parcels.push_back(Parcel::Open(*envelope)),
                     _ => self.send(&envelope),
                 },
-                GateOutput::Broadcast { bytes, is_safe: true, .. } => {
+                GateOutput::Broadcast { bytes, is_safe: true } => {
                     self.tenures.send(Guarantee::Safe, bytes)
                 }
                 GateOutput::Broadcast { bytes, .. } => self.tenures.greeting = Some(bytes),
                 GateOutput::Store(claims) => self.store_claims(&claims),
                 GateOutput::Failed(reason) => self.failed = Some(reason),
-                _ => {}
             }
         }
         let Tenures { ring, group, greeting, .. } = &mut self.tenures;
@@ -157,22 +152,18 @@ impl Messaging {
     }
 
     pub(super) fn revoke(&mut self, node: String, resource: String) {
-        self.handle_message(
-            Room::Observer,
-            ToMessaging::Tenure(TenureRequest::Revoke { node, resource }),
-        );
+        self.handle_message(ToMessaging::Tenure(TenureRequest::Revoke { node, resource }));
     }
 
     /// `None` until the ring has applied all changes of this node.
     pub(super) fn synced_claims(&self) -> Option<Claims> {
-        let Listing { not_upgraded, holders } =
-            self.tenures.gate.is_synced().then(|| self.listing())?;
+        let holders = self.tenures.gate.is_synced().then(|| self.listing())?;
         let holder = |HolderListing { name, tenure, claims }| Holder { name, tenure, claims };
-        Some(Claims { not_upgraded, holders: holders.into_iter().map(holder).collect() })
+        Some(Claims { not_upgraded: [], holders: holders.into_iter().map(holder).collect() })
     }
 
     /// All tenures and claims as this node has them.
-    pub fn listing(&self) -> Listing {
+    pub fn listing(&self) -> Vec<HolderListing> {
         self.tenures.gate.listing()
     }
 }

@@ -147,7 +147,7 @@ fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
         alone.messaging.reload(now, names, section, nodes.collect(), DeviceChange::Keep);
         (0..100).for_each(|_| alone.turn());
     }
-    let holders = alone.messaging.listing().holders;
+    let holders = alone.messaging.listing();
     let states = holders[1..].iter().map(|holder| holder.tenure.unwrap().0.has_ended());
     assert_eq!(states.collect::<Vec<_>>(), [false, true, false]);
 }

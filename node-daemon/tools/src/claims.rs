@@ -94,10 +94,7 @@ fn release(control: &Control, resource: String, node: String, force: bool) -> Re
 }
 
 fn text(listing: &Claims) -> String {
-    let mut out = match listing.not_upgraded.as_slice() {
-        [] => "Start gate: on\n".to_owned(),
-        nodes => format!("Start gate: off until all nodes are upgraded ({})\n", nodes.join(", ")),
-    };
+    let mut out = "Start gate: on\n".to_owned();
     for Holder { name, tenure, claims } in &listing.holders {
         // Writing to a string does not fail.
         let _ = writeln!(out, "\n{name}: {}", describe(*tenure, claims.is_empty()));

@@ -254,7 +254,7 @@ impl Replica {
         }
     }
 
-    /// Sets whether a node without a replica, such as one running an older release, may be running resources
+    /// Sets whether an absent node may be running resources
     /// (`is_open`) or has stopped cleanly. No safety guarantee applies to such a node. Has no effect if the node's
     /// replica is a current member.
     pub fn vouch(&mut self, node: NodeId, is_open: bool) {

@@ -20,8 +20,6 @@ pub(crate) enum Call {
     Generation { dc: NodeId, round: u32 },
     /// The CIB is the same everywhere.
     Synchronised { round: u32, from: NodeId },
-    /// The nodes that the CIB shows as shut down or fenced.
-    DownNodes,
     /// The histories of these nodes are in the CIB.
     Confirmed { nodes: Vec<NodeId>, round: u32 },
     /// The `node_state` of a node that has confirmed with this summary.

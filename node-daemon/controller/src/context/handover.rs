@@ -23,7 +23,7 @@ impl Handover {
         self.state = state;
     }
 
-    /// Another DC may recover the nodes without saying so, if it runs an older release.
+    /// The other DC sends its own state after the join.
     pub fn follow_other_dc(&mut self) {
         self.state.unrecovered.clear();
     }

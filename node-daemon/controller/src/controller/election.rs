@@ -1,7 +1,7 @@
 //! DC elections, and the handling of join offers.
 
 use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId};
+use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
 use quorum::election::{Input, Output};
 
 use super::Controller;
@@ -10,7 +10,7 @@ use crate::leader::Leader;
 use crate::resources::Confirmation;
 use crate::role::{Pending, Role};
 use crate::state::State;
-use crate::{older_release, summary};
+use crate::summary;
 
 impl Controller {
     fn tell_election(&mut self, input: Input) {
@@ -139,7 +139,11 @@ impl Controller {
         } else {
             may_serve || self.cx.confirmed.is_some()
         };
-        let services = older_release::services(is_open, may_serve);
+        let services = match (is_open, may_serve) {
+            (true, _) => Services::Abandoned,
+            (false, true) => Services::Running,
+            (false, false) => Services::None,
+        };
         self.cx.tell_all(ControllerPeer::Hello { dc, pending, services });
     }
 
@@ -207,8 +211,7 @@ impl Controller {
         let Some(dc) = self.role.joiner().and_then(|joiner| joiner.echoed(&self.cx, round)) else {
             return;
         };
-        let is_first = self.cx.confirmed.replace((dc, round)).is_none();
-        let must_greet = is_first && older_release::is_present(&self.cx);
+        self.cx.confirmed = Some((dc, round));
         if let Some(standby) = self.starts_in_standby.take().filter(|_| !self.cx.shutting_down) {
             log::info!("controller: setting standby={standby}, as PCMK_node_start_state says");
             let (id, name) = (self.cx.me.to_string(), self.cx.name.clone());
@@ -222,9 +225,6 @@ impl Controller {
             leader.confirmed(&mut self.cx, dc, round, confirmation);
         } else {
             self.confirm_to(dc, round, confirmation);
-        }
-        if must_greet {
-            self.greet();
         }
     }
 

@@ -17,7 +17,7 @@ use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
 use crate::task::Task;
-use crate::{alerts, joiner, leader, older_release, remote, reports, requests, summary};
+use crate::{alerts, joiner, leader, remote, reports, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
@@ -135,10 +135,7 @@ impl Controller {
 
     fn peer_message(&mut self, from: NodeId, message: ControllerPeer) {
         match message {
-            ControllerPeer::Hello { dc, pending, services } => {
-                self.older_nodes.greeted(&mut self.cx, from, services);
-                self.greeted(from, dc, pending);
-            }
+            ControllerPeer::Hello { dc, pending, .. } => self.greeted(from, dc, pending),
             ControllerPeer::Ballot(ballot) => self.ballot(from, &ballot),
             ControllerPeer::JoinAnnounce => self.as_leader(|leader, cx| leader.announced(cx, from)),
             ControllerPeer::JoinOffer { round, feature_set, .. } => {
@@ -238,10 +235,6 @@ impl Controller {
             (Call::Synchronised { round, from }, result) => {
                 self.as_leader(|leader, cx| leader.synchronised(cx, round, from, result.err()));
             }
-            (Call::DownNodes, Ok(Some(states))) => {
-                older_release::take_down_nodes(&mut self.cx, &states);
-            }
-            (Call::DownNodes, _) => {}
             (Call::Confirmed { nodes, round }, result) => {
                 self.cx.write_gathered();
                 self.as_leader(|leader, cx| {

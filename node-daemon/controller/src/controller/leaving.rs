@@ -53,7 +53,6 @@ impl Controller {
 
     /// A node wants to leave; the DC has the scheduler see to it.
     pub(super) fn shutdown_requested(&mut self, from: NodeId) {
-        self.older_nodes.wants_to_leave(from);
         self.as_leader(|_, cx| {
             let (name, since) = (cx.peers.name(from).to_owned(), cx.now.epoch().max(1).to_string());
             attributes::set(cx, &name, "shutdown", &since);
@@ -91,13 +90,8 @@ impl Controller {
             return;
         }
         self.cx.ask_tenures(TenureRequest::Close { only_if_idle: self.gives_up });
-        self.closing = self.cx.sync_tenures();
-        match self.closing {
-            Some(_) => self
-                .timers
-                .arm(Timer::Close, self.cx.now.elapsed + self.cx.tolerance + CLOSE_TIMEOUT),
-            None => self.exit(),
-        }
+        self.closing = Some(self.cx.sync_tenures());
+        self.timers.arm(Timer::Close, self.cx.now.elapsed + self.cx.tolerance + CLOSE_TIMEOUT);
     }
 
     pub(super) fn tenure_closed(&mut self, token: u64) {

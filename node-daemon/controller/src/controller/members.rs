@@ -76,7 +76,6 @@ impl Controller {
                 self.cx.booting.remove(node);
                 self.as_leader(|_, cx| status::write_node_state(cx, *node));
             } else {
-                self.older_nodes.controller_left(*node);
                 self.node_lost(*node);
                 // Not in `node_lost`: the ring reports a lost DC once more, during the election of its successor.
                 if self.may_be_dc(*node) {
@@ -179,9 +178,6 @@ impl Controller {
         }
         if notice.result.ok {
             self.cx.fence_failures.remove(&notice.target);
-            if let Some(node) = target.filter(|_| !notice.is_outdated()) {
-                self.cx.fencing_succeeded(node);
-            }
             self.as_leader(|leader, cx| leader.fencing_notice(cx, notice));
         }
     }

@@ -17,7 +17,6 @@ use quorum::election::{Candidate, Election, FeatureSetError};
 use crate::context::{Context, Meter, Peers, Phase};
 use crate::joiner::Offer;
 use crate::leader::{Leader, Next};
-use crate::older_release::OlderNodes;
 use crate::options::Options;
 use crate::requests::Clients;
 use crate::resources::{Definitions, Resources};
@@ -60,7 +59,6 @@ pub struct Controller {
     gives_up: bool,
     /// The token with which messaging will confirm that this node's tenure is closed.
     closing: Option<u64>,
-    older_nodes: OlderNodes,
     /// The value that `standby` gets at the first join.
     starts_in_standby: Option<bool>,
 }
@@ -87,7 +85,6 @@ impl Controller {
             has_watchdog_option: false,
             gives_up: false,
             closing: None,
-            older_nodes: OlderNodes::default(),
             starts_in_standby: None,
         }
     }
@@ -242,11 +239,6 @@ impl Controller {
     /// Leaves the first role once all it waits for is there.
     fn begin(&mut self) {
         if matches!(&self.role, Role::Starting(starting) if starting.is_ready(&self.cx)) {
-            if !self.cx.tenures.has_gate() {
-                log::warn!(
-                    "controller: the messaging layer has no start gate (cluster_mailbox::StartGate); only quorum and fencing keep a resource from starting twice"
-                );
-            }
             self.take_role(Role::Pending(Pending::new(&self.cx)));
             self.greet();
             self.cx.tell_all(ControllerPeer::JoinAnnounce);

@@ -39,10 +39,7 @@ impl Leader {
             self.confirm_action(number, false);
             return;
         }
-        match cx.sync_tenures() {
-            Some(token) => _ = run.closing.insert(token, (number, target)),
-            None => self.fenced(cx, number, &target),
-        }
+        run.closing.insert(cx.sync_tenures(), (number, target));
     }
 
     /// The previous fencer's operations will not be answered, so the next transition requests them again.
@@ -171,7 +168,6 @@ pub(super) fn record_fenced(cx: &mut Context, target: &str) {
     let peer = cx.peers.entry(node);
     (peer.phase, peer.seen) = (Phase::None, true);
     let name = peer.name.clone();
-    cx.fencing_succeeded(node);
     cx.project();
     let mut updates: Vec<_> = cx.peers.node_state(node).map(modify_status).into_iter().collect();
     updates.push(delete_all(format!("/cib/status/node_state[@uname='{name}']/lrm")));

@@ -112,10 +112,8 @@ impl Leader {
         }
         self.paced = due + PACE;
         self.wanted = false;
-        match cx.sync_tenures() {
-            Some(token) => self.enter(cx, Stage::Planning(Planning::Syncing { token })),
-            None => self.gather(cx),
-        }
+        let token = cx.sync_tenures();
+        self.enter(cx, Stage::Planning(Planning::Syncing { token }));
     }
 
     pub(super) fn gather(&mut self, cx: &mut Context) {

@@ -146,7 +146,7 @@ fn near_miss(cx: &mut Context, is_remote: bool, end: &OperationEnd) {
     }
 }
 
-/// The DC has seen a history entry. Its copy stands in for the record of a node that is down or runs an older release.
+/// The DC has seen a history entry. Its copy stands in for the record of a node that is down.
 pub(crate) fn result_seen<'e>(
     cx: &mut Context,
     node: &str,

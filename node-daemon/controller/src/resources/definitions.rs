@@ -12,7 +12,6 @@ use lrm::outcome::OcfExit;
 
 use super::history::DONE;
 use crate::context::Context;
-use crate::older_release;
 use crate::task::Task;
 
 /// Stores a record under a name, or removes it.
@@ -154,8 +153,7 @@ impl Definitions {
         };
     }
 
-    /// Replaces all copies with the host's, each time that it announces its connection to a remote node. A host of an
-    /// older release sends none, and would not keep them up to date.
+    /// Replaces all copies with the host's, each time that it announces its connection to a remote node.
     pub fn connection_announced(&mut self, cx: &mut Context, node: &str) {
         let place = ExecutorPlace::Remote(node.to_owned());
         for (resource, definition) in self.at(&place) {
@@ -174,10 +172,7 @@ fn broadcast(
     resource: String,
     definition: Option<Definition>,
 ) {
-    // Release 0.1.0 logs unknown messages, and parameters can be secrets.
-    if let ExecutorPlace::Remote(node) = place
-        && !older_release::is_present(cx)
-    {
+    if let ExecutorPlace::Remote(node) = place {
         let node = node.clone();
         cx.out.broadcast(ToController::RemoteDefinition { node, resource, definition });
     }

@@ -1,14 +1,10 @@
 //! A node's handling of a refused claim: it reports the refusal to the DC, and probes resources at the DC's request.
 
 use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
-    ActionRequest, ControllerPeer, ExecutorPlace, NodeId, Operation, ToController,
-};
+use cluster_mailbox::{ActionRequest, ExecutorPlace, NodeId, Operation, ToController};
 use cluster_tenure::{Holder, Refusal};
 
 use super::Resources;
-use super::acknowledge::acknowledgement;
-use super::history::INVALID;
 use crate::context::Context;
 use crate::state::State;
 use crate::status::delete_all;
@@ -23,7 +19,7 @@ impl Resources {
         operation: Operation,
         refusal: Refusal,
     ) {
-        let Operation { resource, agent, action, key, .. } = operation;
+        let Operation { resource, action, key, .. } = operation;
         let (node, reason) = (cx.name_at(place).to_owned(), describe(cx, &refusal));
         let is_routine = refusal == Refusal::MembershipChanged;
         let level = if is_routine { log::Level::Info } else { log::Level::Warn };
@@ -32,13 +28,9 @@ impl Resources {
         cx.change_history(delete_all(format!(
             "/cib/status/node_state[@uname='{node}']//lrm_resource[@id='{resource}']/lrm_rsc_op[@interval!='0']"
         )));
-        let Some(dc) = cx.ordered_by else { return };
-        if cx.tenures.is_upgraded(dc) {
-            return cx.out.send_to(dc, ToController::ActionRefused { key, refusal });
+        if let Some(dc) = cx.ordered_by {
+            cx.out.send_to(dc, ToController::ActionRefused { key, refusal });
         }
-        let record =
-            acknowledgement(&node, &resource, agent, &action, &key, 1, INVALID, Some(&reason));
-        cx.tell_node(dc, ControllerPeer::Acknowledge(record));
     }
 
     /// Erases a resource's operation history, so that the scheduler probes it again. A resource without history is one

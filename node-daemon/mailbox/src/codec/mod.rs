@@ -13,7 +13,7 @@ use serde::ser::Error;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::message::*;
-use crate::tenure::{Listing, TenureRequest, Terms};
+use crate::tenure::{TenureRequest, Terms};
 use crate::{Address, Envelope, FrameError, NodeId, Room, Target, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
@@ -128,7 +128,6 @@ enum Gate {
     Progress(Stamp),
     Decided { key: String, refusal: Option<Refusal> },
     Synced(u64),
-    Listing(Listing),
 }
 
 impl Serialize for Encoded<'_> {
@@ -291,8 +290,6 @@ impl Wire {
                 ToMessaging::Events(message) => Wire::Events(message.encode()),
             },
             Body::ToObserver(message) => match message.clone() {
-                ToObserver::Listing(listing) => Wire::Gate(Gate::Listing(listing)),
-                ToObserver::Synced(token) => Wire::Gate(Gate::Synced(token)),
                 ToObserver::Events(message) => Wire::Events(message.encode()),
             },
             Body::ToWatchdog(message) => Wire::Watchdog(message.clone()),
@@ -307,6 +304,7 @@ impl Wire {
             Wire::Execute { place, operation, terms } => {
                 ToExecutor::Execute { place, operation, terms }.into()
             }
+            Wire::Tenure(request) => ToMessaging::Tenure(request).into(),
             Wire::SharedQuorum(is_shared) => ToFencer::SharedQuorum(is_shared).into(),
             Wire::SubsystemDown(room) => ToClients::SubsystemDown(room).into(),
             Wire::SubsystemUp(room) => ToClients::SubsystemUp(room).into(),
@@ -353,16 +351,11 @@ impl Wire {
             Wire::Gate(Gate::Decided { key, refusal }) => {
                 ToExecutor::Decided { key, refusal }.into()
             }
-            Wire::Gate(Gate::Listing(listing)) => ToObserver::Listing(listing).into(),
             Wire::Gate(Gate::Tenures(summary)) => match receiver {
                 Room::Fencer => ToFencer::Tenures(summary).into(),
                 _ => ToController::Tenures(summary).into(),
             },
-            Wire::Gate(Gate::Synced(token)) => match receiver {
-                Room::Controller => ToController::Synced(token).into(),
-                _ => ToObserver::Synced(token).into(),
-            },
-            Wire::Tenure(request) => ToMessaging::Tenure(request).into(),
+            Wire::Gate(Gate::Synced(token)) => ToController::Synced(token).into(),
             Wire::Events(json) => {
                 let message =
                     Box::new(exchange::Message::decode(&json).ok_or(FrameError::UnknownFormat)?);

@@ -37,7 +37,6 @@ fn the_other_wrapped_messages_keep_their_numbers() {
     for (from, to, value, name) in [
         (Messaging, Clients, &b"\x01\x01"[..], "ToClients(SubsystemDown(Cib))"),
         (Messaging, Clients, b"\x02\x01", "ToClients(SubsystemUp(Cib))"),
-        (Messaging, Observer, b"\x05\x03\x09", "ToObserver(Synced(9))"),
         (Controller, Controller, b"\x0e\x01r", "ToController(ProbeDeleted"),
         (Messaging, Controller, b"\x13\x02\0", "ToController(Tolerance(2s))"),
         (Messaging, Fencer, b"\x16\x01\0\0", "ToFencer(Lease(LeaseState { is_held: true"),

@@ -12,7 +12,7 @@ use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
 use serde::{Deserialize, Serialize};
 
-use super::tenure::{Listing, TenureRequest, Terms};
+use super::tenure::{TenureRequest, Terms};
 use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation};
 use crate::{NodeId, Outputs, Room, SharedDocument};
 
@@ -232,10 +232,6 @@ pub enum ToMessaging {
 
 #[derive(Debug, Clone)]
 pub enum ToObserver {
-    /// The answer to [`TenureRequest::Sync`].
-    Synced(u64),
-    /// The answer to [`TenureRequest::List`].
-    Listing(Listing),
     /// The answer to a query of the records.
     Events(Box<exchange::Message>),
 }

@@ -125,7 +125,7 @@ impl HistoryRecord {
     }
 }
 
-/// Whether a node reports that it is running resources.
+/// Whether a node reports that it is running resources. Only release 0.5.0 reads this, while it has no tenure of the node.
 #[doc(alias = "resources")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Services {

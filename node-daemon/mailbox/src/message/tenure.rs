@@ -72,7 +72,7 @@ pub enum TenureRequest {
     },
     /// Report that fencing succeeded. The ticket identifies the target's tenure, which this ends.
     Fenced(Ticket),
-    /// Open or close the tenure of another node, which does not track tenures itself.
+    /// Open or close the tenure of an absent node.
     Vouch {
         /// Id of the node.
         node: NodeId,
@@ -89,25 +89,16 @@ pub enum TenureRequest {
     /// A barrier, answered with `Synced` once all of this node's earlier requests to change tenures and
     /// claims are applied and reported.
     Sync(u64),
-    /// List all tenures and claims. Answered with a [`Listing`].
-    List,
+    /// Holds a position in the encoding.
+    Reserved,
     /// Follows [`TenureRequest::Fenced`] if that was an administrator's confirmation.
     Confirmed(Ticket),
     /// Report that an absent node was purged with `crm_node --remove`.
     Purge(NodeId),
 }
 
-/// One node's view of all tenures and claims.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Listing {
-    /// The names of cluster members that run an older release. While there are any, starts do not require a claim.
-    pub not_upgraded: Vec<String>,
-    /// One entry for each configured node, and for each Pacemaker Remote node that holds a claim.
-    pub holders: Vec<HolderListing>,
-}
-
-/// One node's entry in a [`Listing`]: whether it may be running resources, and which ones it is permitted to run.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// Whether a node may be running resources, and which ones it is permitted to run.
+#[derive(Debug, Clone)]
 pub struct HolderListing {
     /// Name of the node.
     pub name: String,

@@ -1,7 +1,7 @@
 //! Calls between nodes: a local command sends a request to one member over the ring, and gets one answer.
 //!
 //! `protocol` matches answers to requests. The content of a call is
-//! opaque here. Messages travel in the group of the tenures, which release 0.1.0 does not join.
+//! opaque here. Messages travel in the group of the tenures.
 
 mod protocol;
 
@@ -32,7 +32,6 @@ impl Messaging {
         let to = match self.node_of(&request.node) {
             None => Err(CallError::UnknownNode),
             Some(node) if self.tenures.group.contains(&node) => Ok(node),
-            Some(node) if self.runs_older_release(node) => Err(CallError::OlderRelease),
             Some(_) => Err(CallError::NotAMember),
         };
         let has_room = self.waiting.has_room(request.payload.len());

@@ -1,8 +1,5 @@
 //! Prevents double starts: the executor starts, promotes or migrates a resource only with a claim, and releases claims
 //! according to operation results.
-//!
-//! The check is enforced once the messaging subsystem has sent its first `ToExecutor::Progress`, which precedes any
-//! action.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -24,7 +21,7 @@ pub(super) struct Asked {
 
 #[derive(Debug, Default)]
 pub(super) struct Gate {
-    progress: Option<Stamp>,
+    progress: Stamp,
     /// Operations that wait for their claim, by transition key.
     waiting: BTreeMap<String, (ExecutorPlace, Operation)>,
     /// Later requests that must not overtake them.
@@ -34,15 +31,12 @@ pub(super) struct Gate {
 
 impl Gate {
     pub fn progress(&mut self, stamp: Stamp) {
-        self.progress = Some(stamp);
+        self.progress = stamp;
     }
 
     /// Returns an executor request if it may run now. Otherwise holds it back until the cluster has decided on a
     /// pending claim.
     pub fn admit(&mut self, asked: Asked, out: &mut Outputs) -> Option<Asked> {
-        if self.progress.is_none() {
-            return Some(asked);
-        }
         if self.must_wait(&asked) {
             self.deferred.push_back(asked);
             return None;
@@ -82,7 +76,7 @@ impl Gate {
             self.queued(&place, &operation);
             // The last progress is that of this grant, and all nodes agree on the order of grants.
             if operation.agent.provider.as_deref() == Some(PROVIDER)
-                && let Some(token) = self.progress.and_then(Stamp::number)
+                && let Some(token) = self.progress.number()
             {
                 let token = (FENCING_TOKEN.to_owned(), token.to_string());
                 operation.parameters = operation.parameters.into_iter().chain([token]).collect();
@@ -102,11 +96,7 @@ impl Gate {
             return;
         }
         let parameter = |name: &str| operation.parameters.get(name).map(String::as_str);
-        let queued = evidence::Operation::new(
-            &operation.action,
-            parameter,
-            self.progress.unwrap_or_default(),
-        );
+        let queued = evidence::Operation::new(&operation.action, parameter, self.progress);
         self.in_flight.entry(place.clone()).or_default().queued(
             &operation.resource,
             &operation.key,
@@ -117,7 +107,7 @@ impl Gate {
     /// Reports to the messaging subsystem which resource roles an operation's result confirms or rules out. Call it
     /// before sending the result itself, because the result may trigger a start that needs the released claim.
     pub fn ended(&mut self, place: &ExecutorPlace, end: &OperationEnd, out: &mut Outputs) {
-        if self.progress.is_none() || !needs_claims(&end.agent) {
+        if !needs_claims(&end.agent) {
             return;
         }
         let (operations, outcome) = (

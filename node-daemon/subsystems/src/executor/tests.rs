@@ -1,5 +1,7 @@
 use std::collections::VecDeque;
 
+use cluster_mailbox::ToMessaging;
+use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{HiddenValues, NodeId, Target};
 use lrm::executor::{CancelError, ExecuteError, FenceRequest, Recipients};
 use lrm::operation::CallId;
@@ -87,11 +89,18 @@ impl LocalExecutor for Notes {
     }
 }
 
+/// Every claim is granted at once.
 fn hear(executor: &mut ExecutorRoom<Notes>, room: Room, body: impl Into<Body>) -> Outputs {
     let from = Address { node: NodeId::new(1).unwrap(), room };
     let envelope = Envelope { from, to: Target::Here(Room::Executor), body: body.into() };
     let mut out = Outputs::default();
     executor.handle(Now::default(), envelope, &mut out);
+    if let Some((_, Body::ToMessaging(ToMessaging::Tenure(TenureRequest::Claim { key, .. })))) =
+        out.envelopes.back()
+    {
+        let granted = ToExecutor::Decided { key: key.clone(), refusal: None };
+        return hear(executor, Room::Messaging, granted);
+    }
     out
 }
 

@@ -11,14 +11,13 @@ pub fn assert_claimed(world: &World) {
     }
     for (viewer, sim) in &world.nodes {
         let listing = sim.claims();
-        assert!(listing.not_upgraded.is_empty(), "the gate is off on node {viewer}");
         for (role, table) in [(Role::Active, &reality.active), (Role::Promoted, &reality.promoted)]
         {
             let running =
                 table.iter().flat_map(|(node, all)| all.iter().map(move |it| (*node, it)));
             for (node, resource) in running {
                 let is_guest = reality.guests.values().any(|guest| *guest == node);
-                let mut holders = listing.holders.iter().filter(|holder| {
+                let mut holders = listing.iter().filter(|holder| {
                     holder.name == name(node) || is_guest && holder.tenure.is_none()
                 });
                 let is_claimed = holders.any(|holder| {

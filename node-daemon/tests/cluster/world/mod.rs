@@ -23,10 +23,10 @@ use bytes::Bytes;
 use cib_model::Document;
 use cluster_controller::Controller;
 use cluster_lab::order::Event as Traced;
-use cluster_mailbox::tenure::Listing;
+use cluster_mailbox::tenure::HolderListing;
 use cluster_mailbox::{
     Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
-    Subsystem, Target, ToController, encode,
+    Subsystem, Target, ToController, ToExecutor, encode,
 };
 use cluster_messaging::Messaging;
 use cluster_subsystems::attributes::Attributes;
@@ -62,7 +62,7 @@ pub const EPOCH: u64 = 1_700_000_000;
 pub const FIRST_START: Duration = Duration::from_secs(1);
 
 thread_local! {
-    /// Executors never learn that messaging keeps claims, so they enforce none.
+    /// Every refusal of a claim reaches the executor as a grant.
     pub static WITHOUT_GATE: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -94,7 +94,7 @@ impl SimNode {
         self.messaging.membership()
     }
 
-    pub fn claims(&self) -> Listing {
+    pub fn claims(&self) -> Vec<HolderListing> {
         self.messaging.listing()
     }
 
@@ -507,11 +507,11 @@ impl World {
                 sim.messaging.event(now, event);
             }
             while let Some(parcel) = sim.messaging.poll_parcel() {
-                let envelope = parcel.open().expect("of the same version");
-                let is_for_gate = || matches!(envelope.body, Body::ToExecutor(_));
-                if !(WITHOUT_GATE.get() && is_for_gate()) {
-                    sim.put(envelope.to.room(), envelope);
+                let mut envelope = parcel.open().expect("of the same version");
+                if let Body::ToExecutor(ToExecutor::Decided { refusal, .. }) = &mut envelope.body {
+                    refusal.take_if(|_| WITHOUT_GATE.get());
                 }
+                sim.put(envelope.to.room(), envelope);
             }
             if must_reserve {
                 let at = self.end_of_write();

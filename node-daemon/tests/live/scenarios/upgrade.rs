@@ -1,4 +1,4 @@
-//! A rolling upgrade from earlier releases, and back.
+//! A rolling upgrade from the last release, and back.
 
 use std::path::Path;
 use std::time::Duration;
@@ -36,15 +36,21 @@ fn replace(cluster: &Cluster, name: &str, binary: &Path, meanwhile: impl FnOnce(
     assert_ne!(running(), before);
 }
 
-fn expect_gate(cluster: &Cluster, name: &str, state: &str) {
-    cluster.wait(&format!("the start gate is {state}"), || {
-        let listing = cluster.machine(name).sh("node-daemon claims").ok();
-        listing.is_some_and(|text| text.starts_with(&format!("Start gate: {state}")))
-    });
+/// A node of the last release turns its gate off for a peer that it takes for an older one.
+fn expect_gate(cluster: &Cluster) {
+    for name in NODES {
+        cluster.wait("the start gate is on", || {
+            let listing = cluster.machine(name).sh("node-daemon claims").ok();
+            listing.is_some_and(|text| text.starts_with("Start gate: on"))
+        });
+        assert!(!cluster.daemon(name).log().contains("the start gate is off"), "{name}");
+    }
 }
 
-fn rolling(release: Release) {
-    let old = release.daemon();
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
+    let old = Release::previous().daemon();
     let cluster = cluster_of(&old);
     let mut written = Vec::new();
     for (direction, binary) in [("up", Path::new(CURRENT)), ("down", &old)] {
@@ -65,36 +71,17 @@ fn rolling(release: Release) {
             for option in &written {
                 cluster.until_read(option, "written");
             }
-            if release != Release::v0_1() {
-                for node in NODES {
-                    expect_gate(&cluster, node, "on");
-                    assert!(
-                        !cluster.daemon(node).log().contains("the start gate is off"),
-                        "{node}"
-                    );
-                }
-                continue;
-            }
-            if (direction, name) == ("up", "node1") {
-                cluster.wait("why names the nodes that keep no record", || {
-                    super::why::why(&cluster, name, "d").matches("runs an older release").count()
-                        == 2
-                });
-            }
-            match (direction, name) {
-                ("up", "node3") => expect_gate(&cluster, name, "on"),
-                ("up", _) => expect_gate(&cluster, name, "off"),
-                ("down", "node3") => {}
-                _ => expect_gate(&cluster, "node3", "off"),
-            }
+            expect_gate(&cluster);
         }
     }
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }
 
-fn in_maintenance_mode(release: Release) {
-    let old = release.daemon();
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
+    let old = Release::previous().daemon();
     let mut cluster = cluster_of(&old);
     cluster.settled_with("d is where it prefers to be", |status| status.places("d") == ["node2"]);
     cluster.mark();
@@ -158,7 +145,7 @@ fn old_and_new_nodes_take_over_from_each_other_after_each_fault() {
         }
     }
     replace(&cluster, "node3", Path::new(CURRENT), || ());
-    expect_gate(&cluster, "node3", "on");
+    expect_gate(&cluster);
     cluster.finish();
 }
 
@@ -185,28 +172,4 @@ fn a_new_supervisor_does_not_leave_an_old_dc_waiting_for_a_crashed_scheduler() {
     // The controller's own timeout is 120 s.
     poll(Duration::from_secs(60), || cluster.did("d", "start").pop()).expect("d is not recovered");
     cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root and .ci/previous-release"]
-fn resources_move_and_changes_replicate_during_an_upgrade_and_a_downgrade() {
-    rolling(Release::previous());
-}
-
-#[test]
-#[ignore = "needs root and .ci/previous-release"]
-fn the_start_gate_is_off_while_a_node_runs_release_0_1_0() {
-    rolling(Release::v0_1());
-}
-
-#[test]
-#[ignore = "needs root and .ci/previous-release"]
-fn in_maintenance_mode_an_upgrade_and_a_downgrade_restart_no_resource() {
-    in_maintenance_mode(Release::previous());
-}
-
-#[test]
-#[ignore = "needs root and .ci/previous-release"]
-fn in_maintenance_mode_no_resource_restarts_from_or_to_release_0_1_0() {
-    in_maintenance_mode(Release::v0_1());
 }
