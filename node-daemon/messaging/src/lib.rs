@@ -179,7 +179,6 @@ pub struct Messaging {
     is_quorum_shared: bool,
     /// See [`ToFencer::QuorumNeedsHalf`].
     quorum_needs_half: bool,
-    reload_ordered: bool,
     /// `None` unless the owner takes part in reloads.
     reloads: Option<reloading::Host>,
     killed_by: Option<NodeId>,
@@ -230,7 +229,6 @@ impl Messaging {
             votes_changed: false,
             is_quorum_shared: false,
             quorum_needs_half: false,
-            reload_ordered: false,
             reloads: None,
             killed_by: None,
             replies: VecDeque::new(),

@@ -1,6 +1,5 @@
 //! Administrative requests: change votes, reload the configuration, kill a node.
 
-use bytes::Bytes;
 use cluster_mailbox::{NodeId, NodeName, Now};
 use quorum::device::QuorumDevice;
 use quorum::options::{NodeVotes, Section};
@@ -9,11 +8,7 @@ use quorum::votes;
 use super::Messaging;
 use super::device::Device;
 
-/// The reload message of release 0.1.0, on which nodes reload without a vote. It travels among the votes'
-/// messages, none of which looks like it.
-pub(super) const RELOAD: &[u8] = b"read the configuration again";
-
-/// Before the id of a node that is to end at once, among the same messages.
+/// Precedes the id of a node that must exit at once. It travels among the votes' messages, none of which looks like it.
 pub(super) const KILL: &[u8] = b"end at once, node ";
 
 /// Marks of requests below this are the quorum device's.
@@ -48,13 +43,6 @@ impl Messaging {
         self.replies.pop_front()
     }
 
-    /// Sends the reload message of release 0.1.0. [`Messaging::with_reloads`] validates on all members first.
-    pub fn order_reload(&mut self) {
-        if !self.ballots.iter().any(|waiting| waiting == RELOAD) {
-            self.ballots.push_back(Bytes::from_static(RELOAD));
-        }
-    }
-
     /// Makes a node exit immediately, without a clean shutdown.
     pub fn order_end(&mut self, node: NodeId) {
         self.ballots.push_back([KILL, &node.get().to_be_bytes()].concat().into());
@@ -63,12 +51,6 @@ impl Messaging {
     /// The node that killed this one, if any. Check after every event.
     pub fn killed_by(&self) -> Option<NodeId> {
         self.killed_by
-    }
-
-    /// Whether a reload is due at this point in the message order. Check after every event, then call
-    /// [`Messaging::reload`] unless the new configuration is invalid.
-    pub fn take_reload(&mut self) -> bool {
-        std::mem::take(&mut self.reload_ordered)
     }
 
     /// Applies a reloaded configuration.

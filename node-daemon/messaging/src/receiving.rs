@@ -6,8 +6,8 @@ use cpg::node::NodeEvent;
 use quorum::votes;
 
 use super::fragments::whole;
-use super::orders::{KILL, RELOAD};
-use super::{Connection, Messaging, Speaker, TENURES, calls, releases, reload, reloading};
+use super::orders::KILL;
+use super::{Connection, Messaging, Speaker, TENURES, calls, releases, reloading};
 
 impl Messaging {
     /// Handles an event from the CPG node.
@@ -19,10 +19,6 @@ impl Messaging {
                 let Some(speaker) = self.speaker(client) else { return };
                 let sender = NodeId::from(message.sender.node);
                 match speaker {
-                    Speaker::Votes if message.payload == RELOAD => {
-                        self.reload_ordered = true;
-                        self.reload_input(now, reload::Input::Legacy(sender));
-                    }
                     Speaker::Votes if message.payload.starts_with(KILL) => {
                         if message.payload[KILL.len()..] == self.me.get().to_be_bytes() {
                             self.killed_by = Some(sender);

@@ -1,6 +1,6 @@
 //! Connects the [reload protocol](crate::reload) with the ring.
 //!
-//! Its messages travel in the group of the tenures, which has safe delivery and no members of release 0.1.0.
+//! Its messages travel in the group of the tenures, which has safe delivery.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -41,7 +41,6 @@ impl Messaging {
                         .push_back((cpg::Guarantee::Safe, [&[MARK], &*bytes].concat().into())),
                     Err(error) => log::error!("failed to send a reload message: {error}"),
                 },
-                Output::SendLegacy => self.order_reload(),
                 action => host.actions.push_back(action),
             }
         }
@@ -71,14 +70,5 @@ impl Messaging {
             ConfigurationKind::Regular => Input::Regular(configuration.ring.sequence),
         };
         self.reload_input(now, input);
-    }
-
-    /// Follows a quorum result. Nodes join the tenures' group before they vote, so it is complete by then.
-    pub(super) fn reload_members_known(&mut self, now: Now) {
-        if self.reloads.is_some() {
-            let members = self.membership.members.iter().copied();
-            let (voters, legacy) = members.partition(|node| self.tenures.group.contains(node));
-            self.reload_input(now, Input::Members { voters, legacy });
-        }
     }
 }

@@ -119,24 +119,6 @@ fn a_verdict_that_is_read_after_the_end_of_its_ring_is_told_to_nobody() {
 }
 
 #[test]
-fn the_order_to_reload_comes_back_in_the_order_of_messages() {
-    let mut alone = Alone::settled();
-    alone.messaging.order_reload();
-    alone.messaging.order_reload();
-    assert!(!alone.messaging.take_reload(), "not before its turn");
-    let mut turns = 0;
-    while !alone.messaging.take_reload() {
-        alone.turn();
-        turns += 1;
-        assert!(turns < 1000, "it never comes");
-    }
-    for _ in 0..100 {
-        alone.turn();
-    }
-    assert!(!alone.messaging.take_reload(), "once");
-}
-
-#[test]
 fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
     let mut alone = Alone::settled();
     for votes in [&[3, 1][..], &[3, 0, 0, 1]] {

@@ -8,7 +8,7 @@ use quorum::notice::{Notice, Severity};
 use quorum::votes;
 
 use super::orders::FIRST_ASKER;
-use super::{MAX_WAITING, Messaging};
+use super::{MAX_WAITING, Messaging, reload};
 
 impl Messaging {
     /// Checks whether the membership is still valid; also call this before each event. Events queued before a process
@@ -144,7 +144,8 @@ impl Messaging {
                     }
                     if !self.votes.is_synchronising() {
                         self.refuse_members_without_gate();
-                        self.reload_members_known(now);
+                        let members = self.membership.members.iter().copied().collect();
+                        self.reload_input(now, reload::Input::Members(members));
                     }
                     self.tell_all();
                 }

@@ -76,11 +76,7 @@ pub enum Problem {
     Unconfirmed(NodeId),
     /// A member is not in the new node list, so it takes no part.
     Removed(NodeId),
-    /// A member of release 0.1.0 reloads without validation.
-    Legacy(NodeId),
-    /// A member of release 0.1.0 cannot show that it has the new key.
-    LegacyKey(NodeId),
-    /// A node that a staged change needs is no member, or runs release 0.1.0.
+    /// A node that a staged change needs is no member.
     Absent(NodeId),
     /// A node that is no member cannot show that it has the new key.
     AbsentKey(NodeId),
@@ -112,12 +108,6 @@ impl Problem {
             Problem::Removed(node) => {
                 (node, "is not in the new nodelist but still runs; stop it".into())
             }
-            Problem::Legacy(node) => {
-                (node, "runs an older release, which reloads unchecked; see its log".into())
-            }
-            Problem::LegacyKey(node) => {
-                (node, "runs an older release; change the key after the upgrade".into())
-            }
         };
         format!("node {}: {text}", name(*node))
     }
@@ -136,7 +126,6 @@ pub(super) struct Decision {
 pub(super) fn decide(
     coordinator: NodeId,
     votes: &BTreeMap<NodeId, Vote>,
-    legacy: &BTreeSet<NodeId>,
 ) -> Result<Decision, Vec<Problem>> {
     let none = Summary::default();
     let own = votes.get(&coordinator).and_then(|vote| vote.as_ref().ok()).unwrap_or(&none);
@@ -158,11 +147,7 @@ pub(super) fn decide(
         let differing = found().filter(|(_, digest)| digest.new != reference.new);
         let list = if changes && subject != Subject::Version { &mut errors } else { &mut warnings };
         list.extend(differing.map(|(node, _)| Problem::Differs { node, subject, coordinator }));
-        if changes && subject == Subject::Key {
-            errors.extend(legacy.iter().copied().map(Problem::LegacyKey));
-        }
     }
-    warnings.extend(legacy.iter().copied().map(Problem::Legacy));
     match errors.is_empty() {
         true => Ok(Decision { members: valid.into_keys().collect(), warnings }),
         false => Err(errors),

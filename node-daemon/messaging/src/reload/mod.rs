@@ -10,9 +10,6 @@
 //! installed is discarded, and its coordinator proposes again. So members that stay together always decide alike. A
 //! member that is cut off during the last vote may miss it; the coordinator then reports its missing confirmation.
 //!
-//! Members of release 0.1.0 know only one message, on which they reload without voting. If there are any, an approved
-//! round commits when that message is delivered.
-//!
 //! A round may instead be about a [`Change`] whose files are staged on every node. It needs the votes of all the nodes
 //! that the change names, and is never proposed twice. A member that has voted for it and misses the decision is in
 //! [`Doubt`] until the others have reported their versions.
@@ -71,7 +68,8 @@ pub struct Message {
 enum Body {
     Propose {
         voters: BTreeSet<NodeId>,
-        legacy: BTreeSet<NodeId>,
+        /// Always empty; release 0.5.0 expects it.
+        unused: BTreeSet<NodeId>,
     },
     Vote(Vote),
     /// The coordinator's timeout.
@@ -104,16 +102,9 @@ pub enum Input {
     /// A regular configuration, by its ring's sequence number.
     Regular(u64),
     /// The members of the present ring are known.
-    Members {
-        /// Members that speak this protocol.
-        voters: BTreeSet<NodeId>,
-        /// Members of release 0.1.0.
-        legacy: BTreeSet<NodeId>,
-    },
+    Members(BTreeSet<NodeId>),
     /// A message was delivered, with its sender.
     Message(NodeId, Message),
-    /// The reload message of release 0.1.0 was delivered, with its sender.
-    Legacy(NodeId),
     /// The result of [`Output::Validate`].
     Validated(RoundId, Vote),
     /// The errors of [`Output::Commit`].
@@ -127,8 +118,6 @@ pub enum Input {
 pub enum Output {
     /// Send to all members, with safe delivery.
     Send(Message),
-    /// Send the reload message of release 0.1.0.
-    SendLegacy,
     /// Read and validate the local files, keep the result, and answer with [`Input::Validated`].
     Validate(RoundId),
     /// As [`Output::Validate`], for staged files. Persist a vote for a change that is no trial before answering.
@@ -144,8 +133,6 @@ pub enum Output {
     Complete,
     /// No node has applied the change in doubt: drop it.
     Abandon,
-    /// A member of release 0.1.0 has reloaded without a vote: read the local files and apply them now.
-    Follow,
     /// The answer for these callers.
     Answer(Vec<u64>, Outcome),
 }
@@ -170,17 +157,13 @@ pub enum Outcome {
 struct Round {
     id: RoundId,
     voters: BTreeSet<NodeId>,
-    legacy: BTreeSet<NodeId>,
     change: Option<Change>,
     votes: BTreeMap<NodeId, Vote>,
-    /// The decision, while the message for legacy members is awaited.
-    approved: Option<Decision>,
 }
 
 impl Round {
     fn new(id: RoundId, voters: BTreeSet<NodeId>) -> Round {
-        let (legacy, votes) = Default::default();
-        Round { id, voters, legacy, change: None, votes, approved: None }
+        Round { id, voters, change: None, votes: BTreeMap::new() }
     }
 
     fn is_trial(&self) -> bool {
@@ -220,8 +203,8 @@ enum Stage {
 pub struct Reloads {
     me: NodeId,
     ring: u64,
-    /// Voters and legacy members; `None` from a membership change until they are known.
-    members: Option<(BTreeSet<NodeId>, BTreeSet<NodeId>)>,
+    /// `None` from a membership change until they are known.
+    members: Option<BTreeSet<NodeId>>,
     proposals: u64,
     round: Option<Round>,
     /// Only the first is proposed. A later caller may have changed the files, so it needs a round of its own.
@@ -258,9 +241,8 @@ impl Reloads {
             Input::Doubt(doubt) => self.inquiry = doubt.map(Inquiry::new),
             Input::Transitional(together) => self.members_left(&together),
             Input::Regular(ring) => self.new_ring(ring),
-            Input::Members { voters, legacy } => self.members = Some((voters, legacy)),
+            Input::Members(members) => self.members = Some(members),
             Input::Message(from, message) => self.receive(from, message),
-            Input::Legacy(from) => self.legacy_reload(from),
             Input::Validated(id, vote) => self.send(id, Body::Vote(vote.map_err(shortened))),
             Input::Applied(id, errors) => {
                 self.send(id, Body::Applied(errors.into_iter().map(shortened).collect()));
@@ -303,7 +285,7 @@ impl Reloads {
     }
 
     fn propose(&mut self) {
-        let (Some(request), Some((voters, legacy)), None) =
+        let (Some(request), Some(voters), None) =
             (self.requests.front_mut(), self.members.clone(), &self.round)
         else {
             return;
@@ -322,7 +304,7 @@ impl Reloads {
         request.stage = Stage::Proposed(id);
         let body = match request.change.clone() {
             Some(change) => Body::ProposeChange { voters, change },
-            None => Body::Propose { voters, legacy },
+            None => Body::Propose { voters, unused: BTreeSet::new() },
         };
         self.send(id, body);
     }
@@ -332,10 +314,10 @@ impl Reloads {
     }
 
     fn receive(&mut self, from: NodeId, Message { round: id, body }: Message) {
-        let round = self.round.as_mut().filter(|round| round.id == id && round.approved.is_none());
+        let round = self.round.as_mut().filter(|round| round.id == id);
         match (body, round) {
-            (Body::Propose { voters, legacy }, _) if from == id.coordinator => {
-                self.begin(Round { legacy, ..Round::new(id, voters) });
+            (Body::Propose { voters, .. }, _) if from == id.coordinator => {
+                self.begin(Round::new(id, voters));
             }
             (Body::ProposeChange { voters, change }, _) if from == id.coordinator => {
                 self.begin(Round { change: Some(change), ..Round::new(id, voters) });
@@ -380,8 +362,8 @@ impl Reloads {
     }
 
     fn decide(&mut self) {
-        let Some(round) = &mut self.round else { return };
-        match decision::decide(round.id.coordinator, &round.votes, &round.legacy) {
+        let Some(round) = &self.round else { return };
+        match decision::decide(round.id.coordinator, &round.votes) {
             Err(problems) => self.refuse(problems),
             Ok(Decision { mut warnings, .. }) if round.is_trial() => {
                 // Such a node is stopped between the trial and the change.
@@ -389,21 +371,7 @@ impl Reloads {
                 let outcome = Outcome::Committed { warnings, errors: Vec::new() };
                 self.end(Output::Discard(Vec::new()), outcome);
             }
-            Ok(decision) if round.legacy.is_empty() => self.commit(decision),
-            Ok(decision) => {
-                round.approved = Some(decision);
-                if round.id.coordinator == self.me {
-                    self.outputs.push_back(Output::SendLegacy);
-                }
-            }
-        }
-    }
-
-    fn legacy_reload(&mut self, from: NodeId) {
-        let round = self.round.as_mut().filter(|round| round.id.coordinator == from);
-        match round.and_then(|round| round.approved.take()) {
-            Some(decision) => self.commit(decision),
-            None => self.outputs.push_back(Output::Follow),
+            Ok(decision) => self.commit(decision),
         }
     }
 
@@ -452,7 +420,7 @@ impl Reloads {
 
     /// The round goes on: another member may have decided already, on votes that are yet to be delivered here.
     fn members_left(&mut self, together: &BTreeSet<NodeId>) {
-        let voters = self.members.take().map(|(voters, _)| voters).unwrap_or_default();
+        let voters = self.members.take().unwrap_or_default();
         if let Some(request) = self.requests.front_mut().filter(|r| r.stage != Stage::Waiting) {
             request.warnings.extend(voters.difference(together).copied().map(Problem::Left));
         }

@@ -21,7 +21,6 @@ struct Member {
     vote: Option<Vote>,
     failures: Vec<String>,
     commits: Vec<RoundId>,
-    follows: usize,
     /// The change that it has voted for, until the decision.
     voted: Option<Change>,
     version: u64,
@@ -37,7 +36,6 @@ impl Member {
 #[derive(Default)]
 struct Cluster {
     members: BTreeMap<u32, Member>,
-    legacy: BTreeSet<NodeId>,
     /// Sent and not delivered, with the sender.
     queue: VecDeque<(u32, Input)>,
     answers: Vec<(Vec<u64>, Outcome)>,
@@ -46,20 +44,20 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(votes: impl IntoIterator<Item = Option<Vote>>, legacy: &[u32]) -> Cluster {
+    fn new(votes: impl IntoIterator<Item = Option<Vote>>) -> Cluster {
         let member = |(n, vote)| {
             let reloads = Reloads::new(id(n));
             let (failures, commits) = Default::default();
-            (n, Member { reloads, vote, failures, commits, follows: 0, voted: None, version: 0 })
+            (n, Member { reloads, vote, failures, commits, voted: None, version: 0 })
         };
         let members = (1..).zip(votes).map(member).collect();
-        let mut cluster = Cluster { members, legacy: ids(legacy), ..Cluster::default() };
+        let mut cluster = Cluster { members, ..Cluster::default() };
         cluster.form_ring();
         cluster
     }
 
     fn alike(size: usize) -> Cluster {
-        Cluster::new(vec![files(Subject::Totem, 1, 2); size], &[])
+        Cluster::new(vec![files(Subject::Totem, 1, 2); size])
     }
 
     fn feed(&mut self, n: u32, input: Input) {
@@ -68,7 +66,6 @@ impl Cluster {
         while let Some(output) = member.reloads.poll_output() {
             match output {
                 Output::Send(message) => self.queue.push_back((n, Input::Message(id(n), message))),
-                Output::SendLegacy => self.queue.push_back((n, Input::Legacy(id(n)))),
                 Output::Validate(round) => {
                     if let Some(vote) = member.vote.clone() {
                         member.reloads.handle(self.now, Input::Validated(round, vote));
@@ -91,7 +88,6 @@ impl Cluster {
                     member.commits.push(round);
                     member.reloads.handle(self.now, Input::Applied(round, member.failures.clone()));
                 }
-                Output::Follow => member.follows += 1,
                 Output::Discard(_) => member.voted = None,
                 Output::Answer(callers, outcome) => self.answers.push((callers, outcome)),
             }
@@ -111,7 +107,7 @@ impl Cluster {
     fn form_ring(&mut self) {
         self.ring += 4;
         self.feed_all(&Input::Regular(self.ring));
-        self.feed_all(&Input::Members { voters: self.voters(), legacy: self.legacy.clone() });
+        self.feed_all(&Input::Members(self.voters()));
     }
 
     fn deliver(&mut self, most: usize) {
@@ -148,7 +144,7 @@ fn differs(node: u32, subject: Subject) -> Problem {
 #[test]
 fn every_member_with_invalid_files_is_named_and_nobody_commits() {
     let invalid = || Some(Err("syntax".to_owned()));
-    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), invalid(), invalid()], &[]);
+    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), invalid(), invalid()]);
     let problems = [2, 3].map(|n| Problem::Failed(id(n), "syntax".to_owned()));
     assert_eq!(cluster.reload(), Outcome::Refused(problems.to_vec()));
     assert_eq!(cluster.commits(), [0, 0, 0]);
@@ -158,14 +154,14 @@ fn every_member_with_invalid_files_is_named_and_nobody_commits() {
 fn a_difference_refuses_only_a_reload_that_changes_its_subject() {
     for subject in [Subject::Key, Subject::Totem, Subject::Nodes, Subject::Quorum] {
         for (first, second) in [(2, 1), (1, 2), (2, 3)] {
-            let mut cluster = Cluster::new([first, second].map(|new| files(subject, 1, new)), &[]);
+            let mut cluster = Cluster::new([first, second].map(|new| files(subject, 1, new)));
             assert_eq!(cluster.reload(), Outcome::Refused(vec![differs(2, subject)]));
             assert_eq!(cluster.commits(), [0, 0]);
         }
-        let mut cluster = Cluster::new([files(subject, 1, 1), files(subject, 2, 2)], &[]);
+        let mut cluster = Cluster::new([files(subject, 1, 1), files(subject, 2, 2)]);
         assert_eq!(cluster.reload(), committed(&[differs(2, subject)], &[]));
     }
-    let mut cluster = Cluster::new([6, 5].map(|new| files(Subject::Version, 5, new)), &[]);
+    let mut cluster = Cluster::new([6, 5].map(|new| files(Subject::Version, 5, new)));
     assert_eq!(cluster.reload(), committed(&[differs(2, Subject::Version)], &[]));
     assert_eq!(cluster.commits(), [1, 1]);
 }
@@ -173,14 +169,14 @@ fn a_difference_refuses_only_a_reload_that_changes_its_subject() {
 #[test]
 fn a_node_that_is_being_removed_has_no_veto() {
     let removes = || Some(Ok(Summary { removed: ids(&[3]), ..Summary::default() }));
-    let mut cluster = Cluster::new([removes(), removes(), Some(Err("no file".into()))], &[]);
+    let mut cluster = Cluster::new([removes(), removes(), Some(Err("no file".into()))]);
     assert_eq!(cluster.reload(), committed(&[Problem::Removed(id(3))], &[]));
     assert_eq!(cluster.commits(), [1, 1, 0]);
 }
 
 #[test]
 fn a_member_that_does_not_vote_is_named_and_its_late_vote_commits_nothing() {
-    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), None], &[]);
+    let mut cluster = Cluster::new([files(Subject::Totem, 1, 2), None]);
     cluster.feed(1, Input::Request(7));
     cluster.deliver(1000);
     let round = cluster.members[&2].reloads.round.as_ref().unwrap().id;
@@ -250,24 +246,6 @@ fn survivors_agree_whenever_a_member_dies() {
             assert!(named.contains(&cluster.outcome()), "{case}");
         }
     }
-}
-
-#[test]
-fn members_of_the_previous_release_get_its_message_only_after_approval() {
-    let mut cluster = Cluster::new(vec![files(Subject::Totem, 1, 2); 2], &[3]);
-    cluster.feed(1, Input::Request(7));
-    cluster.deliver(3);
-    assert_eq!(cluster.queue, [(1, Input::Legacy(id(1)))]);
-    assert_eq!(cluster.commits(), [0, 0], "all commit at that message");
-    assert_eq!(cluster.outcome(), committed(&[Problem::Legacy(id(3))], &[]));
-    assert_eq!(cluster.commits(), [1, 1]);
-
-    cluster.feed_all(&Input::Legacy(id(3)));
-    assert!(cluster.members.values().all(|member| member.follows == 1));
-
-    let mut cluster = Cluster::new(vec![files(Subject::Key, 1, 2); 2], &[3]);
-    assert_eq!(cluster.reload(), Outcome::Refused(vec![Problem::LegacyKey(id(3))]));
-    assert!(cluster.members.values().all(|member| member.follows == 0));
 }
 
 fn change(trial: bool, required: &[u32]) -> Input {

@@ -137,31 +137,6 @@ fn one_member_refuses_a_reload_for_all_and_is_named() {
     assert!(has_token(1) && has_token(2), "both have applied it when the command returns");
 }
 
-#[test]
-#[ignore = "needs .ci/previous-release"]
-fn a_member_of_release_0_1_0_follows_and_orders_reloads() {
-    let previous = cluster_lab::Release::v0_1().daemon();
-    let bed = Bed::new();
-    (1..=2).for_each(|n| bed.configure(n, 2, 1, ""));
-    let _nodes = [bed.start(1), bed.start_binary(&previous, 2, &["--single-process"])];
-    bed.until("a ring of two", || (1..=2).all(|n| bed.is(n, 2, 2)));
-
-    let errors = text(&bed.ring(1, &["rotate-key"]).stderr);
-    assert!(errors.contains("node2: the node runs an older release\nNothing was"), "{errors}");
-
-    (1..=2).for_each(|n| bed.configure(n, 3, 2, ""));
-    let errors = text(&bed.ring(1, &["reload"]).stderr);
-    assert!(errors.contains("node2: runs an older release; change the key after"), "{errors}");
-
-    for (coordinator, nodes) in [(1, 3), (2, 2)] {
-        (1..=2).for_each(|n| bed.configure(n, nodes, 1, ""));
-        let output = bed.ring(coordinator, &["reload"]);
-        assert!(output.status.success(), "{}", text(&output.stderr));
-        let listed = |n| bed.status(n).unwrap()["nodes"].as_array().unwrap().len();
-        bed.until("both have the new nodelist", || (1..=2).all(|n| listed(n) == nodes as usize));
-    }
-}
-
 /// Links that node 1 has to node 2, as `(link, address, connected)`.
 fn links(bed: &Bed) -> Vec<(u64, String, bool)> {
     let ring = bed.status(1).unwrap_or_default();

@@ -169,12 +169,11 @@ impl RingLoop {
                 }
                 Output::Complete => self.complete(),
                 Output::Abandon => self.abandon(),
-                Output::Follow => self.follow_older_release()?,
                 Output::Answer(callers, outcome) => {
                     let answer = self.answer_of(outcome);
                     callers.into_iter().for_each(|caller| self.answer(Caller(caller), &answer));
                 }
-                Output::Send(_) | Output::SendLegacy => {}
+                Output::Send(_) => {}
             }
         }
         self.recover();
@@ -352,18 +351,6 @@ impl RingLoop {
             Ok(prepared) => self.apply(prepared),
             Err(reason) => Ok(Answer::refused(Code::InvalidParam, &reason)),
         }
-    }
-
-    /// This cannot wait for a thread: the older member may activate a new key with its next message.
-    fn follow_older_release(&mut self) -> Result<(), RingError> {
-        let refusal = match self.running.node.reread() {
-            Ok(read) => self.apply_locally(read)?.refused.map(|refused| refused.reason),
-            Err(error) => Some(error.to_string()),
-        };
-        if let Some(reason) = refusal {
-            log::error!("Unable to reload config file: {reason}; other nodes may have reloaded");
-        }
-        Ok(())
     }
 
     /// Fails in part only if an address or log file has become unusable since the validation.
