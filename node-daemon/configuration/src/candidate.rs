@@ -3,12 +3,12 @@
 use std::net::{TcpStream, ToSocketAddrs, UdpSocket};
 use std::time::Duration;
 
+use cluster_control::admin::Answer;
 use cpg::driver::DriverConfiguration;
 use cpg::security::Key;
 use quorum::device::net::{Credentials, NetSettings, TlsMode};
 use quorum::options::{NodeVotes, Section, Settings};
 
-use crate::orders::Answer;
 use crate::staged::Staged;
 use crate::{NodeSettings, SettingsError};
 

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use cpg::configuration::reload as merge_keys;
 
-pub use crate::orders::KeyChange;
-use crate::orders::{Answer, Code};
 use crate::settings::{NodeSettings, SettingsError, resolve};
+pub use cluster_control::admin::KeyChange;
+use cluster_control::admin::{Answer, Code};
 
 /// Longest name of a key.
 const MAX_NAME: usize = 255;

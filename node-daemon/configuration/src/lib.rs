@@ -5,20 +5,11 @@
 //!
 //! `settings` reads the file, `node_list` checks its addresses, and `advice` suggests fixes for errors. `reload`
 //! rereads the file, `keys` changes single cmap keys, and `candidate` validates the result of either. `edit` changes
-//! the text of the file, and `staged` holds the result until all nodes have agreed. `orders` has the
-//! types of these requests. `directories` has the node's paths, and `understood` the feature
+//! the text of the file, and `staged` holds the result until all nodes have agreed. `directories` has the node's paths, and `understood` the feature
 //! set and schema that the installed CLI tools accept.
 //!
 //! # Example
 //! `examples/votes.rs` tells who has how many votes.
-//!
-//! ```
-//! use cluster_configuration::orders::Order;
-//!
-//! // What `give` sends to a running node.
-//! let order = Order::Votes { node: "alice".to_owned(), votes: 2 };
-//! assert_eq!(serde_json::to_string(&order).unwrap(), r#"{"Votes":{"node":"alice","votes":2}}"#);
-//! ```
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]
@@ -49,8 +40,6 @@ pub mod edit;
 pub mod staged;
 
 pub mod keys;
-
-pub mod orders;
 
 pub mod dialect;
 

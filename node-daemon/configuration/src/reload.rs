@@ -2,10 +2,10 @@
 //!
 //! This reads the file and checks its links; [`candidate`](crate::candidate) validates the rest.
 
+use cluster_control::admin::Answer;
 use cpg::configuration::{ClusterConfiguration, ConfigurationMap, Crypto, reload as merge_keys};
 use cpg::endpoint::Endpoint;
 
-use crate::orders::Answer;
 use crate::settings::{NodeSettings, SettingsError, parse, resolve};
 
 impl NodeSettings {

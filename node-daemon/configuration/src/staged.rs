@@ -17,13 +17,13 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
+use cluster_control::admin::Answer;
 use cpg::configuration::Crypto;
 use cpg::driver::{read_key, read_replacement};
 use cpg::security::Key;
 use serde::{Deserialize, Serialize};
 
 use crate::edit::Document;
-use crate::orders::Answer;
 use crate::{NodeSettings, SettingsError};
 
 /// The files of one change on one node.

@@ -33,29 +33,9 @@ pub const MAX_RESPONSE: usize = 64 << 20;
 /// What a client allows for the transfer, on top of [`Request::timeout`].
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A socket in a node's state directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Socket {
-    /// The control socket.
-    Control,
-    /// Of release 0.2.0: no request, and a [`report::RingReport`] as JSON.
-    LegacyStatus,
-    /// Of release 0.2.0: an [`admin::Order`] or [`admin::StagedOrder`], and an [`admin::Answer`], as JSON.
-    LegacyAdmin,
-    /// Of release 0.2.0: a [`calls::Request`] and a [`calls::Answer`], in postcard's encoding.
-    LegacyCalls,
-}
-
-impl Socket {
-    /// Its path for the node with this state directory.
-    pub fn path(self, state: &Path) -> PathBuf {
-        state.join(match self {
-            Socket::Control => "ring/control",
-            Socket::LegacyStatus => "ring/window",
-            Socket::LegacyAdmin => "ring/orders",
-            Socket::LegacyCalls => "ring/calls",
-        })
-    }
+/// The control socket of the node with this state directory.
+pub fn socket(state: &Path) -> PathBuf {
+    state.join("ring/control")
 }
 
 /// A request to the local node. It has no `Debug`, because it may contain a secret.
@@ -196,7 +176,7 @@ impl Holder {
     }
 }
 
-/// Sends a request on a new connection to any [`Socket`], and reads the response.
+/// Sends a request on a new connection to the control socket, and reads the response.
 ///
 /// # Errors
 /// When the node is silent for `timeout`, or hangs up without a response.

@@ -21,8 +21,6 @@ pub enum Framing {
     EndOfFile,
     /// Also at a newline.
     Line,
-    /// Connecting is the whole request.
-    Empty,
 }
 
 /// The bounds of a [`Server`].
@@ -68,12 +66,10 @@ impl Connection {
     fn transfer(&mut self, framing: Framing, limit: usize) -> io::Result<Option<Vec<u8>>> {
         match &mut self.phase {
             Phase::Reading { request, .. } => {
-                if framing != Framing::Empty {
-                    let room = (limit + 1 - request.len()) as u64;
-                    let read = (&self.stream).take(room).read_to_end(request);
-                    if !(framing == Framing::Line && request.contains(&b'\n')) {
-                        read?;
-                    }
+                let room = (limit + 1 - request.len()) as u64;
+                let read = (&self.stream).take(room).read_to_end(request);
+                if !(framing == Framing::Line && request.contains(&b'\n')) {
+                    read?;
                 }
                 let request = std::mem::take(request);
                 self.phase = Phase::Pending;

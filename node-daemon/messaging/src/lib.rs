@@ -67,7 +67,6 @@ mod recorder;
 mod releases;
 pub mod reload;
 mod reloading;
-pub mod report_socket;
 mod sending;
 mod tenures;
 mod verdict;

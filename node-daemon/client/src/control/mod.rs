@@ -1,7 +1,5 @@
 //! The client of a node's control socket: ring status, administration, claims, events, and calls to other nodes.
 
-mod legacy;
-
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -13,7 +11,7 @@ pub use cluster_control::calls::{
 };
 pub use cluster_control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
 pub use cluster_control::{Claim, Claims, Failure, Holder, TenureState};
-use cluster_control::{Request, Response, Socket, TRANSFER_TIMEOUT, exchange};
+use cluster_control::{Request, Response, TRANSFER_TIMEOUT, exchange, socket};
 use cluster_incident::exchange::{Message, Records, Transport, collect};
 use nix::sys::socket::{getsockopt, sockopt};
 
@@ -69,7 +67,7 @@ impl Control {
     /// The process id of messaging; `None` if it is not visible in this PID namespace.
     pub fn process_id(&self) -> Result<Option<u32>, Error> {
         let ask = || {
-            let stream = self.connect()?.map_or_else(|| legacy::connect(&self.state), Ok)?;
+            let stream = UnixStream::connect(socket(&self.state))?;
             let peer = getsockopt(&stream, sockopt::PeerCredentials)?;
             Ok(Some(peer.pid().unsigned_abs()).filter(|pid| *pid != 0))
         };
@@ -131,23 +129,11 @@ impl Control {
 
     fn request(&self, request: &Request) -> Result<Response, Error> {
         let timeout = request.timeout() + TRANSFER_TIMEOUT;
-        let ask = || match self.connect()? {
-            Some(stream) => {
-                Ok(serde_json::from_slice(&exchange(&stream, &request.encode(), timeout)?)?)
-            }
-            None => legacy::request(&self.state, request, timeout),
+        let ask = || {
+            let stream = UnixStream::connect(socket(&self.state))?;
+            Ok(serde_json::from_slice(&exchange(&stream, &request.encode(), timeout)?)?)
         };
         ask().map_err(|error| self.classify(error))
-    }
-
-    /// `None` if nothing listens. After a downgrade, a stale socket may be left.
-    fn connect(&self) -> io::Result<Option<UnixStream>> {
-        UnixStream::connect(Socket::Control.path(&self.state)).map(Some).or_else(
-            |error| match error.kind() {
-                ErrorKind::NotFound | ErrorKind::ConnectionRefused => Ok(None),
-                _ => Err(error),
-            },
-        )
     }
 
     fn classify(&self, error: io::Error) -> Error {

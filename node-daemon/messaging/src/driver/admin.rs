@@ -1,8 +1,9 @@
 //! Handles control requests from administrators and corosync clients.
 
 use cluster_configuration::keys::{Effect, KeyChange};
-use cluster_configuration::orders::{Answer, Caller, Code, Counters, Order};
 use cluster_control::Response;
+use cluster_control::admin::{Answer, Code, Counters, Order};
+use cluster_control::server::Caller;
 use cluster_services::map::Value;
 use cluster_services::{Client, Code as Outcome, Order as ClientRequest};
 use cpg::node::NodeEvent;

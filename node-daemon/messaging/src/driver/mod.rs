@@ -23,8 +23,9 @@ use std::time::{Duration, Instant};
 
 use cluster_configuration::candidate::Loaded;
 use cluster_configuration::keys::{Effect, OwnKeys};
-use cluster_configuration::orders::{Answer, Caller};
 use cluster_configuration::{NodeSettings, SettingsError, directories};
+use cluster_control::admin::Answer;
+use cluster_control::server::Caller;
 use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
 use cluster_transport::clock::Clock;
 use cluster_transport::mailbox::{Gathering, Inbox, Mail, Mailbox, Mailboxes, Outbox};

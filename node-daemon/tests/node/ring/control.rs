@@ -11,7 +11,7 @@ use std::{fs, thread};
 use cluster_client::control::{
     CallError, CallRequest, Control, Error, Failure, KeyChange, MAX_PAYLOAD, Order,
 };
-use cluster_control::{MAX_REQUEST, Request, Socket, exchange};
+use cluster_control::{MAX_REQUEST, Request, exchange, socket};
 use cluster_lab::{Signal, TIMEOUT};
 use rustix::thread::{Uid, set_thread_res_uid};
 
@@ -29,7 +29,7 @@ fn control(bed: &Bed, n: u32) -> Control {
 }
 
 fn connect(bed: &Bed) -> UnixStream {
-    UnixStream::connect(Socket::Control.path(&state(bed, 1))).unwrap()
+    UnixStream::connect(socket(&state(bed, 1))).unwrap()
 }
 
 /// Sends a request to node1, and does not read the response.
@@ -195,8 +195,6 @@ fn another_user_has_the_same_access_as_in_the_previous_release() {
         }
         assert_eq!(refusals(n), [false, false, true, true, true, true], "node{n}");
     }
-    fs::remove_file(Socket::Control.path(&state(&bed, 1))).unwrap();
-    assert_eq!(refusals(1), [false, false, true, true, true, true], "the old paths of a new node");
 }
 
 #[test]

@@ -13,9 +13,10 @@ use crate::reload::{
 use cluster_configuration::candidate::{Candidate, Certificate, Loaded};
 use cluster_configuration::environment::Environment;
 use cluster_configuration::findings::ReloadChecks;
-use cluster_configuration::orders::{Answer, Caller, Code};
 use cluster_configuration::reload::check_reach;
 use cluster_configuration::staged::{Staged, Vote};
+use cluster_control::admin::{Answer, Code};
+use cluster_control::server::Caller;
 use cluster_mailbox::NodeId;
 use cpg::driver::DriverConfiguration;
 use cpg::security::{Key, KeyId};
