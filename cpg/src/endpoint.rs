@@ -70,8 +70,6 @@ pub struct Evidence {
     pub departed: Time,
     /// [`LinkConfiguration::silence`].
     pub tolerance: Duration,
-    /// The same, or less by [`Endpoint::limit_tolerance_beside_older`].
-    pub present_tolerance: Duration,
     /// The longest time between two rounds of pings.
     pub ping_interval: Duration,
 }
@@ -144,12 +142,6 @@ impl Endpoint {
         self.links.unlisted.take()
     }
 
-    /// Limits how long a node may be silent while a member runs release 0.3.0 or earlier.
-    #[doc(hidden)]
-    pub fn limit_tolerance_beside_older(&mut self, limit: Duration) {
-        self.links.silence_beside_older = Some(limit);
-    }
-
     /// See [`Evidence`].
     #[doc(hidden)]
     pub fn evidence(&self) -> Evidence {
@@ -158,7 +150,6 @@ impl Endpoint {
             confirmed: env.tokens[0],
             departed: env.departed,
             tolerance: env.tolerance,
-            present_tolerance: self.links.tolerance(),
             ping_interval: self.links.configuration().pulse(),
         }
     }

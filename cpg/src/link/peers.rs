@@ -147,9 +147,6 @@ pub struct Links {
     has_unasked: bool,
     /// The neighbour to which a link went down last, and when.
     last_down: Option<(NodeId, Time)>,
-    /// The limit of [`LinkConfiguration::silence`] while a member runs release 0.3.0 or earlier, and whether one does.
-    pub(crate) silence_beside_older: Option<Duration>,
-    has_older_member: bool,
 }
 
 impl Links {
@@ -187,8 +184,6 @@ impl Links {
             window: Window::default(),
             has_unasked: false,
             last_down: None,
-            silence_beside_older: None,
-            has_older_member: false,
             own: own_addresses(&configuration),
             configuration: LinkConfiguration { peers: Vec::new(), ..configuration.clone() },
         };

@@ -46,8 +46,6 @@ impl NodeSettings {
         let mtu = given.into_iter().flatten().filter(|mtu| *mtu != 0).min();
         endpoint.limit_mtu(mtu.and_then(|mtu| usize::try_from(mtu).ok()));
         endpoint.compare_digests_as_versions();
-        // Those releases wait no longer, and watchdog fencing needs both sides of a cut to time out together.
-        endpoint.limit_tolerance_beside_older(self.cluster().timing.ring().token);
     }
 }
 

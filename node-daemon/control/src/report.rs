@@ -154,7 +154,7 @@ impl RingReport {
                 mtu: link.mtu as u64,
             })
         });
-        let tolerance = endpoint.evidence().present_tolerance.as_millis().to_string();
+        let tolerance = endpoint.evidence().tolerance.as_millis().to_string();
         let tolerance = (TOLERANCE.to_owned(), "u64".to_owned(), tolerance);
         let status = messaging.votes().status();
         let votes = quorum::status::Report {

@@ -28,9 +28,8 @@ pub(super) struct Lease {
     pub departed: BTreeSet<cpg::NodeId>,
     /// See [`LeaseState::others`].
     others_until: BTreeMap<Option<NodeId>, Time>,
-    cut_off_since: Option<Time>,
-    /// Whether the lease is held and this node is cut off, as the fencer knows it. `None` if it needs a report.
-    reported: Option<(bool, bool)>,
+    /// Whether the lease is held, as the fencer knows it. `None` if it needs a report.
+    reported: Option<bool>,
     /// What the controller knows.
     reported_tolerance: Option<Duration>,
 }
@@ -63,26 +62,16 @@ impl Messaging {
         let validity = evidence.ping_interval * ANSWER_VALIDITY;
         self.renew_lease(endpoint, now);
 
-        let contacts = || endpoint.contacts(validity, now);
-        let confirming = || contacts().filter(|contact| contact.confirms);
-        // An older release answers pings alike whether or not it has excluded this node.
-        let is_confirmed =
-            || self.have_quorum(confirming().filter(|contact| !contact.excludes_early), 0);
-        let is_held = self.lease.until.is_some_and(|until| now < until || is_confirmed());
-        let is_cut_off = contacts().any(|contact| contact.excludes_early)
-            && contacts().any(|contact| !contact.confirms)
-            && !self.have_quorum(confirming(), self.device_votes());
-
+        let confirming = || endpoint.contacts(validity, now).filter(|contact| contact.confirms);
+        let is_held =
+            self.lease.until.is_some_and(|until| now < until || self.have_quorum(confirming()));
         let lease = &mut self.lease;
-        lease.cut_off_since = is_cut_off.then(|| lease.cut_off_since.unwrap_or(now));
-        let state = (is_held, is_cut_off);
-        if lease.reported.replace(state) != Some(state) && self.attached.contains(&Room::Fencer) {
+        if lease.reported.replace(is_held) != Some(is_held) && self.attached.contains(&Room::Fencer)
+        {
             lease.others_until.retain(|_, until| now < *until);
             let others =
                 lease.others_until.iter().map(|(node, until)| (*node, until.since(now))).collect();
-            let unnoticed = validity + evidence.ping_interval;
-            let cut_off_for = lease.cut_off_since.map(|since| now.since(since) + unnoticed);
-            self.notify(ToFencer::Lease(LeaseState { is_held, others, cut_off_for }));
+            self.notify(ToFencer::Lease(LeaseState { is_held, others }));
         }
         if self.lease.reported_tolerance.replace(evidence.tolerance) != Some(evidence.tolerance)
             && self.attached.contains(&Room::Controller)
@@ -105,7 +94,7 @@ impl Messaging {
         }
         let is_settled = self.membership.settled
             && protocol.ring().is_some_and(|(ring, _)| ring.sequence == self.membership.sequence);
-        let own = evidence.confirmed + evidence.present_tolerance + margin;
+        let own = evidence.confirmed + evidence.tolerance + margin;
         if !self.membership.quorate {
             lease.until = None;
         } else if is_settled && lease.until.replace(own).is_none() {
@@ -114,17 +103,12 @@ impl Messaging {
         }
     }
 
-    /// Whether this node, these members and `extra` votes make a quorum.
-    fn have_quorum(&self, members: impl Iterator<Item = Contact>, extra: u32) -> bool {
+    /// Whether this node and these members make a quorum.
+    fn have_quorum(&self, members: impl Iterator<Item = Contact>) -> bool {
         let nodes = members.map(|contact| contact.node.into()).chain([self.me]);
         let records = nodes.filter_map(|node| self.votes.nodes().get(node.into()));
-        records.map(|record| record.votes).fold(extra, u32::saturating_add)
+        records.map(|record| record.votes).fold(0, u32::saturating_add)
             >= self.votes.verdict().quorum
-    }
-
-    fn device_votes(&self) -> u32 {
-        let casts = self.device.as_ref().is_some_and(|device| device.casts);
-        self.votes.settings().device.as_ref().filter(|_| casts).map_or(0, |device| device.votes)
     }
 }
 

@@ -133,7 +133,6 @@ impl Links {
         }
         self.statistics.pongs_rx += 1;
         peer.answer = Some((now, standing));
-        self.has_older_member |= peer.is_older_member();
         peer.trusted_until = now + self.configuration.answer_gap();
         let round_trip =
             peer.paths.iter().find(|path| path.link == link).map_or(self.lag, Path::round_trip);

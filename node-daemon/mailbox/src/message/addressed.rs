@@ -216,9 +216,6 @@ pub struct LeaseState {
     /// The unexpired leases of other nodes that have left the membership, with their remaining time. `None` stands for
     /// any node.
     pub others: BTreeMap<Option<NodeId>, Duration>,
-    /// How long this node has been cut off from a membership that has a node of release 0.3.0 or earlier. Those
-    /// releases wait for no lease.
-    pub cut_off_for: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]

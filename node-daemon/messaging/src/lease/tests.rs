@@ -47,7 +47,6 @@ struct Host {
     endpoint: Endpoint,
     messaging: Messaging,
     is_paused: bool,
-    is_older: bool,
     fewest_members: usize,
     /// As reported to the fencer.
     lease_ended: Option<Time>,
@@ -74,7 +73,6 @@ impl Host {
             endpoint: Endpoint::new(configuration, 0, [index as u8; 32], Time::ZERO),
             messaging,
             is_paused: false,
-            is_older: false,
             fewest_members: 0,
             lease_ended: None,
             others_expire: BTreeMap::new(),
@@ -112,18 +110,6 @@ struct Cluster {
 
 fn address(index: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, index as u8 + 1], 5405))
-}
-
-/// Makes an unencrypted ping or answer look like one of release 0.3.0.
-fn erase_standing(datagram: &mut [u8]) {
-    const HEADER: usize = 24;
-    let (frame, checksum) = datagram.split_last_chunk_mut().unwrap();
-    match frame[HEADER] {
-        1 | 4 => frame[HEADER + 24] = 0,
-        2 => frame[HEADER + 12] = 0,
-        _ => {}
-    }
-    *checksum = crc32fast::hash(frame).to_be_bytes();
 }
 
 impl Cluster {
@@ -170,10 +156,7 @@ impl Cluster {
                 let EndpointOutput::Transmit { to, datagram, .. } = output else { continue };
                 let target = (0..self.hosts.len()).find(|index| address(*index) == to).unwrap();
                 has_sent = true;
-                let mut datagram = bytes::BytesMut::from(datagram);
-                if self.hosts[from].is_older {
-                    erase_standing(&mut datagram);
-                }
+                let datagram = bytes::BytesMut::from(datagram);
                 if is_lost(from, target) || self.hosts[target].is_paused {
                     self.hosts[from].endpoint.handle_refused(to, self.now);
                 } else {
@@ -266,20 +249,4 @@ fn overlapping_faults_end_only_the_leases_of_the_excluded_nodes() {
             assert_eq!(cluster.assert_leases_end_in_time(totem), survivors, "{totem}");
         }
     }
-}
-
-#[test]
-fn a_node_notices_that_older_releases_exclude_it_although_one_still_answers() {
-    let mut cluster = Cluster::formed(3, "token: 10000", 0);
-    cluster.hosts[0].endpoint.limit_tolerance_beside_older(SECOND * 10);
-    cluster.hosts[1..].iter_mut().for_each(|host| host.is_older = true);
-    cluster.run(SECOND * 5, NO_LOSS);
-    assert_eq!(cluster.hosts[0].endpoint.evidence().present_tolerance, SECOND * 10);
-    assert_eq!(cluster.hosts[0].messaging.lease.cut_off_since, None);
-
-    let (now, first) = (cluster.now, cluster.hosts[0].messaging.me.into());
-    cluster.hosts[1].endpoint.with_node(now, |node| node.handle_dead(first, now));
-    cluster.run(SECOND * 3 / 2, |from, to| from + to == 1);
-    assert_eq!(cluster.hosts[2].fewest_members, 2);
-    assert!(cluster.hosts[0].messaging.lease.cut_off_since.is_some());
 }

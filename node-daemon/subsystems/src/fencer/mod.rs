@@ -587,8 +587,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
 
     fn poll_timeout(&self) -> Option<Duration> {
         let next = [self.fencer.poll_timeout(), self.agents.poll_timeout(), self.next_reading()];
-        let lease = self.lease_deadline().filter(|_| !self.lease.is_overdue);
-        next.into_iter().flatten().chain(lease).chain(self.lock_manager.deadline()).min()
+        next.into_iter().flatten().chain(self.lock_manager.deadline()).min()
     }
 }
 

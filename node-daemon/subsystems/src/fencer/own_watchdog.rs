@@ -11,7 +11,6 @@ use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use super::configuration::watchdog_option;
-use super::lease::Timeouts;
 use super::{BootMark, FenceAgents, FencerRoom, Reading};
 
 /// Whether this node is among those that may act.
@@ -87,7 +86,6 @@ impl<A: FenceAgents> FencerRoom<A> {
     /// reach it assume that nothing runs on it any more.
     pub fn may_live(&self) -> bool {
         let has_quorum = match self.quorum {
-            _ if self.lease.is_overdue => false,
             Quorum::Held => true,
             Quorum::Unknown => self.lease.is_held,
             Quorum::Lost => false,
@@ -151,13 +149,10 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.watchdog.fixed.or(wanted.map(|setting| setting.timeout))
     }
 
-    pub(super) fn watchdog_timeouts(&self) -> Option<Timeouts> {
+    /// The timeout that is assumed for a watchdog; `None` without watchdog fencing.
+    pub(super) fn watchdog_timeout(&self) -> Option<Duration> {
         let wait = self.fencer.executor().watchdog.timeout?;
-        Some(Timeouts { own: self.own_timeout().unwrap_or(wait / 2), wait })
-    }
-
-    pub(super) fn lease_deadline(&self) -> Option<Duration> {
-        self.lease.deadline(self.watchdog_timeouts()?)
+        Some(self.own_timeout().unwrap_or(wait / 2))
     }
 
     pub(super) fn configure_watchdog(

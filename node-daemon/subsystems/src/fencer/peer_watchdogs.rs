@@ -234,12 +234,11 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     /// Passes the leases and the state of the hosts to the fencer.
     pub(super) fn update_evidence(&mut self, now: Now) {
-        self.lease.is_overdue = self.lease_deadline().is_some_and(|at| at <= now.elapsed);
-        let Some(timeouts) = self.watchdog_timeouts() else {
+        let Some(timeout) = self.watchdog_timeout() else {
             return self.fencer.set_hosts(now.into(), [], None);
         };
         let name = |node| NodeName::new(self.names.get(&node)?).ok();
-        let resets = self.lease.resets(self.peers.longest_timeout(timeouts.own));
+        let resets = self.lease.resets(self.peers.longest_timeout(timeout));
         for (node, reset) in resets.filter(|(_, reset)| now.elapsed < *reset) {
             self.fencer.await_watchdog_until(node.and_then(name), reset);
         }

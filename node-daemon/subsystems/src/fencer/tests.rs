@@ -322,13 +322,3 @@ fn the_wait_for_a_watchdog_counts_from_the_end_of_the_lease() {
         assert_eq!(fence_one_out_of_reach(&mut fencer).unwrap() >= 40, is_extended);
     }
 }
-
-#[test]
-fn beside_an_older_release_feeding_stops_early_enough_for_its_wait() {
-    let cut_off_for = Some(Duration::ZERO);
-    let mut fencer = with_lease(LeaseState { is_held: true, cut_off_for, ..Default::default() });
-    let elapsed = Duration::from_secs(4);
-    assert_eq!((fencer.may_live(), fencer.poll_timeout()), (true, Some(elapsed)));
-    fencer.handle_timeout(Now { elapsed, ..Now::default() }, &mut Outputs::default());
-    assert!(!fencer.may_live());
-}
