@@ -161,7 +161,7 @@ pub enum ToFencer {
     FeederStarted,
     /// The answer to a [`WatchdogDuty`]: the timeout of the armed watchdog, if there is one.
     Feeding(Option<Duration>),
-    /// From a fencer to all: its own watchdog, and those of absent nodes that cannot be relied on.
+    /// From a fencer to all: its own watchdog. Entries for other nodes are ignored.
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
     /// From a fencer to all, before [`ToFencer::Watchdogs`]: what it last knew of the absent nodes' watchdogs.
     LastKnown(BTreeMap<NodeId, WatchdogReport>),

@@ -535,7 +535,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 self.take_quorum(now, &membership);
                 self.lock_manager.ring_changed(&self.peers.ring, &membership);
                 self.watchdog.is_report_due |= self.peers.sequence != membership.sequence;
-                self.peers.enter_ring(&membership, &self.members);
+                self.peers.enter_ring(&membership);
                 if self.tickets.configured != membership.configured {
                     // A node may have returned under another id.
                     self.names.retain(|_, name| {

@@ -23,10 +23,6 @@ pub(super) struct PeerWatchdogs {
     /// That of this fencer's previous ring.
     previous: Option<u64>,
     reports: Reports,
-    /// The fencers whose reports have a ring number, which those of release 0.4.0 lack.
-    dating: BTreeSet<NodeId>,
-    /// Those of release 0.4.0, which report only when something changes, and are not told of forgotten reports.
-    undated: BTreeSet<NodeId>,
     /// The nodes that this fencer has seen itself, without losing quorum since. No later report of them can exist.
     witnessed: BTreeSet<NodeId>,
     /// The ring in which each node has shut down. It relies on no watchdog until it has a new report of it.
@@ -65,19 +61,12 @@ impl PeerWatchdogs {
         self.in_maintenance.remove(&node);
     }
 
-    /// `fencers` are the members whose fencer ran until now.
-    pub fn enter_ring(&mut self, membership: &Membership, fencers: &[NodeId]) {
-        let is_new = self.sequence != membership.sequence && !self.ring.is_empty();
-        if is_new {
+    pub fn enter_ring(&mut self, membership: &Membership) {
+        if self.sequence != membership.sequence && !self.ring.is_empty() {
             self.previous = Some(self.sequence);
             self.last_rings.extend(self.ring.iter().map(|node| (*node, self.sequence)));
         }
         (self.ring, self.sequence) = (membership.members.clone(), membership.sequence);
-        for node in self.undated.iter().filter(|node| is_new && self.ring.contains(node)) {
-            if let Some(last) = self.reports.get(*node).filter(|_| fencers.contains(node)) {
-                self.reports.set(*node, report(self.sequence, last.state));
-            }
-        }
         if membership.settled && !membership.quorate {
             self.witnessed.retain(|node| self.ring.contains(node));
         }
@@ -99,10 +88,7 @@ impl PeerWatchdogs {
         let Some(latest) = lost.map(last_ring).max() else { return !absent.is_empty() };
         let may_rely = |node: &&NodeId| self.forgetful.get(node).is_none_or(|ring| *ring <= latest);
         let relying = absent.iter().filter(may_rely).count();
-        self.quorum_needs_half
-            && relying < absent.len()
-            && relying * 2 < configured
-            && absent.iter().all(|node| !self.undated.contains(node))
+        self.quorum_needs_half && relying < absent.len() && relying * 2 < configured
     }
 
     pub fn receive(&mut self, sender: NodeId, message: ToFencer) {
@@ -112,22 +98,10 @@ impl PeerWatchdogs {
             ToFencer::LastKnown(mut reports) => {
                 reports.retain(|node, _| is_absent(node));
                 reports.into_iter().for_each(|(node, report)| self.reports.merge(node, report));
-                self.dating.insert(sender);
             }
-            ToFencer::Watchdogs(mut states) => {
-                let (own, is_dated) = (states.remove(&sender), self.dating.remove(&sender));
-                if is_dated {
-                    self.undated.remove(&sender);
-                } else {
-                    self.undated.insert(sender);
-                }
-                states.retain(|node, _| !is_dated && is_absent(node));
-                for (node, state) in states {
-                    let ring = self.reports.get(node).map_or(0, |known| known.ring);
-                    self.reports.merge(node, report(ring, Some(state)));
-                }
+            ToFencer::Watchdogs(states) => {
                 self.fencer_joined(sender);
-                own.into_iter().for_each(|state| self.observe(sender, state));
+                states.get(&sender).into_iter().for_each(|state| self.observe(sender, *state));
             }
             _ => {}
         }
@@ -135,13 +109,9 @@ impl PeerWatchdogs {
 
     /// Sends the state of this node's watchdog, and what it knows of the absent nodes.
     pub fn report(&self, me: NodeId, own: WatchdogState, out: &mut Outputs) {
-        let absent = || self.reports.iter().filter(|(node, _)| !self.ring.contains(node));
-        out.broadcast(ToFencer::LastKnown(absent().collect()));
-        // Release 0.4.0 takes a node for armed unless it is listed here.
-        let unguarded = absent().filter(|(_, report)| !is_armed(report.state));
-        // What this node has missed must not replace what such a node has seen.
-        let unguarded = unguarded.filter_map(|(node, report)| Some((node, report.state?)));
-        out.broadcast(ToFencer::Watchdogs(unguarded.chain([(me, own)]).collect()));
+        let absent = self.reports.iter().filter(|(node, _)| !self.ring.contains(node));
+        out.broadcast(ToFencer::LastKnown(absent.collect()));
+        out.broadcast(ToFencer::Watchdogs([(me, own)].into()));
     }
 
     /// Before a shutdown, which disarms this node. The members may then disarm unseen. They are told so, and need no reset

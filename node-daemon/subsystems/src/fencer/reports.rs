@@ -1,7 +1,6 @@
 //! The last known state of each node's watchdog. It outlives reboots, because knowing nothing proves no reset.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 use cluster_mailbox::{NodeId, WatchdogReport, WatchdogState, decode, encode};
 
@@ -19,8 +18,7 @@ pub trait ReportStore: Send {
 #[derive(Default)]
 pub(super) struct Reports {
     known: BTreeMap<NodeId, WatchdogReport>,
-    /// The mutex keeps the fencer `Sync` and unwind safe, as released.
-    store: Option<Mutex<Box<dyn ReportStore>>>,
+    store: Option<Box<dyn ReportStore>>,
 }
 
 /// A node that has shut down may have given its vote to a later ring. Only a final report rules that out.
@@ -50,7 +48,7 @@ impl Reports {
                 "fencer: failed to read the stored watchdog reports; a node that stays absent needs a fence device"
             );
         }
-        Reports { known: known.unwrap_or_default(), store: Some(Mutex::new(store)) }
+        Reports { known: known.unwrap_or_default(), store: Some(store) }
     }
 
     pub fn get(&self, node: NodeId) -> Option<WatchdogReport> {
@@ -65,7 +63,6 @@ impl Reports {
         if self.known.insert(node, report) != Some(report)
             && let Some(store) = &mut self.store
         {
-            let store = store.get_mut().unwrap_or_else(PoisonError::into_inner);
             store.store([HEADER, &encode(&self.known).unwrap_or_default()].concat());
         }
     }
@@ -78,8 +75,6 @@ impl Reports {
     }
 
     pub fn flush(&mut self) -> bool {
-        self.store
-            .as_mut()
-            .is_none_or(|store| store.get_mut().unwrap_or_else(PoisonError::into_inner).flush())
+        self.store.as_mut().is_none_or(|store| store.flush())
     }
 }

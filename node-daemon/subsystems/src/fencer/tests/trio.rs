@@ -33,13 +33,8 @@ const STEPS: [Step; 23] = [
     Start(TARGET),
 ];
 
-const PLAIN: Setup = Setup { old: None, is_armed: true, mutation: None };
-const SETUPS: [Setup; 4] = [
-    PLAIN,
-    Setup { is_armed: false, ..PLAIN },
-    Setup { old: Some(1), ..PLAIN },
-    Setup { old: Some(TARGET), ..PLAIN },
-];
+const PLAIN: Setup = Setup { is_armed: true, mutation: None };
+const SETUPS: [Setup; 2] = [PLAIN, Setup { is_armed: false, ..PLAIN }];
 
 /// Returns the number of histories that begin with this one. It leaves out steps that change nothing.
 fn search(setup: Setup, history: &mut Vec<Step>, depth: usize) -> usize {
@@ -89,12 +84,6 @@ fn no_long_history_counts_an_active_node_as_reset() {
 fn an_unmanaged_resource_keeps_a_node_that_is_cut_off_from_disarming() {
     let trio = Trio::after(PLAIN, &[StopResource, Maintenance, Cut, ShutDown(TARGET)]).unwrap();
     assert!(trio.is_watchdog_running());
-}
-
-#[test]
-fn a_node_of_the_last_release_is_fenced_after_another_has_shut_down() {
-    let setup = Setup { old: Some(TARGET), ..PLAIN };
-    assert!(Trio::after(setup, &[ShutDown(1)]).unwrap().fence().is_fenced);
 }
 
 #[test]

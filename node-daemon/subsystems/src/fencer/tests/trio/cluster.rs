@@ -72,8 +72,6 @@ pub enum Mutation {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Setup {
-    /// The node that has release 0.4.0. It stores, dates and forgets no reports, and takes itself for active.
-    pub old: Option<usize>,
     /// Whether the target has a watchdog.
     pub is_armed: bool,
     pub mutation: Option<Mutation>,
@@ -116,8 +114,6 @@ pub struct Trio {
     is_paused: bool,
     /// The node whose fencer was killed in the last step.
     restarting: Option<usize>,
-    /// Whether a node is leaving. 0.4.0 does not report again then.
-    is_shrinking: bool,
     /// What the target's supervisor was last told.
     is_awaited: bool,
     /// When the target's watchdog was last fed, if it is running.
@@ -145,7 +141,6 @@ impl Trio {
             is_cut: false,
             is_paused: false,
             restarting: None,
-            is_shrinking: false,
             is_awaited: false,
             fed: None,
             resets: 0,
@@ -232,8 +227,7 @@ impl Trio {
                 };
                 self.observe(at, &body);
                 for other in self.partition(at).into_iter().filter(is_meant) {
-                    let arrived = self.transmit([at, other], body.clone());
-                    queue.extend(arrived.map(|body| (Room::Fencer, at, other, Some(body))));
+                    queue.push_back((Room::Fencer, at, other, Some(self.transmit(body.clone()))));
                 }
             }
         }
@@ -251,26 +245,12 @@ impl Trio {
         }
     }
 
-    fn transmit(&self, ends: [usize; 2], body: Body) -> Option<Body> {
-        let has_old_end = self.setup.old.is_some_and(|old| ends.contains(&old));
-        match body.clone() {
-            Body::ToFencer(ToFencer::LastKnown(_) | ToFencer::ForgotWatchdogs) if has_old_end => {
-                None
-            }
-            Body::ToFencer(ToFencer::LastKnown(_)) if self.is(Mutation::NoRelay) => {
-                Some(ToFencer::LastKnown(BTreeMap::new()).into())
-            }
-            Body::ToFencer(ToFencer::LastKnown(mut reports)) if self.is(Mutation::AlwaysFinal) => {
-                reports.values_mut().for_each(|report| report.is_final = true);
-                Some(ToFencer::LastKnown(reports).into())
-            }
-            Body::ToFencer(ToFencer::Watchdogs(_))
-                if self.is_shrinking && self.setup.old == Some(ends[0]) =>
-            {
-                None
-            }
-            _ => Some(body),
+    fn transmit(&self, mut body: Body) -> Body {
+        if let Body::ToFencer(ToFencer::LastKnown(reports)) = &mut body {
+            reports.retain(|_, _| !self.is(Mutation::NoRelay));
+            reports.values_mut().for_each(|it| it.is_final |= self.is(Mutation::AlwaysFinal));
         }
+        body
     }
 
     fn tell(&mut self, from: usize, at: usize, message: ToFencer) {
@@ -332,8 +312,7 @@ impl Trio {
     }
 
     fn start(&mut self, at: usize) {
-        let is_old = self.setup.old == Some(at);
-        let disk = if is_old { Disk::default() } else { self.nodes[at].disk.clone() };
+        let disk = self.nodes[at].disk.clone();
         let (stored, has_claim) = (disk.0.lock().unwrap().clone(), self.has_claim.clone());
         let sees_claim = at == TARGET && !self.is(Mutation::MissActivity);
         let timeout = (at != TARGET || self.setup.is_armed).then_some(Duration::from_secs(TIMEOUT));
@@ -343,7 +322,7 @@ impl Trio {
             .with_watchdog(timeout)
             .with_supervisor(false)
             .with_stored_reports(&stored, disk)
-            .with_activity(move || is_old || sees_claim && has_claim.load(Ordering::Relaxed));
+            .with_activity(move || sees_claim && has_claim.load(Ordering::Relaxed));
         if at == TARGET && !self.is(Mutation::NoMark) {
             fencer = fencer.with_boot_mark(self.mark.0.clone());
         }
@@ -356,7 +335,7 @@ impl Trio {
             self.tell_tenure(at, State::Closed);
         }
         self.deliver(at, Some(self.configuration(at)));
-        self.tell(at, at, ToFencer::QuorumNeedsHalf(!is_old));
+        self.tell(at, at, ToFencer::QuorumNeedsHalf(true));
         if self.is(Mutation::AssumeArmed) && at != TARGET && self.is_cut {
             let state = Some(WatchdogState::Armed(Duration::from_secs(TIMEOUT)));
             let report = WatchdogReport { ring: self.last_ring, state, is_final: true };
@@ -409,12 +388,6 @@ impl Trio {
         let has_quorum = self.has_quorum();
         let is_managed = !self.nodes[TARGET].is_in_maintenance;
         match step {
-            // 0.4.0 loses its reports when it restarts, which is a stated limit.
-            Step::Stop(at) | Step::ShutDown(at) | Step::PowerOff(at) | Step::KillFencer(at)
-                if self.setup.old == Some(at) && at != TARGET =>
-            {
-                false
-            }
             Step::StartResource => has_quorum && is_managed && !self.is_active,
             Step::StopResource => self.is_running(TARGET) && is_managed && self.is_active,
             Step::StartByHand => self.is_running(TARGET) && !is_managed && !self.is_active,
@@ -474,9 +447,7 @@ impl Trio {
             }
             Step::Start(at) => self.start(at),
         }
-        self.is_shrinking = matches!(step, Step::ShutDown(_) | Step::PowerOff(_));
         self.update_rings();
-        self.is_shrinking = false;
         let is_due = |at: &usize| self.nodes[*at].has_messaging && !self.is_running(*at);
         if let Some(at) = restarting.filter(is_due) {
             self.start(at);
