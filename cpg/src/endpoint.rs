@@ -536,7 +536,6 @@ mod tests {
         assert!(whole(&nodes));
     }
 
-    /// Release 0.1.0 compares for equality.
     #[test]
     fn nodes_that_compare_for_equality_share_a_ring_with_those_that_compare_versions() {
         let mut now = Time::ZERO;

@@ -1,9 +1,7 @@
 //! Compresses the CIB of a large cluster for synchronisation with a joining node. All members receive the message,
 //! although nearly all already have that CIB.
 //!
-//! The message is one element with a Base64 attribute that holds a length prefix and the XML as an LZ4 block. Release
-//! 0.1.0 cannot decode it, but skips a CIB whose digest equals its own. Managers that may lack the CIB therefore
-//! announce whether they can decode it.
+//! The message is one element with a Base64 attribute that holds a length prefix and the XML as an LZ4 block.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
@@ -15,11 +13,11 @@ use crate::Document;
 use crate::document::ParseLimits;
 
 const NAME: &str = "compressed-cib";
-/// No ping has this number, so release 0.1.0 ignores an answer with it.
+/// No ping has this number.
 pub(super) const NO_PING: u64 = 0;
 
-/// Says that the sender may lack the CIB, and reads it compressed.
-pub(super) fn welcome() -> CibPeer {
+/// Announces that the sender may lack the CIB.
+pub(super) fn request() -> CibPeer {
     CibPeer::Pong { number: NO_PING, digest: NAME.to_owned() }
 }
 

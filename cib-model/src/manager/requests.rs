@@ -34,7 +34,7 @@ impl<H: Host> Manager<H> {
             }
             CibOperation::Generation => {
                 if self.unity.configured() > self.settings.pack_above && !self.unity.is_whole() {
-                    self.broadcast(compressed::welcome());
+                    self.broadcast(compressed::request());
                 }
                 let generation = Ok(Some(SharedDocument::new(self.generation())));
                 self.answer(from, token, generation);

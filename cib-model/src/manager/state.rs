@@ -358,9 +358,7 @@ impl<H: Host> Manager<H> {
                     self.emit(Output::Send(sender, CibPeer::Pong { number, digest }));
                 }
             }
-            CibPeer::Pong { number: compressed::NO_PING, .. } => {
-                self.unity.reads_compressed(sender)
-            }
+            CibPeer::Pong { number: compressed::NO_PING, .. } => self.unity.may_lack_cib(sender),
             CibPeer::Pong { number, digest } => self.compare(now, sender, number, &digest),
         }
     }

@@ -129,8 +129,7 @@ impl<H: Host> Manager<H> {
     ) {
         let origin = self.origin(now, "synchronisation".to_owned(), None);
         let digest = digest::on_wire(self.document.root());
-        let document = if only.is_none() && self.document.has_packed() && self.unity.may_compress()
-        {
+        let document = if only.is_none() && self.document.has_packed() {
             compressed::of(&self.document)
         } else {
             self.whole().into()

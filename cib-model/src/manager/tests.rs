@@ -216,7 +216,7 @@ fn a_rejected_cib_is_shown_under_the_access_rules_in_force() {
 }
 
 #[test]
-fn a_large_cib_travels_only_if_it_may_be_missing_and_compressed_only_to_those_who_read_that() {
+fn a_large_cib_travels_only_if_it_may_be_missing_and_then_compressed() {
     let history = "<node_state id='1'><lrm><lrm_resources><lrm_resource id='a'/></lrm_resources></lrm></node_state>";
     let sent_at_join = |group: &mut Group| {
         group.ask("root", CibOperation::Synchronise { from: id(1), ring: 4 });
@@ -231,11 +231,11 @@ fn a_large_cib_travels_only_if_it_may_be_missing_and_compressed_only_to_those_wh
         assert_eq!(group.managers[0].document(), group.managers[1].document());
         sent
     };
-    for (readers, form) in [(1..2, "cib"), (0..2, "compressed-cib")] {
+    for requesters in [1..2, 0..2] {
         let mut group = Group::before_join();
         group.managers.iter_mut().for_each(|manager| manager.pack_above(0));
         group.ask("root", modify("status", history));
-        for index in readers {
+        for index in requesters {
             let request = CibRequest {
                 token: 0,
                 operation: CibOperation::Generation,
@@ -245,7 +245,7 @@ fn a_large_cib_travels_only_if_it_may_be_missing_and_compressed_only_to_those_wh
             group.tell(index, Input::Request((), request));
         }
         group.deliver();
-        assert_eq!(sent_at_join(&mut group).as_deref(), Some(form));
+        assert_eq!(sent_at_join(&mut group).as_deref(), Some("compressed-cib"));
         assert_eq!(sent_at_join(&mut group), None);
     }
 }

@@ -25,8 +25,8 @@ pub(super) struct Unity {
     group: BTreeSet<NodeId>,
     /// Those that have had the same CIB as this one since the last was sent to all.
     united: BTreeSet<NodeId>,
-    /// Those that have said that they may lack it, and read it compressed.
-    readers: BTreeSet<NodeId>,
+    /// Those that have said that they may lack it.
+    requesters: BTreeSet<NodeId>,
 }
 
 impl Unity {
@@ -56,12 +56,12 @@ impl Unity {
         let group = &self.group;
         let stays = |node: &NodeId| group.contains(node) && !left.contains(node);
         self.united.retain(stays);
-        self.readers.retain(stays);
+        self.requesters.retain(stays);
     }
 
     /// A CIB was sent to all, and these have it.
     pub(super) fn unite(&mut self, nodes: BTreeSet<NodeId>) {
-        self.readers.retain(|node| !nodes.contains(node));
+        self.requesters.retain(|node| !nodes.contains(node));
         self.united = nodes;
     }
 
@@ -73,18 +73,13 @@ impl Unity {
         self.configured
     }
 
-    pub(super) fn reads_compressed(&mut self, node: NodeId) {
-        self.readers.insert(node);
+    pub(super) fn may_lack_cib(&mut self, node: NodeId) {
+        self.requesters.insert(node);
     }
 
     /// Whether all have the same CIB, and none has said that it doubts that.
     pub(super) fn is_beyond_doubt(&self) -> bool {
-        self.is_whole() && self.readers.is_empty()
-    }
-
-    /// Whether each manager has this one's CIB or can read it compressed.
-    pub(super) fn may_compress(&self) -> bool {
-        self.group.difference(&self.united).all(|node| self.readers.contains(node))
+        self.is_whole() && self.requesters.is_empty()
     }
 
     /// Whether all of the ring have the same CIB.

@@ -29,7 +29,7 @@ pub(super) struct Audience {
     pause: Duration,
     /// Whose next join is an answer.
     asked: BTreeSet<NodeId>,
-    /// Who waits for an answer. Nodes of release 0.1.0 always ask everybody.
+    /// Who waits for an answer.
     asking: BTreeSet<NodeId>,
 }
 

@@ -5,7 +5,7 @@ use bytes::{BufMut, Bytes};
 const KIND: u8 = 6;
 
 /// Short data packets from several nodes, relayed around a large ring ahead of the token. Each is prefixed with its
-/// length. Release 0.1.0 drops bundles and requests retransmission of their packets.
+/// length.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Bundle(pub Vec<Data>);
 

@@ -568,7 +568,7 @@ fn w21_the_first_message_after_a_rest_does_not_wait() {
     }
 }
 
-/// A member that drops bundles, as one of release 0.1.0 does, costs packets but no message and no ring.
+/// A member that loses all bundles costs packets but no message and no ring.
 #[test]
 fn a_word_from_each_member_of_a_large_ring_does_not_take_a_packet_for_each_pair() {
     for deaf in [None, Some(id(7))] {
