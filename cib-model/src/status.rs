@@ -43,12 +43,7 @@ pub fn node_is_gone(cib: &mut Document, id: &str, name: &str) {
     stand(cib, id, name, 0, ["down", "member"]);
 }
 
-/// Records that a node left after a clean shutdown.
-pub fn node_has_left(cib: &mut Document, id: &str, name: &str) {
-    stand(cib, id, name, 0, ["down", "down"]);
-}
-
-/// Records that a node was fenced: marks it as down and removes its resource history and transient attributes.
+/// Records that a node was fenced or has shut down cleanly: marks it as down and removes its resource history and transient attributes.
 pub fn node_was_fenced(cib: &mut Document, id: &str, name: &str) {
     let state = stand(cib, id, name, 0, ["down", "down"]);
     cib.remove_children(state);
@@ -123,7 +118,7 @@ pub fn count_failure(cib: &mut Document, node: &str, name: &str, failure: &Failu
     let transient = below(cib, state, "transient_attributes", node);
     let set = below(cib, transient, "instance_attributes", &format!("status-{node}"));
     let Failure { resource, operation, interval, at, weight } = failure;
-    let [count, time] = FAILURE_PREFIXES.map(|prefix| {
+    let [count, time] = ["fail-count-", "last-failure-"].map(|prefix| {
         let id = format!("status-{node}-{prefix}{resource}.{operation}_{interval}");
         let pair = below(cib, set, "nvpair", &id);
         cib.set_attribute(pair, "name", &format!("{prefix}{resource}#{operation}_{interval}"));
@@ -132,41 +127,6 @@ pub fn count_failure(cib: &mut Document, node: &str, name: &str, failure: &Failu
     let before = cib.element(count).attribute("value").and_then(|value| value.parse().ok());
     cib.set_attribute(count, "value", &(before.unwrap_or(Score::ZERO) + *weight).to_string());
     cib.set_attribute(time, "value", &at.to_string());
-}
-
-const FAILURE_PREFIXES: [&str; 2] = ["fail-count-", "last-failure-"];
-
-/// Clears the fail counts and the last failure of a resource on a node.
-pub fn clear_failures(cib: &mut Document, node: &str, resource: &str) {
-    let prefixes = FAILURE_PREFIXES.map(|prefix| format!("{prefix}{resource}#"));
-    forget(cib, node, "nvpair", |pair| {
-        pair.attribute("name")
-            .is_some_and(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)))
-    });
-    forget_operation(cib, node, &format!("{resource}_last_failure_0"));
-}
-
-/// Removes the history entry with this id, such as `web_monitor_10000` when that monitor is cancelled.
-pub fn forget_operation(cib: &mut Document, node: &str, entry: &str) {
-    forget(cib, node, "lrm_rsc_op", |operation| operation.xml_id() == Some(entry));
-}
-
-/// Removes the history of a resource on a node, so that the resource is probed there again.
-pub fn forget_resource(cib: &mut Document, node: &str, resource: &str) {
-    forget(cib, node, "lrm_resource", |history| history.xml_id() == Some(resource));
-}
-
-fn forget(cib: &mut Document, node: &str, name: &str, is_meant: impl Fn(&Element<'_>) -> bool) {
-    let states = cib.root().children_named("status").flat_map(|status| status.children());
-    let inside =
-        states.filter(|state| state.xml_id() == Some(node)).flat_map(|state| state.descendants());
-    let meant: Vec<ElementId> = inside
-        .filter(|element| element.name() == name && is_meant(element))
-        .map(Element::id)
-        .collect();
-    for element in meant {
-        cib.remove(element);
-    }
 }
 
 fn state(cib: &mut Document, id: &str, name: &str) -> ElementId {
@@ -199,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_are_counted_and_cleared_by_resource() {
+    fn failures_are_counted_by_resource() {
         let mut cib = Document::parse("<cib/>").unwrap();
         for resource in ["web", "web", "web2"] {
             let failure = Failure {
@@ -212,10 +172,7 @@ mod tests {
             count_failure(&mut cib, "2", "bert", &failure);
         }
         assert!(cib.to_xml().contains(r#"name="fail-count-web#monitor_10" value="2""#));
-        clear_failures(&mut cib, "2", "web");
-        let left: Vec<_> =
-            cib.root().descendants().filter_map(|pair| pair.attribute("name")).collect();
-        assert_eq!(left, ["fail-count-web2#monitor_10", "last-failure-web2#monitor_10"]);
+        assert!(cib.to_xml().contains(r#"name="fail-count-web2#monitor_10" value="1""#));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Resource agents that are Rust types. `cluster-node` and `cluster-failover` export the supported items.
+//! Resource agents that are Rust types. `cluster-node` exports the supported items.
 #![expect(clippy::disallowed_methods, reason = "a driver, with threads and a clock")]
 
 mod resource;

@@ -116,16 +116,15 @@ impl Context {
     }
 
     /// During `start` and `promote`, a number that is higher than that of every earlier start or promotion of this
-    /// resource on any node, also after a restart of all nodes. `None` during other operations, and with the
-    /// `SharedCib` of `cluster-failover`.
+    /// resource on any node, also after a restart of all nodes. `None` during other operations.
     ///
     /// Send it with each write to external storage, and have the storage reject tokens below the highest it has seen.
     /// It fits a signed 64-bit integer.
     ///
-    /// The order needs no clock while each quorum includes a node that remembers the one before. Otherwise it holds in
-    /// `cluster-node` if the new holder's node has started later than the old one's, by their clocks and by 2 s for each
+    /// The order needs no clock while each quorum includes a node that remembers the one before. Otherwise it holds
+    /// if the new holder's node has started later than the old one's, by their clocks and by 2 s for each
     /// restart in quick succession. That concerns a node that takes over with only an arbiter after it was absent, and nodes
-    /// that have lost their directories. In `cluster-failover`, a cluster that is created again starts from 0.
+    /// that have lost their directories.
     pub fn fencing_token(&self) -> Option<u64> {
         self.parameter(FENCING_TOKEN)?.parse().ok()
     }

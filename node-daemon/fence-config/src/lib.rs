@@ -1,4 +1,4 @@
-//! The fencing part of a CIB, as one node sees it. `cluster-subsystems` and `cluster-failover` share it.
+//! The fencing part of a CIB, as one node sees it.
 
 #![doc(hidden)]
 #![forbid(unsafe_code)]

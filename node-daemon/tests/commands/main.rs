@@ -26,6 +26,7 @@
 mod classic;
 mod fence_devices;
 mod live;
+mod loops;
 mod metadata;
 mod monitor_daemon;
 mod names;

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
 const ALLOWED: &str = "
-    benches: cib-model failover incident lab member cpg lrm node-daemon policy-engine
+    benches: cib-model incident ipc lab member cpg lrm policy-engine
     census: cib-model policy-engine
     client: cib-model census control incident ipc policy-engine
     configuration: cib-model control files ipc mailbox cpg lrm quorum
@@ -15,7 +15,6 @@ const ALLOWED: &str = "
     controller: cib-model census fence-config incident mailbox tenure lrm policy-engine quorum
     cpg: corosync-conf
     drill: cib-model fence-config infrastructure policy fencing policy-engine
-    failover: cib-model fence-config member tenure fencing lrm policy-engine
     fence-config: cib-model fencing policy-engine
     fencing: agent-process
     health: census cib-model incident infrastructure policy policy-engine quorum

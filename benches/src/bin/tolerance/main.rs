@@ -1,4 +1,4 @@
-//! The longest harmless disturbance, under Understudy, corosync with Pacemaker, and the two Raft libraries.
+//! The longest harmless disturbance, under Understudy, corosync with Pacemaker, and `cluster-member`.
 
 mod fault;
 mod library;
@@ -30,11 +30,7 @@ struct Arguments {
     #[arg(long, value_name = "FILE", default_value = "target/release/node-daemon")]
     binary: PathBuf,
     /// Stacks to measure
-    #[arg(
-        long,
-        value_delimiter = ',',
-        default_value = "understudy,pacemaker,cluster-member,cluster-failover"
-    )]
+    #[arg(long, value_delimiter = ',', default_value = "understudy,pacemaker,cluster-member")]
     stacks: Vec<Column>,
     /// Disturbances to measure
     #[arg(long, value_delimiter = ',', default_value = "pause,drop,reject,link,disk")]
@@ -54,10 +50,10 @@ struct Arguments {
     /// Clusters that run at once
     #[arg(long, default_value_t = 4, value_parser = value_parser!(u8).range(1..))]
     jobs: u8,
-    /// Runs this node of the library in `--stacks`
+    /// Runs this node of cluster-member
     #[arg(long, hide = true)]
     node: Option<u32>,
-    /// The addresses of that library's nodes
+    /// The addresses of all its nodes
     #[arg(long, hide = true, value_delimiter = ',')]
     peers: Vec<String>,
 }
@@ -67,7 +63,6 @@ enum Column {
     Understudy,
     Pacemaker,
     ClusterMember,
-    ClusterFailover,
 }
 
 impl Column {
@@ -79,7 +74,7 @@ impl Column {
 struct Row {
     case: (Fault, Target),
     /// Milliseconds by [`Column`]. Unset if not selected, `None` if the measurement failed.
-    cells: [OnceLock<Option<u64>>; 4],
+    cells: [OnceLock<Option<u64>>; 3],
 }
 
 impl Row {
@@ -92,7 +87,7 @@ fn main() -> Result<ExitCode, Failure> {
     let mut arguments = Arguments::parse();
     if let Some(node) = arguments.node {
         let token = Duration::from_millis(arguments.token);
-        library::run(arguments.stacks[0], node, &arguments.peers, token)?;
+        library::run(node, &arguments.peers, token)?;
     }
     if arguments.stacks.contains(&Column::Understudy) {
         let binary = arguments.binary.canonicalize();
@@ -125,9 +120,9 @@ fn measure(arguments: &Arguments, row: &Row, column: Column) -> u64 {
     let stack = match column {
         Column::Understudy => Stack::Understudy(arguments.binary.clone()),
         Column::Pacemaker => Stack::Pacemaker,
-        Column::ClusterMember | Column::ClusterFailover => {
+        Column::ClusterMember => {
             let harms = |lab: &Lab, time| report(lab, time, library::harm(lab, token, case, time));
-            return search(arguments, || library::start(column, token, case.0), harms);
+            return search(arguments, || library::start(token, case.0), harms);
         }
     };
     let harms =
@@ -164,14 +159,12 @@ fn search<C>(
 /// Prints the table, and returns whether all rows have passed.
 fn print(Arguments { token, resolution, limit, .. }: &Arguments, rows: &[Row]) -> bool {
     println!("token {token} ms, consensus {} ms, resolution {resolution} ms\n", token * 6 / 5);
-    println!(
-        "| longest harmless disturbance, seconds | Understudy | Pacemaker | cluster-member | cluster-failover |"
-    );
-    println!("|---|--:|--:|--:|--:|");
+    println!("| longest harmless disturbance, seconds | Understudy | Pacemaker | cluster-member |");
+    println!("|---|--:|--:|--:|");
     let mut passed = true;
     for row in rows {
         let cells = row.cells.each_ref().map(|cell| cell.get().copied());
-        let [ours, theirs, member, failover] = cells.map(|cell| match cell {
+        let [ours, theirs, member] = cells.map(|cell| match cell {
             None => String::new(),
             Some(None) => "FAILED".into(),
             Some(Some(time)) => {
@@ -180,7 +173,7 @@ fn print(Arguments { token, resolution, limit, .. }: &Arguments, rows: &[Row]) -
         });
         let shorter = matches!(cells, [Some(Some(ours)), Some(Some(theirs)), ..] if ours + resolution < theirs);
         let mark = if shorter { " SHORTER" } else { "" };
-        println!("| {} | {ours}{mark} | {theirs} | {member} | {failover} |", row.name());
+        println!("| {} | {ours}{mark} | {theirs} | {member} |", row.name());
         passed &= !shorter && !cells.contains(&Some(None));
     }
     passed

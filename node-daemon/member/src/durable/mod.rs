@@ -39,7 +39,6 @@ pub use request::Pending;
 pub use singleton::Lease;
 pub use status::{Event, FencingToken, NodeStatus, Role, Stall, Status};
 pub use testing::TestCluster;
-pub use transport::Busy;
 
 /// A thread that panics stops the node, and what it has left is only read or dropped.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -20,7 +20,7 @@ use super::request::{Reply, Request};
 use super::resolver::Resolver;
 use super::roster::{Change, MAX_NODES};
 use super::storage::{Directory, Disk, LOG, RESTORED};
-use super::transport::{self, Busy, SharedTransport};
+use super::transport::{self, SharedTransport};
 use super::{Error, Event, FencingToken, Pending, RequestError, StateMachine, Status, replicated};
 use crate::{Cluster, Unusable};
 
@@ -195,17 +195,11 @@ impl<S: StateMachine> Node<S> {
     }
 
     pub(super) fn process(&mut self) -> Result<(), Error> {
-        let _busy = self.busy();
+        let _busy = self.transport.busy();
         self.unless_failed(|node| {
             node.transport.start_thread().map_err(Error::system)?;
             node.handle_input()
         })
-    }
-
-    /// Keeps the node reachable while the caller does work that a disk can block, as [`Node::turn`] does for its own.
-    #[doc(hidden)]
-    pub fn busy(&self) -> Busy {
-        self.transport.busy()
     }
 
     fn handle_input(&mut self) -> Result<(), Error> {
@@ -382,7 +376,7 @@ impl<S: StateMachine> Node<S> {
         while self.core.is_resigning() {
             self.turn(None)?;
         }
-        let _busy = self.busy();
+        let _busy = self.transport.busy();
         self.unless_failed(|node| node.core.store_commit())
     }
 }

@@ -148,7 +148,7 @@ mod tests {
         let nodes = cib.root().child("configuration").unwrap().child("nodes").unwrap().id();
         cib.copy_subtree(nodes, Document::parse("<node id='3' uname='gone'/>").unwrap().root());
         assert_eq!(of_move(&cib, &before, now()).unwrap(), ["the cluster would fence gone"]);
-        cib_model::status::node_has_left(&mut cib, "3", "gone");
+        cib_model::status::node_was_fenced(&mut cib, "3", "gone");
         assert_eq!(of_move(&cib, &before, now()).unwrap(), [""; 0]);
     }
 

@@ -21,7 +21,6 @@ use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token, Waker};
 
 use self::connection::{Connection, Credentials, Failure, Origin};
-pub use self::shared::Busy;
 pub(super) use self::shared::SharedTransport;
 use super::Error;
 use super::core::{CONNECTION_CHECKS, Network};

@@ -20,17 +20,15 @@ use crate::durable::message::Lane;
 use crate::durable::node::now;
 use crate::durable::roster::Instance;
 
-/// A node that is blocked for longer falls silent. Its resources and pending actions would otherwise wait for ever for
-/// a dead disk. Linux reports a hung task after the same time.
+/// A node that is blocked for longer falls silent, so that its peers learn of a dead disk.
+/// Linux reports a hung task after the same time.
 const LONGEST_STALL: Duration = Duration::from_secs(120);
 
 /// When the node's thread began its present work; `None` while it waits or runs the application.
 type BusySince = Arc<Mutex<Option<Duration>>>;
 
 /// While it exists, the node counts as reachable without calls to `turn`.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct Busy {
+pub(in crate::durable) struct Busy {
     since: BusySince,
     is_outermost: bool,
 }

@@ -1,6 +1,6 @@
 //! Runs four of the libraries' I/O drivers in one thread, in each of three kinds of event loop.
 //!
-//! Run `cargo run -p cluster-failover --example loops -- plain`, or pass `mio` or `tokio`. Each driver performs one
+//! Run `cargo run -p node-daemon --example loops -- plain`, or pass `mio` or `tokio`. Each driver performs one
 //! task and prints the result.
 
 mod drivers;

@@ -14,7 +14,7 @@ use quorum::device::net::{EmbeddedDevice, NetNotice, NetSettings};
 
 use crate::Result;
 
-const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub struct Drivers {

@@ -1,7 +1,0 @@
-//! Integration tests that share one executable, which builds and runs faster than several.
-//!
-//! `processes` is separate: until its `exec`, a child would hold the sockets and locks of a node that these restart.
-
-mod daemons;
-mod refusals;
-mod wrong_transitions;
