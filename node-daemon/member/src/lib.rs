@@ -43,8 +43,8 @@
 //! | module | what it does | without I/O |
 //! |---|---|---|
 //! | [`assembly`] | votes, leader and messages of one member | yes |
-//! | [`replication`] | a state in memory that all members share; superseded by [`durable`] | yes |
-//! | [`member`], [`replica`] | the two on sockets and a clock | no |
+//! | [`member`] | the same on sockets and a clock | no |
+//! | [`durable`] | a replicated state machine on disk | no |
 
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
@@ -55,9 +55,6 @@ pub mod durable;
 mod list_store;
 pub mod member;
 mod node_lists;
-mod progress_file;
-pub mod replica;
-pub mod replication;
 #[cfg(test)]
 mod stored;
 
@@ -65,8 +62,6 @@ pub use assembly::{Event, MAX_MESSAGE, Standing};
 pub use cluster::{Cluster, Unusable};
 pub use cpg::NodeId;
 pub use member::{Error, Member};
-pub use replica::Replica;
-pub use replication::{State, Ticket};
 
 // Crates whose types appear in public signatures.
 pub use {bytes, cpg, quorum};

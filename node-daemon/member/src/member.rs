@@ -56,8 +56,6 @@ pub struct Member {
     cluster: Cluster,
     unlisted: BTreeMap<u32, SocketAddr>,
     lists_file: PathBuf,
-    /// Set by a replica whose state is not current.
-    pub(crate) is_behind: bool,
 }
 
 impl std::fmt::Debug for Member {
@@ -101,7 +99,6 @@ impl Member {
             cluster: cluster.clone(),
             unlisted: BTreeMap::new(),
             lists_file,
-            is_behind: false,
         };
         member.pump()?;
         Ok(member)
@@ -131,7 +128,7 @@ impl Member {
         self.pump()
     }
 
-    /// Nodes that have the key form one ring whatever their lists, so that they can compare those and share the state.
+    /// Nodes that have the key form one ring whatever their lists, so that they can compare those.
     fn admit_unlisted(&mut self) -> Result<(), Error> {
         let caller = self.driver.act_on_endpoint(|endpoint, _| endpoint.take_unlisted())?;
         let Some((node, address)) = caller.filter(|_| self.unlisted.len() < MOST_UNLISTED) else {
@@ -192,10 +189,9 @@ impl Member {
         standing.quorate && is_present && holds
     }
 
-    /// Whether this member is the leader and [may act](Member::may_act). The member of a [`Replica`](crate::Replica)
-    /// also needs the current state.
+    /// Whether this member is the leader and [may act](Member::may_act).
     pub fn leads(&self) -> bool {
-        self.standing().leader == Some(self.me) && self.may_act() && !self.is_behind
+        self.standing().leader == Some(self.me) && self.may_act()
     }
 
     /// Multicasts a message to all members, including this one, which receive it as [`Event::Message`].
@@ -209,12 +205,6 @@ impl Member {
         if !self.assembly.send(payload) {
             return Err(Error::TooLong(payload.len()));
         }
-        self.pump()
-    }
-
-    /// Sends what is bounded elsewhere.
-    pub(crate) fn send_always(&mut self, payload: &[u8]) -> Result<(), Error> {
-        self.assembly.send(payload);
         self.pump()
     }
 

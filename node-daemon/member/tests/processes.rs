@@ -88,29 +88,6 @@ fn the_lease_goes_to_another_when_its_holder_is_killed() {
 }
 
 #[test]
-fn a_value_outlives_each_process_that_held_it() {
-    let port = cluster_lab::reserve_ports(4);
-    let mut processes: Vec<Process> = (1..=3).map(|node| start("store", node, port)).collect();
-    processes[0].hears("colour=green");
-    assert_eq!(processes[0].says(), "done");
-    for node in 1..=3 {
-        let at = node as usize - 1;
-        processes.remove(at);
-        let other = at.min(1);
-        processes[other].hears(&format!("round={node}"));
-        assert_eq!(processes[other].says(), "done");
-        processes.insert(at, start("store", node, port));
-        // Its own change is made once it has the state.
-        processes[at].hears("back=yes");
-        assert_eq!(processes[at].says(), "done");
-        processes[at].hears("round");
-        assert_eq!(processes[at].says(), node.to_string());
-    }
-    processes[2].hears("colour");
-    assert_eq!(processes[2].says(), "green");
-}
-
-#[test]
 fn a_node_with_another_key_is_named() {
     let directory = tempfile::tempdir().unwrap();
     let port = cluster_lab::reserve_ports(4);

@@ -2,5 +2,5 @@
 //!
 //! `processes` is separate: until its `exec`, a child would hold the sockets and locks of a node that these restart.
 
-mod in_memory;
+mod node_lists;
 mod virtual_cluster;
