@@ -8,8 +8,8 @@
 //! Each member then announces when it was last the leader; the most recent leader continues, or else the lowest id
 //! wins. Total ordering makes all members reach that result at the same point.
 //!
-//! A [`Member`](crate::Member) appends its node lists to that announcement. Quorum is calculated from them once all
-//! members do so, and from the votes while a member runs release 0.1.0.
+//! A [`Member`](crate::Member) appends its node lists to that announcement. Quorum is calculated from them if all
+//! members do so, and otherwise from the votes.
 //!
 //! [`Guarantee::Safe`]: cpg::Guarantee::Safe
 
@@ -317,7 +317,6 @@ impl Assembly {
         let Some((ring, ..)) = self.verdict else { return };
         let claim = Word::Claim { ring, led: self.led };
         match &self.lists {
-            // Release 0.1.0 ignores what follows a word.
             Some(lists) => self.words.extend(postcard::to_stdvec(&(claim, lists)).map(Bytes::from)),
             None => self.say(&claim),
         }

@@ -98,9 +98,8 @@ pub(super) fn encode_command<S: StateMachine>(command: &S::Command) -> Result<By
     if encode(command, &mut bytes).map_err(RequestError::Encoding)? > MAX_COMMAND {
         return Err(RequestError::TooLong(bytes.len()));
     }
-    // Once committed, a command that cannot be decoded would stop every node. Release 0.2.0 has the default buffer.
-    de::from_reader::<S::Command, _>(&bytes[..])
-        .map_err(|error| RequestError::Encoding(explain(error, DEFAULT_DEPTH)))?;
+    // Once committed, a command that cannot be decoded would stop every node.
+    decode_command::<S>(&bytes).map_err(RequestError::Encoding)?;
     Ok(bytes.into())
 }
 

@@ -1,6 +1,4 @@
 //! Messages between nodes, and the entries of the log. Both are postcard, so fields and variants keep their order.
-//!
-//! A node of protocol 2 is recognised by the [`Details`] after its greetings. No other node is sent a later variant.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -43,14 +41,13 @@ pub(super) enum Body {
         sent: Duration,
         duration: Duration,
     },
-    /// Since protocol 2. `term` is the leader's.
+    /// `term` is the leader's.
     Piece {
         term: u64,
         transfer: u64,
         number: u64,
         piece: Piece,
     },
-    /// Since protocol 2.
     PiecesReceived {
         transfer: u64,
         count: u64,
@@ -96,16 +93,6 @@ pub(super) enum Part {
     Entries(Vec<Entry>),
 }
 
-/// Follows a [`Hello`] in its message, where protocol 1 ignores it. After it comes a `bool`, which 0.4.0 ignores: whether
-/// the sender is ready to run a singleton task.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Details {
-    /// As configured, with host names.
-    pub listed: Vec<(u32, Address)>,
-    /// The position of the backup that the sender was opened with.
-    pub backup: Option<Position>,
-}
-
 /// Sent to all connected nodes at each heartbeat, members or not.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Hello {
@@ -114,6 +101,19 @@ pub(super) struct Hello {
     pub applied: u64,
     /// The cluster members as of the sender's last applied log entry (`applied`).
     pub members: Vec<Instance>,
+    /// The node list as configured, with host names.
+    pub configured: Vec<(u32, Address)>,
+    /// The position of the backup that the sender was opened with.
+    pub backup: Option<Position>,
+    /// Whether the sender is ready to run a singleton task.
+    pub offers_task: bool,
+}
+
+impl Hello {
+    /// Whether a message starts as a greeting. That of a release which is too old lacks the last fields.
+    pub fn is_start_of(message: &[u8]) -> bool {
+        matches!(postcard::from_bytes::<(Option<ClusterId>, u32)>(message), Ok((_, 0)))
+    }
 }
 
 /// The content of a normal log entry: consecutive requests of one process.
@@ -172,13 +172,6 @@ pub(super) struct Position {
     pub term: u64,
 }
 
-/// The replicated state as of one entry, as protocol 1 sends it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Snapshot {
-    pub position: Position,
-    pub data: Bytes,
-}
-
 /// The Raft messages that travel. The position is the code on the wire.
 const KINDS: [MessageType; 12] = [
     MessageType::MsgAppend,
@@ -208,24 +201,16 @@ pub(super) struct RaftMessage {
     reject_hint: u64,
     context: Bytes,
     entries: Vec<Entry>,
-    pub snapshot: Option<Snapshot>,
+    /// Always `None`. It keeps its byte on the wire.
+    reserved: Option<()>,
 }
 
 impl RaftMessage {
-    pub fn of_snapshot(term: u64, snapshot: Snapshot) -> RaftMessage {
-        let message =
-            eraftpb::Message { msg_type: MessageType::MsgSnapshot, term, ..Default::default() };
-        RaftMessage {
-            snapshot: Some(snapshot),
-            ..RaftMessage::new(&message).expect("snapshots travel")
-        }
-    }
-
     fn kind(&self) -> Option<MessageType> {
         KINDS.get(usize::from(self.kind)).copied()
     }
 
-    /// Converts a message of the `raft` crate to the wire form, without any snapshot.
+    /// Converts a message of the `raft` crate to the wire form. Snapshots travel as [`Piece`]s.
     pub fn new(message: &eraftpb::Message) -> Option<RaftMessage> {
         Some(RaftMessage {
             kind: KINDS.iter().position(|kind| *kind == message.msg_type)? as u8,
@@ -238,14 +223,16 @@ impl RaftMessage {
             reject_hint: message.reject_hint,
             context: message.context.clone(),
             entries: message.entries.iter().map(Entry::from).collect(),
-            snapshot: None,
+            reserved: None,
         })
     }
 
     /// Converts the wire form back to a message of the `raft` crate; `None` if it is malformed.
     pub fn into_raft(self, from: Instance, to: Instance) -> Option<eraftpb::Message> {
         let msg_type = self.kind()?;
-        if msg_type == MessageType::MsgReadIndex && self.entries.is_empty() {
+        if msg_type == MessageType::MsgSnapshot
+            || msg_type == MessageType::MsgReadIndex && self.entries.is_empty()
+        {
             return None;
         }
         let last = self.index.checked_add(self.entries.len() as u64)?;
@@ -276,5 +263,16 @@ mod tests {
     #[test]
     fn no_raft_proposal_is_accepted_from_the_network() {
         assert!(!KINDS.contains(&MessageType::MsgPropose));
+    }
+
+    #[test]
+    fn a_shorter_greeting_is_distinguished_from_an_unknown_message() {
+        let (listed, members, configured) = Default::default();
+        let hello =
+            Hello { listed, applied: 1, members, configured, backup: None, offers_task: false };
+        let whole = to_bytes(&Message { cluster: None, body: Body::Hello(hello) });
+        let shorter = &whole[..whole.len() - 1];
+        assert!(postcard::from_bytes::<Message>(shorter).is_err() && Hello::is_start_of(shorter));
+        assert!(!Hello::is_start_of(&to_bytes(&(None::<ClusterId>, 99u32))));
     }
 }

@@ -47,11 +47,6 @@ pub(super) fn undecodable(what: &str, reason: impl std::fmt::Display) -> Error {
     ))
 }
 
-/// The roster of a snapshot.
-pub(super) fn roster_of(snapshot: &[u8]) -> Option<Roster> {
-    postcard::take_from_bytes(snapshot).ok().map(|(roster, _)| roster)
-}
-
 /// The outer error is the file's, and the inner one the decoder's.
 pub(super) fn decode_snapshot<S: StateMachine>(
     mut chunks: Chunks,

@@ -38,9 +38,7 @@ pub(super) enum Change {
     Add(u32, SocketAddr),
     Replace(u32, SocketAddr),
     Remove(u32),
-    /// Since protocol 2.
     CancelReplacement(u32),
-    /// Since protocol 2.
     Move(Instance, SocketAddr),
 }
 

@@ -17,7 +17,7 @@ impl<S: StateMachine> Core<S> {
     /// The configured addresses, and those that peers announce for themselves.
     fn hints(&self) -> impl Iterator<Item = (u32, &Address)> {
         let announced = self.peers.iter().filter_map(|(instance, peer)| {
-            entry(&peer.details.listed, instance.node()).map(|address| (instance.node(), address))
+            entry(&peer.hello.configured, instance.node()).map(|address| (instance.node(), address))
         });
         self.settings.listed.iter().map(|(node, address)| (*node, address)).chain(announced)
     }
@@ -51,7 +51,8 @@ impl<S: StateMachine> Core<S> {
     pub(super) fn announced(&self, instance: Instance) -> Vec<SocketAddr> {
         let node = instance.node();
         if instance != self.me {
-            let address = self.peers.get(&instance).and_then(|it| entry(&it.details.listed, node));
+            let address =
+                self.peers.get(&instance).and_then(|it| entry(&it.hello.configured, node));
             return address.map_or(Vec::new(), |address| self.resolve(address).to_vec());
         }
         // A host often resolves its own name to a loopback address, so the peers' results count.
@@ -59,7 +60,7 @@ impl<S: StateMachine> Core<S> {
         let mut agreeing = self
             .peers
             .values()
-            .filter(|it| entry(&it.details.listed, node) == Some(own))
+            .filter(|it| entry(&it.hello.configured, node) == Some(own))
             .peekable();
         if agreeing.peek().is_none() {
             return self.resolve(own).to_vec();
@@ -89,7 +90,7 @@ impl<S: StateMachine> Core<S> {
     /// The leader stores the new address of a member that has moved.
     pub(super) fn store_new_address(&mut self) {
         self.pending_move.take_if(|pending| pending.take().is_some());
-        if self.lease().is_none() || self.pending_move.is_some() || self.not_upgraded().is_some() {
+        if self.lease().is_none() || self.pending_move.is_some() {
             return;
         }
         let moved = self.roster().members.iter().find_map(|(instance, member)| {

@@ -17,15 +17,8 @@ impl<S: StateMachine> Core<S> {
 
     /// Compares a change with the running processes. Returns the change to propose, or why there is none.
     pub(super) fn admit(&self, change: Change) -> Result<Change, String> {
-        let (node, address) = match (change, self.not_upgraded()) {
-            (Change::Add(node, address) | Change::Replace(node, address), _) => (node, address),
-            (Change::CancelReplacement(_), Some(old)) => {
-                let old = old.node();
-                return Err(format!(
-                    "a replacement can be cancelled once node {old} runs this release"
-                ));
-            }
-            _ => return Ok(change),
+        let (Change::Add(node, address) | Change::Replace(node, address)) = change else {
+            return Ok(change);
         };
         let mut running = self.peers.keys().chain([&self.me]).filter(|one| one.node() == node);
         let is_there = |one: &&Instance| self.announced(**one).contains(&address);
@@ -92,7 +85,7 @@ impl<S: StateMachine> Core<S> {
                     peer.cluster.is_none() && !self.roster().members.contains_key(&instance);
                 // A named host may have a new address since the request.
                 let is_named =
-                    peer.details.listed.iter().any(|(id, at)| *id == node && at.name().is_some());
+                    peer.hello.configured.iter().any(|(id, at)| *id == node && at.name().is_some());
                 (is_new && (is_named || self.announced(instance).contains(&wanted.address)))
                     .then_some(Step::AddLearner(instance, wanted.address))
             }

@@ -31,7 +31,7 @@ use self::peers::Peer;
 use self::proposals::Proposals;
 use self::replication::start_raft;
 use self::transfer::Transfers;
-use super::message::{Body, Details, Lane, Message, Position, to_bytes};
+use super::message::{Body, Hello, Lane, Message, Position, to_bytes};
 use super::replicated::Replicated;
 use super::request::{Request, Requests};
 use super::roster::{Instance, Roster};
@@ -97,8 +97,8 @@ pub(super) struct Core<S: StateMachine> {
     proposals: Proposals,
     transfers: Transfers,
     compaction: Compaction,
-    /// The members and peers whose last greeting was of protocol 2.
-    upgraded: BTreeSet<Instance>,
+    /// The nodes whose last greeting was that of a release which is too old.
+    refused: BTreeSet<Instance>,
     resolved: BTreeMap<String, Vec<SocketAddr>>,
     pending_move: Option<Pending<()>>,
     /// A peer has reported that this node was removed.
@@ -149,7 +149,7 @@ impl<S: StateMachine> Core<S> {
             proposals: Proposals::default(),
             transfers: Transfers::default(),
             compaction: Compaction::default(),
-            upgraded: BTreeSet::new(),
+            refused: BTreeSet::new(),
             resolved: BTreeMap::new(),
             pending_move: None,
             is_removed: false,
@@ -221,22 +221,27 @@ impl<S: StateMachine> Core<S> {
             self.note_peer(from);
             return Ok(());
         }
-        let Ok((Message { cluster, body }, rest)) = postcard::take_from_bytes(bytes) else {
-            let node = from.node();
-            self.warn(format!("ignoring a message from node {node}, which runs a later release"));
+        let Ok(Message { cluster, body }) = postcard::from_bytes(bytes) else {
+            if Hello::is_start_of(bytes) {
+                self.refuse(from);
+            } else if !self.refused.contains(&from) {
+                let node = from.node();
+                self.warn(format!(
+                    "ignoring a message from node {node}, which runs a later release"
+                ));
+            }
             return Ok(());
         };
+        if self.refused.contains(&from) && !matches!(body, Body::Hello(_)) {
+            return Ok(());
+        }
         // Only the nodes of a cluster that has this instance as a member send it Raft messages.
         if matches!(body, Body::Raft(_)) && self.log().meta.cluster.is_none() {
             self.raft.mut_store().meta.cluster = cluster;
         }
         let is_ours = cluster.is_some() && cluster == self.log().meta.cluster;
         match body {
-            Body::Hello(hello) => {
-                let (details, rest) = postcard::take_from_bytes(rest).ok().unzip();
-                let offers_task = rest.and_then(|rest| postcard::from_bytes(rest).ok());
-                self.on_hello(from, cluster, hello, details, offers_task == Some(true));
-            }
+            Body::Hello(hello) => self.on_hello(from, cluster, hello),
             _ if !is_ours => {}
             Body::Raft(message) => self.on_raft(from, message)?,
             Body::Propose(batch) => self.on_forwarded(from, batch),
@@ -316,12 +321,7 @@ impl<S: StateMachine> Core<S> {
     }
 
     fn encode(&self, body: Body) -> Bytes {
-        let message = Message { cluster: self.log().meta.cluster, body };
-        if !matches!(message.body, Body::Hello(_)) {
-            return to_bytes(&message).into();
-        }
-        let Settings { listed, backup, .. } = self.settings.clone();
-        to_bytes(&(message, Details { listed, backup }, self.offers_task)).into()
+        to_bytes(&Message { cluster: self.log().meta.cluster, body }).into()
     }
 
     fn send(&self, network: &mut impl Network, to: Instance, body: Body) {

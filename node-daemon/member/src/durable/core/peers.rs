@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{CONNECTION_CHECKS, Core, HEARTBEATS, start_raft};
 use crate::cluster::Address;
-use crate::durable::message::{Body, ClusterId, Details, Hello, Part, Position};
+use crate::durable::message::{Body, ClusterId, Hello, Part, Position};
 use crate::durable::roster::{Instance, MAX_NODES, Roster};
 use crate::durable::storage::{Log, RECEIVED};
 use crate::durable::{Error, Stall, StateMachine};
@@ -14,13 +14,9 @@ const MAX_PEERS: usize = 4 * MAX_NODES;
 
 pub(super) struct Peer {
     heard: Duration,
-    /// When it last said that it would run a singleton task.
-    offered_task: Option<Duration>,
+    greeted: Duration,
     pub cluster: Option<ClusterId>,
     pub hello: Hello,
-    pub details: Details,
-    /// The state is too large for one message.
-    pub needs_pieces: bool,
 }
 
 impl<S: StateMachine> Core<S> {
@@ -29,17 +25,13 @@ impl<S: StateMachine> Core<S> {
             listed: self.resolved_list(),
             applied: self.applied(),
             members: self.roster().members.keys().copied().collect(),
+            configured: self.settings.listed.clone(),
+            backup: self.settings.backup,
+            offers_task: self.offers_task,
         })
     }
 
-    pub(super) fn on_hello(
-        &mut self,
-        from: Instance,
-        cluster: Option<ClusterId>,
-        hello: Hello,
-        details: Option<Details>,
-        offers_task: bool,
-    ) {
+    pub(super) fn on_hello(&mut self, from: Instance, cluster: Option<ClusterId>, hello: Hello) {
         let (own, node) = (self.log().meta.cluster, from.node());
         if own.is_some() && cluster == own {
             // An instance is never added again, so its absence from a later state is final.
@@ -65,39 +57,32 @@ impl<S: StateMachine> Core<S> {
         if is_new {
             self.outbox.push((from, self.hello()));
         }
-        _ = if details.is_some() {
-            self.upgraded.insert(from)
-        } else {
-            self.upgraded.remove(&from)
-        };
-        let details = details.unwrap_or_else(|| {
-            let listed = hello.listed.iter().map(|(node, at)| (*node, Address::Socket(*at)));
-            Details { listed: listed.collect(), backup: None }
-        });
-        let needs_pieces = self.peers.get(&from).is_some_and(|peer| peer.needs_pieces);
-        let (heard, offered_task) = (self.now, offers_task.then_some(self.now));
-        self.peers
-            .insert(from, Peer { heard, offered_task, cluster, hello, details, needs_pieces });
+        self.refused.remove(&from);
+        self.peers.insert(from, Peer { heard: self.now, greeted: self.now, cluster, hello });
+    }
+
+    pub(super) fn refuse(&mut self, from: Instance) {
+        self.peers.remove(&from);
+        if self.refused.len() >= MAX_PEERS {
+            self.refused.pop_first();
+        }
+        self.refused.insert(from);
+        self.warn(format!(
+            "ignoring node {}: it runs a release before 0.5.0; upgrade all nodes to 0.5.0 first",
+            from.node()
+        ));
     }
 
     /// An offer expires soon, since a node with a stalled disk stays reachable but cannot lead.
     pub(super) fn has_offered_task(&self, peer: Instance) -> bool {
-        let offered = self.peers.get(&peer).and_then(|peer| peer.offered_task);
-        offered.is_some_and(|at| self.now < at + self.settings.timeout * 3 / HEARTBEATS)
-    }
-
-    pub(super) fn is_upgraded(&self, instance: Instance) -> bool {
-        instance == self.me || self.upgraded.contains(&instance)
-    }
-
-    /// A member that might stop on a log entry of protocol 2.
-    pub(super) fn not_upgraded(&self) -> Option<Instance> {
-        self.roster().members.keys().copied().find(|member| !self.is_upgraded(*member))
+        let offered = self.peers.get(&peer).filter(|peer| peer.hello.offers_task);
+        offered.is_some_and(|peer| self.now < peer.greeted + self.settings.timeout * 3 / HEARTBEATS)
     }
 
     /// Why this node and a peer cannot be founders of one cluster.
     pub(super) fn mismatch(&self, node: u32, peer: &Peer) -> Option<Stall> {
-        if peer.details.listed != self.settings.listed && peer.hello.listed != self.resolved_list()
+        if peer.hello.configured != self.settings.listed
+            && peer.hello.listed != self.resolved_list()
         {
             return Some(Stall::NodeListMismatch(node));
         }
@@ -106,10 +91,10 @@ impl<S: StateMachine> Core<S> {
         let used = if lowest == self.me.node() {
             self.settings.backup
         } else {
-            self.peer(lowest)?.1.details.backup
+            self.peer(lowest)?.1.hello.backup
         };
         let is_dropped = |backup: &Option<_>| backup.is_some() && *backup != used;
-        [self.settings.backup, peer.details.backup]
+        [self.settings.backup, peer.hello.backup]
             .iter()
             .any(is_dropped)
             .then_some(Stall::BackupMismatch(lowest))
@@ -149,8 +134,6 @@ impl<S: StateMachine> Core<S> {
     pub(super) fn forget_silent_peers(&mut self) {
         let silence = self.longest_silence();
         self.peers.retain(|_, peer| self.now < peer.heard + silence);
-        let members = &self.replicated.roster.members;
-        self.upgraded.retain(|one| members.contains_key(one) || self.peers.contains_key(one));
     }
 
     pub(super) fn is_reachable(&self, instance: Instance) -> bool {

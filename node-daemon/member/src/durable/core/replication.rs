@@ -53,12 +53,8 @@ fn has_step(entries: &[eraftpb::Entry]) -> bool {
 }
 
 impl<S: StateMachine> Core<S> {
-    pub(super) fn on_raft(&mut self, from: Instance, mut wire: RaftMessage) -> Result<(), Error> {
-        let snapshot = wire.snapshot.take();
+    pub(super) fn on_raft(&mut self, from: Instance, wire: RaftMessage) -> Result<(), Error> {
         let Some(message) = wire.into_raft(from, self.me) else { return Ok(()) };
-        if let Some(snapshot) = snapshot {
-            return self.on_whole_state(from, message.term, snapshot);
-        }
         if let Some(reason) = self.contradiction(&message) {
             return Err(self.log().mark_corrupt(reason));
         }

@@ -11,11 +11,9 @@ use raft::eraftpb::{self, MessageType};
 use raft::{ProgressState, SnapshotStatus};
 
 use super::{Core, Lane, Network};
-use crate::durable::message::{Body, Part, Piece, Position, RaftMessage, Snapshot};
-use crate::durable::replicated::roster_of;
+use crate::durable::message::{Body, Piece, Position};
 use crate::durable::roster::{Instance, Roster};
 use crate::durable::storage::{Draft, Image, RECEIVED};
-use crate::durable::transport::MAX_MESSAGE;
 use crate::durable::{Error, StateMachine};
 
 /// Bytes that may be unacknowledged.
@@ -78,10 +76,6 @@ impl<S: StateMachine> Core<S> {
             let mut transfer = match running.remove(&to) {
                 Some(transfer) if transfer.term == self.raft.raft.term => transfer,
                 _ if !self.is_reachable(to) => continue,
-                _ if !self.is_upgraded(to) => {
-                    self.send_whole_state(to, network)?;
-                    continue;
-                }
                 _ => self.start_transfer(to),
             };
             self.send_pieces(to, &mut transfer, network)?;
@@ -146,26 +140,6 @@ impl<S: StateMachine> Core<S> {
         self.raft.report_snapshot(to.0, SnapshotStatus::Finish);
     }
 
-    /// Protocol 1 has the state in one message. If it is too long, the member waits until it is upgraded.
-    fn send_whole_state(&mut self, to: Instance, network: &mut impl Network) -> Result<(), Error> {
-        let Some(peer) = self.peers.get_mut(&to).filter(|peer| !peer.needs_pieces) else {
-            return Ok(());
-        };
-        let data = self.replicated.snapshot()?;
-        if data.len() > MAX_MESSAGE - 1024 {
-            peer.needs_pieces = true;
-            self.warn(format!(
-                "node {} needs an upgrade to receive a state above 1 GiB",
-                to.node()
-            ));
-            return Ok(());
-        }
-        let snapshot = Snapshot { position: self.log().applied_position(), data };
-        self.send(network, to, Body::Raft(RaftMessage::of_snapshot(self.raft.raft.term, snapshot)));
-        self.report_sent(to, self.applied());
-        Ok(())
-    }
-
     pub(super) fn on_pieces_received(&mut self, from: Instance, id: u64, count: u64) {
         let Some(transfer) = self.transfers.outgoing.get_mut(&from).filter(|it| it.id == id) else {
             return;
@@ -210,21 +184,6 @@ impl<S: StateMachine> Core<S> {
         }
         self.outbox.push((from, Body::PiecesReceived { transfer: id, count }));
         Ok(())
-    }
-
-    pub(super) fn on_whole_state(
-        &mut self,
-        from: Instance,
-        term: u64,
-        Snapshot { position, data }: Snapshot,
-    ) -> Result<(), Error> {
-        let Some(roster) = roster_of(&data).filter(|_| self.takes_state_of(term)) else {
-            return Ok(());
-        };
-        self.transfers.incoming = None;
-        let mut draft = self.log().draft(RECEIVED, position)?;
-        draft.add(&Part::Snapshot(data))?;
-        self.offer_to_raft(from, term, draft, &roster)
     }
 
     fn offer_to_raft(

@@ -27,15 +27,14 @@ use super::core::{CONNECTION_CHECKS, Network};
 use super::message::Lane;
 use super::roster::Instance;
 
-/// Longest message, in bytes. Only snapshots of protocol 1 come near it.
-pub(super) const MAX_MESSAGE: usize = 1 << 30;
+/// Longest message, in bytes.
+const MAX_MESSAGE: usize = 1 << 30;
 const LISTENER: Token = Token(0);
 const WAKER: Token = Token(1);
 /// Beyond this many accepted connections that have not proven the key, the oldest is closed.
 const MAX_HANDSHAKES: usize = 64;
 const MAX_CONNECTIONS: usize = 256;
-/// Checks without a keepalive after which a peer is dialled again. It sends one at every second check; release 0.4.0 at
-/// every fourth.
+/// Checks without a keepalive after which a peer is dialled again. It sends one at every second check.
 const MISSED_CHECKS: u32 = 5;
 /// Beyond this many bytes of messages that the node has not taken, more are dropped; the protocol repeats them.
 const MAX_INBOX: usize = 16 << 20;
@@ -55,8 +54,6 @@ pub(super) struct Transport {
     redial: BTreeMap<SocketAddr, Duration>,
     /// The addresses to stay connected to.
     pub addresses: BTreeSet<SocketAddr>,
-    /// The last broadcast, which is the node's greeting.
-    greeting: Option<Bytes>,
     inbox: Vec<(Instance, Bytes)>,
     inbox_size: usize,
     warnings: BTreeSet<String>,
@@ -93,7 +90,6 @@ impl Transport {
             last_token: 1,
             redial: BTreeMap::new(),
             addresses: BTreeSet::new(),
-            greeting: None,
             inbox: Vec::new(),
             inbox_size: 0,
             warnings: BTreeSet::new(),
@@ -315,7 +311,6 @@ impl Network for Transport {
     fn broadcast(&mut self, message: Bytes) {
         let peers: BTreeSet<_> = self.connections.values().filter_map(Connection::peer).collect();
         peers.into_iter().for_each(|peer| self.send(peer, Lane::Control, message.clone()));
-        self.greeting = Some(message);
     }
 
     fn flush(&mut self) {

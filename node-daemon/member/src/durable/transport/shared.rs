@@ -1,6 +1,6 @@
 //! Shares the transport with a thread that keeps the connections alive while the node's own thread is blocked.
 //!
-//! That thread only repeats the node's greeting, so the node still counts as reachable. It grants and renews no lease.
+//! That thread only sends keepalives, so the node still counts as reachable. It grants and renews no lease.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -104,10 +104,6 @@ fn keep_alive(transport: &mut Transport) -> io::Result<()> {
     transport.wait(Duration::ZERO)?;
     transport.read(now());
     transport.maintain(now());
-    // Release 0.4.0 takes only messages as a sign of life.
-    if let Some(greeting) = transport.greeting.take() {
-        transport.broadcast(greeting);
-    }
     transport.flush();
     // The events that were meant for the node's thread are used up.
     transport.waker.wake()
