@@ -8,7 +8,6 @@
 //! monitoring. [`access`] authorises requests, [`http`] parses and writes messages, [`server`] owns the sockets, and
 //! [`answers`] has the routes. An [`incident`] is a series of past states.
 //!
-//! HTTPS is always available: the feature `tls` has no effect.
 //!
 //! ```no_run
 //! use cib_model::{DateTime, Document};
