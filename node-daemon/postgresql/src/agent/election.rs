@@ -24,7 +24,7 @@ const LAST_RESORT: Duration = Duration::from_secs(30);
 
 pub(super) struct Tally {
     pub votes: Votes,
-    /// How many of them this version has cast.
+    /// How many of them were cast by an agent, and not read from a server.
     pub ballots: usize,
     /// See [`Election::present`].
     present: Nodes,
@@ -63,7 +63,7 @@ impl Agent<'_> {
         if self.vote(&past)?.is_some_and(|own| !own.serves) && candidate != self.parameters.node {
             let mut votes = Votes::new();
             within(2 * SECOND, || {
-                (votes, _) = self.cluster.votes(&past);
+                votes = self.cluster.votes();
                 // A busy cluster notifies one node at a time, so the candidate may vote only after this action.
                 if !votes.contains_key(candidate) {
                     votes.extend(self.server.peer(candidate).map(vote_of));
@@ -95,7 +95,8 @@ impl Agent<'_> {
     fn tally(&self, past: &Past) -> Result<Tally> {
         let Agent { parameters, cluster, .. } = self;
         let own = self.vote(past)?;
-        let (mut votes, ballots) = cluster.votes(past);
+        let mut votes = cluster.votes();
+        let ballots = votes.len();
         votes.insert(parameters.node.clone(), own.clone());
         let mut heartbeats = cluster.heartbeats();
         let present = present(past, &heartbeats);

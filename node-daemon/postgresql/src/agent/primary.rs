@@ -44,8 +44,8 @@ impl Agent<'_> {
         )
     }
 
-    /// Accepts a writable server that this agent has not promoted only if it is the last primary, restarted by hand or
-    /// promoted by 0.3.0.
+    /// Accepts a writable server that this agent has not promoted only if it is the last primary, as after a
+    /// restart by hand.
     pub(super) fn confirm_primary(&self) -> Result {
         if !self.is_known_primary() {
             let past = self.cluster.past()?;
@@ -104,7 +104,7 @@ impl Agent<'_> {
     pub(super) fn monitor_primary(&self, facts: &Facts) -> Vec<String> {
         let mut warnings =
             Vec::from_iter(self.state.advance(facts.flushed).err().map(|error| error.reason));
-        // The agent of 0.4.0 may have promoted this server.
+        // A state file of 0.4.0 lacks some fields.
         if self.is_known_primary() {
             attempt(self.state.adopt(true));
         }
@@ -217,9 +217,8 @@ impl Agent<'_> {
         if !is_complete {
             // A replica sends its first heartbeat before it retracts its vote.
             let members = record.quorum.members();
-            admitted.extend(
-                intact_voters(&self.cluster.ballots()).filter(|node| members.contains(node)),
-            );
+            admitted
+                .extend(intact_voters(&self.cluster.votes()).filter(|node| members.contains(node)));
             for (node, heartbeat) in self.cluster.heartbeats() {
                 let is_fresh =
                     self.runtime.unchanged(&slots::name(&node), Some(&heartbeat.stamp)) < SILENCE;
@@ -251,7 +250,7 @@ impl Agent<'_> {
         Ok(record)
     }
 
-    /// The stored record, or a new one if 0.3.0 has promoted this server, or someone has restored an old CIB.
+    /// The stored record, or a new one if the last promotion has none, as after a restore of an old CIB.
     fn own_record(&self, facts: &Facts, past: &Past) -> Result<Record> {
         let timeline = self.state.load().map(|state| state.history.timeline());
         let own = past.record().filter(|record| record.quorum.primary == self.parameters.node);

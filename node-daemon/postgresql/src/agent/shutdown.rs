@@ -95,7 +95,7 @@ impl Agent<'_> {
     }
 
     /// Whether this is the only copy that could take over alone. No other can then do so unnoticed, so the heartbeat
-    /// may outlast a restart of the resource. A primary of 0.4.0 has no heartbeat.
+    /// may outlast a restart of the resource.
     fn is_sole_candidate(&self) -> bool {
         let is_alone = |past: Past| {
             present(&past, &self.cluster.heartbeats()).iter().eq([&self.parameters.node])

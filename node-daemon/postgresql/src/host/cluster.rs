@@ -8,8 +8,7 @@ use super::runtime::uptime;
 use crate::error::{Context, Exit, Result, failed};
 use crate::parameters::Parameters;
 use crate::rules::election::{Vote, Votes};
-use crate::rules::history::{History, Timeline, Wal};
-use crate::rules::integrity::Integrity;
+use crate::rules::history::Timeline;
 use crate::rules::record::{FORMAT, Past, Promotion, Record};
 use crate::rules::{Node, Nodes, slots};
 
@@ -25,7 +24,7 @@ pub enum Attribute {
     Force,
     /// A [`Vote`] in JSON.
     Ballot,
-    /// The same for 0.3.0: `TIMELINE RECEIVED SYSTEM REPLAYED`, or `empty`.
+    /// The agent of 0.5.0 sets this beside its ballot, and counts it for a node that has none. It is only retracted.
     Vote,
     /// A [`Heartbeat`].
     Standby,
@@ -147,14 +146,7 @@ impl<'p> Cluster<'p> {
     }
 
     pub fn cast(self, vote: Option<&Vote>) -> Result {
-        let legacy = match vote {
-            Some(Vote { system, wal, integrity: Integrity::Intact, .. }) => {
-                format!("{} {end} {system} {end}", wal.timeline(), end = wal.end)
-            }
-            _ => "empty".to_owned(),
-        };
-        self.set(Attribute::Ballot, Some(&serde_json::to_string(&vote).context("invalid vote")?))?;
-        self.set(Attribute::Vote, Some(&legacy))
+        self.set(Attribute::Ballot, Some(&serde_json::to_string(&vote).context("invalid vote")?))
     }
 
     pub fn retract_vote(self) -> Result {
@@ -162,41 +154,9 @@ impl<'p> Cluster<'p> {
         self.set(Attribute::Ballot, None)
     }
 
-    /// The votes of this agent.
-    pub fn ballots(self) -> Votes {
+    pub fn votes(self) -> Votes {
         let all = self.values(Attribute::Ballot).into_iter();
         all.filter_map(|(node, text)| Some((node, serde_json::from_str(&text).ok()?))).collect()
-    }
-
-    /// The votes of this agent and of 0.3.0, and how many of them are this agent's.
-    pub fn votes(self, past: &Past) -> (Votes, usize) {
-        let (mut votes, ballots) = (self.legacy_votes(past), self.ballots());
-        let count = ballots.len();
-        votes.extend(ballots);
-        (votes, count)
-    }
-
-    /// The votes as 0.3.0 casts them.
-    fn legacy_votes(self, past: &Past) -> Votes {
-        let parse = |text: &str| {
-            let [timeline, _, system, end] = Vec::from_iter(text.split(' '))[..] else {
-                return None;
-            };
-            let timeline = timeline.parse().ok()?;
-            let history = past.record().and_then(|record| record.history.up_to(timeline));
-            let is_foreign = past.promotion().is_some_and(|last| timeline > last.timeline);
-            Some(Vote {
-                system: system.parse().ok()?,
-                wal: Wal {
-                    history: history.unwrap_or(History::parse(timeline, "")),
-                    end: end.parse().ok()?,
-                },
-                integrity: if is_foreign { Integrity::Foreign } else { Integrity::Intact },
-                serves: true,
-                by_hand: false,
-            })
-        };
-        self.values(Attribute::Vote).into_iter().map(|(node, text)| (node, parse(&text))).collect()
     }
 
     fn property(self, suffix: &str) -> Result<Option<String>> {

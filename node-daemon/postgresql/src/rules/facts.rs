@@ -94,7 +94,7 @@ impl Facts {
         self.setting("default_transaction_read_only") == "on"
     }
 
-    /// The agent of 0.4.0 did not override these settings when it started a replica.
+    /// A replica that was started by hand has the user's values of these settings.
     pub fn lacks_overrides(&self) -> bool {
         self.number("recovery_min_apply_delay") > Some(0)
             || !self.setting("promote_trigger_file").is_empty()

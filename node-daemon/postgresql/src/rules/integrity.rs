@@ -150,7 +150,12 @@ mod tests {
     fn service_by_hand_is_noticed_unless_the_cluster_has_continued_without_the_copy() {
         let cases: [(&str, &str, Change, bool); 6] = [
             ("a replica's restart", "b", |_, state| state.started = Some(1), false),
-            ("a primary of 0.4.0", "a", |found, _| found.has_standby_signal = false, false),
+            (
+                "a primary whose state has no start time",
+                "a",
+                |found, _| found.has_standby_signal = false,
+                false,
+            ),
             (
                 "a crashed primary",
                 "a",

@@ -64,7 +64,7 @@ pub struct Record {
     pub listed: Vec<String>,
     /// Synchronous standbys that have connected without a slot of ours, so the primary cannot lock them out.
     pub unmanaged: Nodes,
-    /// A node may still run the agent of 0.3.0, which uses no slot.
+    /// Not all copies are known to use slots, so the quorum includes all of them.
     pub mixed: bool,
     /// An administrator has forced the last promotion, and so has given up the commits of other copies.
     #[serde(default)]
@@ -148,7 +148,7 @@ impl Record {
     }
 }
 
-/// What 0.3.0 records, and reads: `SYSTEM:TIMELINE:NODE`.
+/// The property `RESOURCE-promotion`: `SYSTEM:TIMELINE:NODE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Promotion {
     pub system: System,
@@ -179,7 +179,7 @@ impl std::fmt::Display for Promotion {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Past {
     Nothing,
-    /// The agent of 0.3.0 has made it.
+    /// It has no record, as in what 0.3.0 has stored.
     Legacy(Promotion),
     Recorded(Record),
 }

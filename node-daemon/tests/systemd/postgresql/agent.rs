@@ -1,7 +1,7 @@
 //! The agent's guards, on real servers. The tests call its actions in place of a cluster, to fix the order of faults.
 
 use cluster_lab::recipe::{Site, listings, with_lab_addresses};
-use cluster_lab::{Machine, Release, TIMEOUT, poll, run_on_all, wait_until};
+use cluster_lab::{Machine, TIMEOUT, poll, run_on_all};
 
 use super::{DATA, psql, until_replicas, write_locally};
 use crate::setup::BINARY;
@@ -72,7 +72,8 @@ pub(super) fn until_streaming(primary: &Machine, replicas: &[&Machine]) {
 pub(super) fn elect(candidate: &Machine, voter: &Machine) {
     candidate.run("db start");
     voter.run("db start");
-    voter.until("db notify CRM_meta_notify_operation=promote; test -e /share/db-vote@$(hostname)");
+    voter
+        .until("db notify CRM_meta_notify_operation=promote; test -e /share/db-ballot@$(hostname)");
     candidate.run("db promote");
 }
 
@@ -150,7 +151,7 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     anna.run(&format!("grep -r diverged {DATA}.rejoin/wal-*; db stop"));
     bert.run("db demote");
     anna.exits(1, "db start; db promote", "this copy is incomplete");
-    anna.run(&format!("grep empty /share/db-vote@anna; test ! -e {DATA}/postmaster.pid"));
+    anna.run(&format!("grep -v intact /share/db-ballot@anna; test ! -e {DATA}/postmaster.pid"));
     elect(bert, cleo);
 
     anna.run("sed -i.good s/CHANGE-ME/wrong/ ~postgres/.pgpass");
@@ -255,34 +256,6 @@ fn a_limit_can_be_raised_and_lowered() {
     cleo.run(&psql("table later"));
     cleo.run(&has_limit(100));
     until_streaming(cleo, &[bert]);
-}
-
-#[test]
-#[ignore = "needs root, systemd and .ci/release-source fa81fc42"]
-fn it_works_beside_the_agent_of_0_3() {
-    let old = Release::v0_3().source().join("node-daemon/agents/postgresql");
-    let site = site_with(&std::fs::read_to_string(old).unwrap());
-    let [anna, bert, cleo] = &site.nodes;
-    // Each upgrade is in place. The candidate is behind the voter in each failover.
-    for (round, (upgraded, primary, candidate, voter)) in
-        [(bert, anna, bert, cleo), (cleo, bert, anna, cleo), (anna, anna, cleo, bert)]
-            .into_iter()
-            .enumerate()
-    {
-        upgraded.write("/root/agent", current_agent());
-        until_streaming(primary, &[candidate, voter]);
-        crash(candidate);
-        primary.run(&psql(&format!("create table t{round} ()")));
-        crash(primary);
-        elect(candidate, voter);
-        candidate.run(&psql(&format!("table t0; table t{round}")));
-        primary.run("db start");
-        until_streaming(candidate, &[primary, voter]);
-    }
-    wait_until("all replicas use slots", || {
-        until_streaming(cleo, &[anna, bert]);
-        cleo.sh(r#"grep '"mixed":false' /share/db-record"#).succeeded()
-    });
 }
 
 #[test]

@@ -156,9 +156,9 @@ fn asynchronous_commits_survive_a_stop_and_need_one_replica_after_a_crash() {
 }
 
 #[test]
-#[ignore = "needs root, systemd and .ci/previous-release a371e72c"]
-fn an_upgrade_repairs_slots_and_settings() {
-    let old = Release::v0_4().daemon();
+#[ignore = "needs root, systemd and .ci/previous-release"]
+fn an_upgrade_keeps_the_slots_and_the_record() {
+    let old = Release::previous().daemon();
     let site = site_with(&format!("exec '{}' postgresql-agent $1", old.display()));
     let [anna, bert, cleo] = &site.nodes;
     let feedback = "hot_standby_feedback = on\nwal_receiver_status_interval = 1s";
@@ -172,18 +172,18 @@ fn an_upgrade_repairs_slots_and_settings() {
     anna.run("db demote");
     elect(bert, cleo);
     until_streaming(bert, &[anna, cleo]);
-    anna.until(&idle(1));
 
     configure(cleo, &format!("{feedback}\nrecovery_min_apply_delay = 1h"));
     for node in [anna, cleo] {
         node.write("/root/agent", current_agent());
     }
     anna.until(&idle(0));
+    cleo.run("db stop; db start");
     bert.run(&psql("create table delayed ()"));
     cleo.until(&format!("db monitor || true; {}", psql("table delayed")));
     cleo.run("(db monitor || true) 2>&1 | grep 'recovery_min_apply_delay is set'");
 
-    // The record of 0.4.0 elects a new agent, whose record the old one follows.
+    // The record of the old agent elects a new agent, whose record the old one follows.
     bert.run("db demote");
     elect(anna, cleo);
     until_streaming(anna, &[bert, cleo]);

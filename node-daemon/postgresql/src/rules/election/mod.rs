@@ -221,7 +221,7 @@ impl Election<'_> {
         held
     }
 
-    /// The rule of 0.3.0, for a cluster without a usable record.
+    /// The rule for a cluster without a usable record.
     fn by_count(&self, candidate: &str, own: &Vote) -> Result<Decision, Obstacle> {
         let complete = self.intact(own.system).count();
         let all = complete + self.votes.values().filter(|vote| vote.is_none()).count();
@@ -237,7 +237,7 @@ impl Election<'_> {
             _ => {}
         }
         let best = self.intact(own.system).max_by_key(|(_, vote)| rank(vote));
-        // The votes of 0.3.0 have 0 for the beginning of their timeline.
+        // A vote without a history has 0 for the beginning of its timeline.
         if let Some((leader, best)) = best
             && let Some((rival, _)) = self.intact(own.system).find(|(_, vote)| {
                 vote.wal.timeline() == best.wal.timeline()
