@@ -20,7 +20,7 @@ pub struct ResourceQuestion {
     /// The configured timeout of `validate-all`, or else of the start.
     #[serde(default)]
     pub timeout: Option<Duration>,
-    /// Whether the asker has honoured `resource-discovery`. Without that, `validate-all` is not run.
+    /// A node of 0.5.0 runs `validate-all` only if this is set.
     #[serde(default)]
     pub may_validate: bool,
 }

@@ -9,7 +9,7 @@ use policy_engine::status::{NodeKind, NodeState};
 
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
 
-/// Twice the default timeout of an alert. A node of an older release never answers.
+/// Twice the default timeout of an alert.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Makes each online node send a message to every recipient, as it would for a real event, and waits for the results.
@@ -48,11 +48,7 @@ pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error>
         let mut problems = Vec::from_iter(senders.iter().map(|((alert, reason), nodes)| {
             format!("{alert} failed on {}: {reason}", nodes.join(", "))
         }));
-        problems.extend(
-            silent(pipeline)
-                .iter()
-                .map(|node| format!("{node} has not answered, and may run an older release")),
-        );
+        problems.extend(silent(pipeline).iter().map(|node| format!("{node} has not answered")));
         if Kind::AlertTest.read(cib).any(|test| test.text == id && test.subject == "0") {
             problems.push("no alert is configured and enabled".to_owned());
         }

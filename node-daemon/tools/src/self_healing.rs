@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use cluster_configuration::directories::local_state;
 
 use crate::pipeline::Common;
 
@@ -29,6 +28,6 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         Command::Off(common) => ("self-healing off", false, common),
     };
     common.run(command, None, |options, events| {
-        cluster_operations::self_healing::set(on, &local_state(), options, events)
+        cluster_operations::self_healing::set(on, options, events)
     })
 }

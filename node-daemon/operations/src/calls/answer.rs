@@ -29,9 +29,6 @@ pub(super) fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::drill::inspect::InspectHost>(),
         entry::<crate::drill::inspect::InspectResources>(),
         entry::<crate::drill::inspect::InspectDevice>(),
-        // Answered but never sent: the releases that know only these names run agents outside the executor.
-        ("drill-resources", run::<crate::drill::inspect::InspectResources>),
-        ("drill-device", run::<crate::drill::inspect::InspectDevice>),
         entry::<crate::drill::store::StorePiece>(),
         entry::<crate::report::calls::Collect>(),
         entry::<crate::report::calls::NextPiece>(),
@@ -55,20 +52,4 @@ pub fn serve(input: impl BufRead, mut output: impl Write) -> io::Result<()> {
     let reply = serde_json::to_string(&answer(&serde_json::from_str(here)?, name, json))?;
     // On a line of its own, in case a child process has printed something.
     write!(output, "\n{reply}").and_then(|()| output.flush())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_drill_of_an_older_release_validates_nothing() {
-        let (node, state, configuration, ocf_root, fence_agents) = Default::default();
-        let here = Here { node, state, configuration, ocf_root, fence_agents };
-        let request = r#"{"terms": {"salt": "", "timeout": {"secs": 20, "nanos": 0}},
-            "questions": [{"id": "r", "agent": "ocf:p:T", "parameters": {}, "role": "standby"}]}"#;
-        let reply = serde_json::to_value(answer(&here, "drill-resources", request)).unwrap();
-        let reason = &reply["Answer"]["r"]["validation"]["inconclusive"];
-        assert_eq!(reason, "not checked: the drill was started on an older release");
-    }
 }

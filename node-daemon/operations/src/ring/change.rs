@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use cluster_configuration::edit::{Document, Edit};
 
 use super::{Applied, CALL_TIMEOUT, Cause, Change, Error, Ring, Staged};
-use crate::calls::{self, CallError};
+use crate::calls;
 use crate::token;
 
 /// Ten keys in a row have the id of the present one with a probability of 255^-10.
@@ -40,14 +40,7 @@ pub struct Options {
 
 #[derive(Debug)]
 pub enum Event {
-    Revoked {
-        node: String,
-        tokens: usize,
-    },
-    /// The node's release cannot be asked to revoke its join tokens.
-    NotRevoked {
-        node: String,
-    },
+    Revoked { node: String, tokens: usize },
 }
 
 impl fmt::Display for Event {
@@ -56,10 +49,6 @@ impl fmt::Display for Event {
             Event::Revoked { node, tokens } => {
                 write!(f, "Revoked {tokens} join token(s) on {node}")
             }
-            Event::NotRevoked { node } => write!(
-                f,
-                "{node} runs an older release: run `understudy token --revoke` there, or its join tokens give the new key"
-            ),
         }
     }
 }
@@ -138,7 +127,6 @@ fn revoke_tokens(
         match calls::ask(&ring.state, &node, &token::Revoke, CALL_TIMEOUT) {
             Ok(0) => {}
             Ok(tokens) => report(Event::Revoked { node, tokens }),
-            Err(CallError::OlderRelease) => report(Event::NotRevoked { node }),
             Err(error) => return Err(Cause::Nodes(vec![(node, error)])),
         }
     }

@@ -68,7 +68,7 @@ impl<'v> Planner<'v> {
         Ok(self.search(&self.settled, nodes)?.1)
     }
 
-    /// No other node may be about to go down, as after an aborted roll. Older releases cannot report that.
+    /// No other node may be about to go down, as after an aborted roll.
     fn check_peers(&self) -> Result<(), Refusal> {
         let mut reports = self.view.reports.iter();
         let unsettled = reports

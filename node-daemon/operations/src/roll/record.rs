@@ -101,7 +101,7 @@ pub struct Baseline {
     pub failures: BTreeSet<String>,
     /// How often the node had been fenced.
     pub fencings: usize,
-    /// When those were counted, in seconds since 1970. A driver of 0.3.0 does not store it.
+    /// When those were counted, in seconds since 1970. The stored records of 0.3.0 lack it.
     #[serde(default)]
     pub(super) time: i64,
 }

@@ -124,8 +124,7 @@ pub fn release(editor: &mut Editor, node: &str) -> bool {
     })
 }
 
-/// A driver of release 0.3.0 may take the step before or after this one. It sets and undoes the node's first pair, so the
-/// hold must not follow a pair with `off`.
+/// A stored roll of 0.3.0 has its standby in the node's own pair, and not in a hold.
 pub(super) fn standby(
     editor: &mut Editor,
     old: &Step,

@@ -87,7 +87,7 @@ pub enum Kind {
 }
 
 impl Concern {
-    /// A roll waits for it, and is not refused. It has no [`Kind`] of its own, which 0.3.0 could not decode.
+    /// A roll waits for it, and is not refused.
     pub(super) fn is_passing(&self) -> bool {
         self.code == policy_engine::lint::Code::AgentWaiting.to_string()
     }

@@ -43,7 +43,7 @@ fn is_disabled(state: &Path) -> bool {
         && systemd::runs(UNIT)
 }
 
-/// The members that are known not to start at boot. Only root can ask the others, and older releases do not answer.
+/// The members that are known not to start at boot. Only root can ask the others.
 pub fn disabled_nodes(state: &Path, membership: &Membership) -> Vec<String> {
     static OTHERS: Mutex<Option<(Instant, Vec<String>)>> = Mutex::new(None);
     if state != default_state() || !systemd::is_booted() {

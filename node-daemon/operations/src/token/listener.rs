@@ -28,11 +28,11 @@ const MAX_MESSAGE: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
+    /// Sent by the command of 0.5.0.
     Issue {
         count: u16,
         lifetime: Duration,
     },
-    /// Not a field of `Issue`, which the listener of release 0.2.0 would ignore.
     IssueFor {
         count: u16,
         lifetime: Duration,

@@ -34,7 +34,7 @@ pub enum Error {
     #[error("the listener for joins did not start: systemd-run: {0}")]
     Systemd(io::Error),
     #[error(
-        "the listener for joins did not start; see {log}. If an older release started it, run `understudy token --revoke`"
+        "the listener for joins did not start; see {log}. If another release started it, run `understudy token --revoke`"
     )]
     NoListener { log: String },
     #[error("cannot accept joins on TCP port {0}: {1}")]
@@ -66,10 +66,7 @@ impl Member {
 
     /// Issues tokens for one host each.
     pub fn issue(&self, count: u16, lifetime: Duration, scope: Scope) -> Result<Issued, Error> {
-        self.ask(&match scope {
-            Scope::Any => Request::Issue { count, lifetime },
-            scope => Request::IssueFor { count, lifetime, scope },
-        })
+        self.ask(&Request::IssueFor { count, lifetime, scope })
     }
 
     pub(crate) fn accept(&self, preshared: &[Token]) -> Result<(), Error> {

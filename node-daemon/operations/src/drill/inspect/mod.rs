@@ -123,8 +123,7 @@ impl InspectResources {
             Role::Bystander => return agent::inspect(here, &terms, question),
             // The executor's own `meta-data` does not wait for other actions either.
             Role::Active => "",
-            _ if question.may_validate => &question.id,
-            _ => return agent::unknown("the drill was started on an older release"),
+            _ => &question.id,
         };
         let job = Job::Resource(here.clone(), terms, question.clone());
         job::in_executor(queue, &job, self.timeout_of(question))
