@@ -79,14 +79,9 @@ impl Family {
         })
     }
 
-    /// The directory with the markers and status files. Up to release 0.4.0, only the state directory had them.
-    fn markers(&self) -> &Path {
-        if self.runs_another_version() { &self.state } else { &self.runtime }
-    }
-
     /// The file that exists while a subsystem is connected.
     pub fn marker(&self, room: Room) -> PathBuf {
-        socket::marker(self.markers(), room)
+        socket::marker(&self.runtime, room)
     }
 
     /// Adds a variable to the environment of the subsystems, and so of their agents.
@@ -99,7 +94,7 @@ impl Family {
     /// # Errors
     /// When the process cannot be spawned.
     pub fn start(&mut self, room: Room) -> io::Result<()> {
-        let _ = fs::remove_file(status_file(self.markers(), room));
+        let _ = fs::remove_file(status_file(&self.runtime, room));
         let classic = classic_name(room).filter(|_| self.is_classic);
         let child = Command::new(&self.program)
             .arg0(classic.map_or_else(|| self.path.clone(), |name| self.path.with_file_name(name)))
@@ -200,7 +195,7 @@ impl Family {
             "supervisor: {room} (process {pid}) is already running; supervising it without a restart"
         );
         self.pids.insert(room, pid);
-        let state = self.markers().to_owned();
+        let state = self.runtime.clone();
         self.watch(room, move || {
             watched.wait();
             let status = fs::read_to_string(status_file(&state, room)).unwrap_or_default();
@@ -222,10 +217,6 @@ impl Family {
             );
             self.program = running;
         }
-    }
-
-    pub fn runs_another_version(&self) -> bool {
-        self.program != Path::new(OWN_PROGRAM)
     }
 
     /// The subsystems that run.

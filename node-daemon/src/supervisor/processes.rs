@@ -107,12 +107,10 @@ fn stop_messaging(node: &NodeSettings, mailboxes: &Mailboxes) {
 }
 
 /// Those that cannot go on when a subsystem has failed, because it forgot what they told it.
-fn dependants(room: Room, family: &Family) -> &'static [Room] {
+fn dependants(room: Room) -> &'static [Room] {
     match room {
         Room::Cib => &[Room::Controller, Room::Attributes, Room::Fencer],
         Room::Executor => &[Room::Controller],
-        // Before 0.4.0, a controller did not repeat its requests to these.
-        Room::Scheduler | Room::Fencer if family.runs_another_version() => &[Room::Controller],
         _ => &[],
     }
 }
@@ -312,7 +310,7 @@ fn watch(
                     );
                     return Ok(1);
                 };
-                for dependant in dependants(room, family) {
+                for dependant in dependants(room) {
                     family.signal(*dependant, Signal::KILL);
                 }
                 log::warn!("supervisor: restarting {room}");
