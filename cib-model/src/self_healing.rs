@@ -29,7 +29,8 @@ pub enum Kind {
     /// `text` lists the nodes on which the stop was part of a retry. `lead` is when it last had a stuck agent.
     FailedStop,
     /// The top-level resource `subject` does not fail back to `node` while it runs, or is promoted, on the node `text`.
-    /// `lead` is how far the location constraints favoured `node` at the retry. Release 0.4.0 omits it, and holds any resource, not only a primary.
+    /// `lead` is how far the location constraints favoured `node` at the retry.
+    /// A stored hold of 0.4.0 lacks it, and applies to any resource, not only a primary.
     NoFailback,
     /// The address `subject` may not run on `node`, because of its link there.
     LinkBan,

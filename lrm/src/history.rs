@@ -303,7 +303,7 @@ impl Facts<'_> {
         let kept = |name| match name {
             META_TIMEOUT => recurring,
             CRITERIA => false,
-            // The scheduler of an earlier release does not send this flag, and expects the setting in the digest.
+            // Without the scheduler's flag, it is a parameter that the user has given this name.
             SETTING => self.parameters.get("CRM_meta_watch_outside_digest").is_none(),
             _ => is_digest_parameter(name),
         };

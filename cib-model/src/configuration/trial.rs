@@ -93,7 +93,7 @@ pub struct Baseline {
     /// The new ids of renamed resources, by their old ones.
     pub(super) renames: BTreeMap<String, String>,
     members: BTreeSet<String>,
-    /// Digests of the stops, moves, standby and maintenance after the commit. Release 0.3.0 records none.
+    /// Digests of the stops, moves, standby and maintenance after the commit. A stored trial of 0.3.0 has none.
     pub(super) state: Option<BTreeSet<String>>,
 }
 

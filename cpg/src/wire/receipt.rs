@@ -5,8 +5,7 @@ use bytes::{BufMut, Bytes};
 
 const KIND: u8 = 7;
 
-/// An acknowledgement of the commit token, sent to the previous node in a large ring. Release 0.1.0 neither sends nor
-/// reads this packet.
+/// An acknowledgement of the commit token, sent to the previous node in a large ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Receipt {
     ring: RingId,

@@ -215,7 +215,7 @@ fn agents_that_reload_or_hide_parameters_have_digests_for_it() {
 }
 
 #[test]
-fn monitor_watch_is_in_the_digest_only_for_an_earlier_scheduler() {
+fn monitor_watch_is_in_the_digest_only_without_the_schedulers_flag() {
     let parameters = [(SETTING, "false"), ("CRM_meta_watch_outside_digest", "true")];
     for (given, digested) in [(&parameters[..], &[][..]), (&parameters[..1], &parameters[..1])] {
         let monitor = with(result("monitor", 10, 0, ExecStatus::Done), given);

@@ -159,7 +159,6 @@ fn dead_links(all: &[Assigned], when_up: &mut Links) -> Links {
             }
         }
         if !served.is_empty() {
-            // Release 0.4.0 skips the entries with `!`.
             let parts = served.into_iter().filter(|other| !networks.remove(other));
             let parts = Vec::from_iter(parts.map(|other| format!("!{other}")));
             networks.extend(parts.into_iter().chain(addresses(&|entry| entry.link == *link)));

@@ -5,14 +5,14 @@ use cib_model::configuration::ownership::agents_entries;
 use cib_model::manager::{CibOperation, CibRequest, CibUpdate, Scope, UpdateOrigin};
 use cluster_mailbox::NodeId;
 
-/// Marks an agent's change among the groups of its origin, where older releases ignore it. No real group has a colon.
+/// Marks an agent's change among the groups of its origin. No real group has a colon.
 pub(crate) const GROUP: &str = "understudy:agent";
 
 pub(super) fn is_local_agent(author: &UpdateOrigin, me: NodeId) -> bool {
     author.node == me && author.groups.iter().any(|group| group == GROUP)
 }
 
-/// A change of its own, because replicas of older releases would not derive it from the agent's.
+/// A change of its own, because the replicas of 0.5.0 would not derive it from the agent's.
 pub(super) fn record(before: &Document, after: &Document) -> Option<CibRequest> {
     let (scope, content) =
         (Scope::Section("crm_config".to_owned()), agents_entries(before, after)?.into());

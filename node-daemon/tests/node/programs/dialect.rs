@@ -33,7 +33,7 @@ fn a_new_node_suits_the_hosts_scripts_and_an_upgraded_one_changes_only_on_reques
     stop(&daemon);
     assert_eq!(status("crm_mon -s"), "2\n");
 
-    // As release 0.2.0 leaves a host.
+    // A host without the file.
     node.run(&format!("rm {FILE}"));
     assert_eq!(status("crm_mon -s"), "102\n");
     lab.start(node.name());

@@ -34,11 +34,11 @@ pub struct Digests {
     pub all: Rc<str>,
     /// The digest of the parameters whose change requires a restart; only for agents that support reload.
     pub restart: Option<Rc<str>>,
-    /// The digest of all parameters and `monitor-watch`, if that is set. An earlier release records it instead of `all`.
+    /// The digest of all parameters and `monitor-watch`, if that is set. The saved inputs of 0.2.0 have it instead of `all`.
     with_watch: Option<Rc<str>>,
     /// The digest of a monitor's failure criteria.
     criteria: Option<String>,
-    /// What releases that know no such criteria record instead of `all` and `with_watch`.
+    /// What the saved inputs of 0.3.0 have instead of `all` and `with_watch`.
     with_criteria: Vec<Rc<str>>,
     /// The history entry for which the digests were computed; it lists the secret parameters.
     first: ElementId,

@@ -311,11 +311,11 @@ fn setting_monitor_watch_reschedules_only_the_monitor() {
         (Some("false"), None, "KEY;/p", true),
         (None, None, "KEY;false", true),
         (None, None, "earlier;false", false),
-        // On a node of the earlier release.
+        // As in the saved inputs of 0.2.0.
         (Some("false"), Some("false"), "", false),
         (Some("false"), Some("/p"), "", true),
         (None, Some("false"), "", true),
-        // Requested by a DC of the earlier release.
+        // As in those of a cluster whose DC ran 0.2.0.
         (Some("false"), Some("false"), "KEY;false", true),
     ] {
         let watch = digested.map(|value| ("CRM_monitor_watch", value));

@@ -35,7 +35,7 @@ pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
             (cluster.resource_named(&ban.subject)?, cluster.find_node(None, Some(&ban.node))?);
         Some((DEAD_LINK, cluster.top(address), node, Score::MINUS_INFINITY))
     });
-    // A hold of release 0.4.0 gives the present node as much as the fixed preference for the other one.
+    // A stored hold of 0.4.0 gives the present node as much as the fixed preference for the other one.
     let holds = Kind::NoFailback.read(cluster.document).filter_map(|hold| {
         let (top, home) = cluster
             .held_resource(&hold)
