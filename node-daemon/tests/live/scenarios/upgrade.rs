@@ -1,7 +1,10 @@
 //! A rolling upgrade from the last release, and back.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
+use std::thread::sleep;
 use std::time::Duration;
+use std::{env, fs};
 
 use cluster_lab::{Release, Signal, Stack, poll};
 
@@ -172,4 +175,101 @@ fn a_new_supervisor_does_not_leave_an_old_dc_waiting_for_a_crashed_scheduler() {
     // The controller's own timeout is 120 s.
     poll(Duration::from_secs(60), || cluster.did("d", "start").pop()).expect("d is not recovered");
     cluster.finish();
+}
+
+/// Disturbs a random node for up to 6 s, and waits until all nodes and resources are back.
+fn disturb(cluster: &Cluster, random: &mut fastrand::Rng) {
+    let name = NODES[random.usize(..3)];
+    let (node, fault) = (cluster.machine(name), random.usize(..6));
+    let time = Duration::from_millis(random.u64(..6000));
+    println!("fault {fault} on {name} for {time:?}");
+    match fault {
+        0 => node.cut_power(),
+        1 => node.set_links(false),
+        2 => node.set_paused(true),
+        3 => cluster.daemon(name).signal(Signal::TERM),
+        _ => {
+            let subsystems = ["controller", "executor", "cib", "fencer", "attributes", "scheduler"];
+            cluster.signal(name, subsystems[random.usize(..subsystems.len())], Signal::KILL);
+        }
+    }
+    sleep(time);
+    node.set_links(true);
+    node.set_paused(false);
+    cluster.wait("the cluster has recovered", || {
+        for name in NODES {
+            if !cluster.machine(name).is_on() || !cluster.daemon(name).is_running() {
+                // The lab panics if the machine is fenced during the command.
+                _ = catch_unwind(AssertUnwindSafe(|| cluster.start(name)));
+            }
+        }
+        sleep(Duration::from_secs(1));
+        cluster.idle_dc().is_some()
+            && cluster.status().is_some_and(|status| {
+                status.online.len() == 3
+                    && status.places("d").len() == 1
+                    && status.promoted("s").len() == 1
+            })
+    });
+}
+
+/// `UPGRADE_SEED` chooses another history.
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn random_faults_during_an_upgrade_and_a_downgrade_run_nothing_twice() {
+    let seed = env::var("UPGRADE_SEED").map_or(1, |text| text.parse().unwrap());
+    let (old, mut random) = (Release::previous().daemon(), fastrand::Rng::with_seed(seed));
+    let cluster = cluster_of(&old);
+    for binary in [Path::new(CURRENT), &old] {
+        let mut order = NODES;
+        random.shuffle(&mut order);
+        for name in order {
+            replace(&cluster, name, binary, || ());
+            for _ in 0..4 {
+                disturb(&cluster, &mut random);
+                expect_gate(&cluster);
+            }
+        }
+    }
+    println!("{} fencings", cluster.fenced().len());
+    cluster.finish();
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn a_release_that_is_too_old_is_refused_in_both_directions() {
+    let (last, directory) = (Release::previous().daemon(), tempfile::tempdir().unwrap());
+    // The last release, with another version in the binary.
+    let printed = std::process::Command::new(&last).arg("--version").output().unwrap().stdout;
+    let version = String::from_utf8(printed).unwrap().split_whitespace().nth(1).unwrap().to_owned();
+    let replacement = format!("0.0{}", &version[3..]);
+    let pattern = regex::bytes::Regex::new(&regex::escape(&version)).unwrap();
+    let too_old = directory.path().join("node-daemon");
+    let content = fs::read(&last).unwrap();
+    fs::write(&too_old, pattern.replace_all(&content, replacement.as_bytes())).unwrap();
+    fs::set_permissions(&too_old, fs::metadata(&last).unwrap().permissions()).unwrap();
+
+    for (running, joining, logger, refused) in [
+        (Path::new(CURRENT), &*too_old, "node1", "node3"),
+        (&too_old, CURRENT.as_ref(), "node3", "node"),
+    ] {
+        let mut cluster = cluster_of(running);
+        cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
+        assert_eq!(cluster.leave("node3"), Some(0));
+        cluster.mark();
+        Stack::Understudy(joining.into()).install(&cluster.machine("node3"));
+        cluster.start("node3");
+        cluster.wait("the old node is named", || {
+            let names = |line: &str| line.contains(refused) && line.contains("runs release 0.0.");
+            cluster.daemon(logger).log().lines().any(names)
+        });
+        cluster.wait("the new member has left", || {
+            !cluster.machine("node3").is_on() || !cluster.daemon("node3").is_running()
+        });
+        cluster.settled_with("the others continue", |status| {
+            status.online.len() == 2 && status.places("d") == ["node2"]
+        });
+        assert_eq!(cluster.did("d", "stop"), []);
+        assert_eq!(cluster.agents().overlaps(), []);
+    }
 }
