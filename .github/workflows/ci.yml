@@ -10,7 +10,7 @@ on:
       long:
         description: Run this part of .ci/long instead of .ci/run
         type: choice
-        options: [seeds, twins, mutations, clusters, releases, crates, packages, machines, watchdog, differential, soaks]
+        options: [seeds, twins, mutations, clusters, crates, packages, machines, watchdog, differential, soaks]
 
 permissions:
   contents: read
@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # Earlier releases are built from the history.
+          # The last release is built from the history.
           fetch-depth: 0
           persist-credentials: false
       - name: Let root use the runner's checkout
