@@ -82,8 +82,16 @@ fn keep_operators_state(current: &Document, reverted: &mut Document, baseline: &
     keep_inherited(&later, &Document::new("cib"), reverted);
 }
 
-/// A tool may have recreated a set or a pair that the patch restores, with the same id.
+/// A tool may have recreated a constraint, a set or a pair that the patch restores, with the same id.
 fn merge_recreated(cib: &mut Document) {
+    let constraints = cib.root().child("configuration").and_then(|it| it.child("constraints"));
+    let mut constraints = Vec::from_iter(constraints.into_iter().flat_map(Element::children));
+    // The elements that the patch has added come last.
+    constraints.sort_by_key(|constraint| constraint.id().index());
+    let mut ids = BTreeSet::new();
+    constraints.retain(|constraint| constraint.xml_id().is_some_and(|id| !ids.insert(id)));
+    Vec::from_iter(constraints.iter().map(|it| it.id())).into_iter().for_each(|it| cib.remove(it));
+
     let (mut sets, mut pairs, mut strays) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
     for (key, pair) in entries(cib).filter(|(_, it)| it.name() == "nvpair") {
         let Some(set) = pair.parent().filter(|set| set.xml_id().is_some()) else { continue };
