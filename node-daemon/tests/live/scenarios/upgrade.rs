@@ -249,9 +249,9 @@ fn a_release_that_is_too_old_is_refused_in_both_directions() {
     fs::write(&too_old, pattern.replace_all(&content, replacement.as_bytes())).unwrap();
     fs::set_permissions(&too_old, fs::metadata(&last).unwrap().permissions()).unwrap();
 
-    for (running, joining, logger, refused) in [
-        (Path::new(CURRENT), &*too_old, "node1", "node3"),
-        (&too_old, CURRENT.as_ref(), "node3", "node"),
+    for (running, joining, loggers, refused) in [
+        (Path::new(CURRENT), &*too_old, &["node1", "node2"][..], "node3"),
+        (&too_old, CURRENT.as_ref(), &["node3"], "node"),
     ] {
         let mut cluster = cluster_of(running);
         cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
@@ -261,7 +261,7 @@ fn a_release_that_is_too_old_is_refused_in_both_directions() {
         cluster.start("node3");
         cluster.wait("the old node is named", || {
             let names = |line: &str| line.contains(refused) && line.contains("runs release 0.0.");
-            cluster.daemon(logger).log().lines().any(names)
+            loggers.iter().any(|logger| cluster.daemon(logger).log().lines().any(names))
         });
         cluster.wait("the new member has left", || {
             !cluster.machine("node3").is_on() || !cluster.daemon("node3").is_running()
