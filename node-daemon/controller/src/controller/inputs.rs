@@ -74,17 +74,17 @@ impl Controller {
                 self.as_leader(|leader, cx| leader.restart_transition(cx, "Claim released"));
             }
             ToController::OperationRefused { place, operation, refusal } => {
-                self.resources.refused(&mut self.cx, &place, operation, refusal);
+                self.resources.refused(&mut self.cx, &place, *operation, refusal);
             }
             ToController::Invoke { action, terms } => {
-                self.invoked(from.node, action, terms);
+                self.invoked(from.node, *action, terms);
             }
             ToController::ActionRefused { key, refusal } => {
                 self.as_leader(|_, cx| refusals::publish(cx, &key, &refusal));
                 self.as_leader(|leader, cx| leader.action_refused(cx, &key, refusal));
             }
             ToController::Reprobe { probe, may_run } => {
-                self.resources.reprobe(&mut self.cx, from.node, probe, may_run, state);
+                self.resources.reprobe(&mut self.cx, from.node, *probe, may_run, state);
             }
             ToController::RemoteDefinition { node, resource, definition } => {
                 if from.node != self.cx.me && self.cx.remotes.host(&node) == Some(from.node) {

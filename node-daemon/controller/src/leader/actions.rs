@@ -128,7 +128,7 @@ impl Run {
         match target {
             Some(node) if cx.peers.is_active(node) => {
                 let terms = self.terms(action).unwrap_or(Terms::STRICTEST);
-                cx.out.send_to(node, ToController::Invoke { action: request, terms });
+                cx.out.send_to(node, ToController::Invoke { action: Box::new(request), terms });
             }
             _ => match cancelled {
                 // A remote node drops its monitors with its connection. Removing the record confirms the action.

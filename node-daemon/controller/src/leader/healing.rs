@@ -185,7 +185,10 @@ pub(super) fn publish(cx: &mut Context, cib: &Document, kind: Kind, wanted: &BTr
 fn invoke(cx: &mut Context, mut action: ActionRequest) {
     action.transition_key = format!("-1:{}:0:{}", cx.token() % (1 << 31), cx.uuid);
     if let Some(host) = host_of(cx, &action.on_node) {
-        cx.out.send_to(host, ToController::Invoke { action, terms: Terms::STRICTEST });
+        cx.out.send_to(
+            host,
+            ToController::Invoke { action: Box::new(action), terms: Terms::STRICTEST },
+        );
     }
 }
 

@@ -284,7 +284,7 @@ impl Recovery {
             ..action
         };
         let may_run = is_same && self.series.attempt > 1;
-        cx.out.send_to(through, ToController::Reprobe { probe, may_run });
+        cx.out.send_to(through, ToController::Reprobe { probe: Box::new(probe), may_run });
     }
 }
 

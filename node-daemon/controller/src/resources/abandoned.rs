@@ -92,7 +92,7 @@ impl Resources {
         };
         cx.out.send(ToExecutor::Execute {
             place: place.clone(),
-            operation: probe,
+            operation: Box::new(probe),
             terms: Terms::STRICTEST,
         });
     }

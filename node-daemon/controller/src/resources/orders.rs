@@ -202,7 +202,11 @@ impl Resources {
             let request = ExecutorRequest::Cancel { resource, action, interval_ms };
             cx.ask_executor(place, request);
         }
-        cx.out.send(ToExecutor::Execute { place: place.clone(), operation, terms });
+        cx.out.send(ToExecutor::Execute {
+            place: place.clone(),
+            operation: Box::new(operation),
+            terms,
+        });
     }
 
     fn cancel_recurring(

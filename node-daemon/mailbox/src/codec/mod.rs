@@ -87,17 +87,17 @@ enum Wire {
     Tenure(TenureRequest),
     Gate(Gate),
     Invoke {
-        action: ActionRequest,
+        action: Box<ActionRequest>,
         terms: Terms,
     },
     Execute {
         place: ExecutorPlace,
-        operation: Operation,
+        operation: Box<Operation>,
         terms: Terms,
     },
     OperationRefused {
         place: ExecutorPlace,
-        operation: Operation,
+        operation: Box<Operation>,
         refusal: Refusal,
     },
     ActionRefused {
@@ -105,7 +105,7 @@ enum Wire {
         refusal: Refusal,
     },
     Reprobe {
-        probe: ActionRequest,
+        probe: Box<ActionRequest>,
         may_run: bool,
     },
     ClaimsRevoked(NodeId),

@@ -71,14 +71,14 @@ pub enum ToController {
     /// Claims of this node were forcibly released.
     ClaimsRevoked(NodeId),
     /// From the DC: execute an action. The terms apply if it needs a claim.
-    Invoke { action: ActionRequest, terms: Terms },
+    Invoke { action: Box<ActionRequest>, terms: Terms },
     /// From the executor: an operation did not run, because its claim was refused.
-    OperationRefused { place: ExecutorPlace, operation: Operation, refusal: Refusal },
+    OperationRefused { place: ExecutorPlace, operation: Box<Operation>, refusal: Refusal },
     /// To the DC: the action with this transition key did not run, because its claim was refused.
     ActionRefused { key: String, refusal: Refusal },
     /// From the DC: check whether a claim is stale. `may_run` lets the controller execute `probe` itself, on a node
     /// where the scheduler would not schedule one.
-    Reprobe { probe: ActionRequest, may_run: bool },
+    Reprobe { probe: Box<ActionRequest>, may_run: bool },
     /// From the host of a remote node's connection: how a resource was started there, or `None` once it has stopped.
     RemoteDefinition { node: String, resource: String, definition: Option<Definition> },
     /// From the DC: probe this resource, which the scheduler does not probe, if the node has started it.
@@ -133,7 +133,7 @@ impl Delivery {
 #[derive(Debug, Clone)]
 pub enum ToExecutor {
     /// Run an operation. The terms apply if it needs a claim.
-    Execute { place: ExecutorPlace, operation: Operation, terms: Terms },
+    Execute { place: ExecutorPlace, operation: Box<Operation>, terms: Terms },
     /// The current position in the history of claims. Sent when the executor starts, and whenever a claim changes
     /// that it may release.
     Progress(Stamp),

@@ -168,7 +168,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     fn message(&mut self, now: Now, message: ToExecutor, out: &mut Outputs) {
         match message {
             ToExecutor::Execute { place, operation, terms } => {
-                let request = ExecutorRequest::Execute(operation);
+                let request = ExecutorRequest::Execute(*operation);
                 self.admit(now, Asked { place, request, terms }, out);
             }
             ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
@@ -190,7 +190,11 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
         match refusal {
             None => self.admitted(now, place, ExecutorRequest::Execute(operation), out),
             Some(refusal) => {
-                out.send(ToController::OperationRefused { place, operation, refusal });
+                out.send(ToController::OperationRefused {
+                    place,
+                    operation: Box::new(operation),
+                    refusal,
+                });
             }
         }
         for asked in self.gate.take_deferred() {
