@@ -344,6 +344,11 @@ impl StartGate {
         self.replica.is_idle()
     }
 
+    /// Whether this node's tenure is open.
+    pub fn is_open(&self) -> bool {
+        self.replica.table().state(self.me) == State::Open
+    }
+
     /// A node that was not listed until now and has no vote has never had quorum, so it runs nothing and needs no
     /// fencing.
     pub fn expect_newcomer(&mut self, node: NodeId) {

@@ -3,8 +3,8 @@
 //! A node announces its release in the group of the tenures. Release 0.5.0 does not, so a member that speaks there
 //! without an announcement is asked with the call `version`. A member that has not joined that group is older still.
 //!
-//! An older node knows nothing of this, so the newer one decides who leaves. If it had quorum without the older node, it
-//! makes that node exit. Otherwise the older node may be serving, and this one shuts down.
+//! An older node knows nothing of this, so the newer one decides who leaves. If it has been part of a
+//! working cluster since its start, it makes the older node exit. Otherwise the older node may be serving, and this one shuts down.
 
 use std::collections::BTreeMap;
 
@@ -22,17 +22,13 @@ pub(super) const MARK: u8 = 0xa0;
 /// Plus a node's id, the ticket of the call to that node. The control socket's tickets are lower.
 const FIRST_TICKET: u64 = u64::MAX - u32::MAX as u64;
 
-/// A member whose release is not known yet.
-#[derive(Debug)]
-struct Unchecked {
-    /// Whether this node had quorum without it.
-    is_newcomer: bool,
-    is_asked: bool,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Releases {
-    unchecked: BTreeMap<NodeId, Unchecked>,
+    /// The members whose release is not known yet, and whether each has been asked.
+    unchecked: BTreeMap<NodeId, bool>,
+    /// This node has had quorum and an open tenure among compatible nodes. Quorum alone is no evidence: a starting node
+    /// may have it by its own votes.
+    has_served: bool,
     must_shut_down: bool,
 }
 
@@ -48,13 +44,14 @@ impl Messaging {
 
     /// Call this before `self.membership` follows the change.
     pub(super) fn expect_releases(&mut self, change: &Configuration) {
-        self.releases.unchecked.retain(|node, _| change.members.contains(&(*node).into()));
-        for node in change.joined.iter().map(|node| NodeId::from(*node)) {
-            let is_newcomer = self.membership.quorate && !self.membership.members.contains(&node);
-            if node != self.me {
-                self.releases.unchecked.insert(node, Unchecked { is_newcomer, is_asked: false });
-            }
-        }
+        let Releases { unchecked, has_served, must_shut_down } = &mut self.releases;
+        *has_served |= self.membership.quorate
+            && unchecked.is_empty()
+            && !*must_shut_down
+            && self.tenures.gate.is_open();
+        unchecked.retain(|node, _| change.members.contains(&(*node).into()));
+        let joined = change.joined.iter().map(|node| NodeId::from(*node));
+        unchecked.extend(joined.filter(|node| *node != self.me).map(|node| (node, false)));
     }
 
     pub(super) fn release_announced(&mut self, node: NodeId, release: &[u8]) {
@@ -63,8 +60,8 @@ impl Messaging {
 
     /// Follows each message of a member's start gate, which an announcement would have preceded.
     pub(super) fn ask_release(&mut self, node: NodeId) {
-        if let Some(member) = self.releases.unchecked.get_mut(&node).filter(|it| !it.is_asked) {
-            member.is_asked = true;
+        if let Some(is_asked @ false) = self.releases.unchecked.get_mut(&node) {
+            *is_asked = true;
             let payload = "version\nnull".to_owned();
             let request = Request { node: node.to_string(), timeout: MAX_TIMEOUT, payload };
             self.call(FIRST_TICKET + u64::from(node.get()), request);
@@ -78,12 +75,9 @@ impl Messaging {
         match answer.as_deref().ok().and_then(release_in) {
             Some(release) => self.check_release(node, &release),
             // Only evidence ends a node. It is asked again after its next message.
-            None => self
-                .releases
-                .unchecked
-                .get_mut(&node)
-                .into_iter()
-                .for_each(|it| it.is_asked = false),
+            None => {
+                _ = self.releases.unchecked.entry(node).and_modify(|is_asked| *is_asked = false)
+            }
         }
         true
     }
@@ -105,19 +99,21 @@ impl Messaging {
     }
 
     fn refuse(&mut self, node: NodeId, release: &str) {
-        let Some(Unchecked { is_newcomer, .. }) = self.releases.unchecked.remove(&node) else {
+        if self.releases.unchecked.remove(&node).is_none() {
             return;
-        };
+        }
         let name = self.name_of(node.get());
         let cause = format!(
             "{name} runs {release}, and this node needs {OLDEST_PEER} or later on all nodes"
         );
-        if is_newcomer {
-            log::error!("messaging: {cause}; stopping {name}: upgrade it, and start it again");
+        if self.releases.has_served {
+            log::error!(
+                "messaging: {cause}; stopping {name}: stop its service there, and upgrade it"
+            );
             self.order_end(node);
         } else {
             log::error!(
-                "messaging: {cause}; shutting this node down: upgrade the cluster one release at a time, or stop {name} first"
+                "messaging: {cause}; shutting this node down: upgrade the cluster one release at a time"
             );
             self.releases.must_shut_down = true;
         }

@@ -314,6 +314,8 @@ impl RingLoop {
     /// it might have quorum alone.
     fn stop_if_outdated(&mut self) {
         if self.messaging.is_too_new() && !std::mem::replace(&mut self.is_outdated, true) {
+            // During the start, the supervisor kills this process at once.
+            log::logger().flush();
             (self.notify_supervisor)(Wish::ShutDown);
         }
         let newer = self.driver.endpoint().node().protocol().newer_version();

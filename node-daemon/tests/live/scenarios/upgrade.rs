@@ -266,6 +266,14 @@ fn a_release_that_is_too_old_is_refused_in_both_directions() {
         cluster.wait("the new member has left", || {
             !cluster.machine("node3").is_on() || !cluster.daemon("node3").is_running()
         });
+        // As systemd does, before the ring has noticed the exit.
+        if cluster.machine("node3").is_on() {
+            cluster.start("node3");
+            cluster.wait("it has left again", || {
+                !cluster.machine("node3").is_on() || !cluster.daemon("node3").is_running()
+            });
+        }
+        cluster.machine("node3").cut_power();
         cluster.settled_with("the others continue", |status| {
             status.online.len() == 2 && status.places("d") == ["node2"]
         });
