@@ -16,7 +16,7 @@ pub const ALERT_TEST: &str = "understudy-alert-test";
 /// How long a start or stop without a timeout of its own waits for systemd, which enforces those of the unit.
 pub const UNIT_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// The meaning of a [`Record`]. The DC writes the first six kinds, and each node its own records of the others.
+/// The meaning of a [`Record`]. The DC writes the kinds before [`Kind::DeadLink`], and each node its own records of the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
@@ -36,6 +36,8 @@ pub enum Kind {
     LinkBan,
     /// The alerts were last notified at `time` that the resource `subject` is in the state `text`.
     Announced,
+    /// The `subject`, which is `resources` or `nodes`, that `text` lists have been unmanaged since their last probes.
+    Unmanaged,
     /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`, and after `!`
     /// the parts that another link carries. The longest prefix counts.
     DeadLink,
@@ -77,6 +79,7 @@ impl Kind {
             Kind::NoFailback => "understudy_no_failback",
             Kind::LinkBan => "understudy_link_ban",
             Kind::Announced => "understudy_announced",
+            Kind::Unmanaged => "understudy_unmanaged",
             Kind::DeadLink => "understudy_dead_link",
             Kind::AlertFailure => "understudy_alert_failure",
             Kind::AlertTest => "understudy_alert_test",

@@ -52,6 +52,8 @@ mod start_rules;
 pub mod status;
 pub mod survey;
 pub mod transition;
+#[doc(hidden)]
+pub mod unmanaged;
 
 pub use fence_devices::fence_devices;
 #[doc(hidden)]

@@ -152,12 +152,13 @@ pub fn allows_activity_without_quorum(cib: &Document, now: DateTime) -> bool {
             .any(|node| settings.permanent(&node.name).flag(NodeAttribute::Maintenance))
 }
 
-/// A copy without the status, which is most of a large CIB.
+/// A copy of a CIB or its `configuration`, without the status, which is most of a large CIB.
 pub(crate) fn upgraded_configuration(cib: &Document) -> Document {
     let mut copy = Document::new("cib");
     let root = copy.root_id();
     cib.root().attributes().for_each(|(name, value)| copy.set_attribute(root, name, value));
-    if let Some(configuration) = cib.root().child("configuration") {
+    let whole = Some(cib.root()).filter(|root| root.name() == "configuration");
+    if let Some(configuration) = whole.or(cib.root().child("configuration")) {
         copy.copy_subtree(root, configuration);
     }
     copy.append_element(root, "status");

@@ -17,7 +17,7 @@ pub enum Holder {
     Roll,
     /// `adopt` or `release`.
     Migration,
-    /// `maintenance off`, while it probes.
+    /// `maintenance off` of 0.5.0, while it probes.
     Probe,
 }
 

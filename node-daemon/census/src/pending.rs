@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cib_model::{DateTime, Document, Element};
 use policy_engine::transition::ActionKind;
+use policy_engine::unmanaged::awaits_probes;
 use policy_engine::{Options, plan_live};
 
 /// How many pending actions an error message names.
@@ -14,6 +15,8 @@ const NAMED: usize = 5;
 pub enum Pending {
     /// The cluster has no DC that has completed its join, so the status is incomplete.
     Election,
+    /// The DC has yet to probe what has become managed.
+    Probes,
     /// An action of the next transition.
     Scheduled { id: u32, key: String, node: Option<String> },
     /// A resource operation that is still running, and that the scheduler therefore does not schedule again.
@@ -46,7 +49,7 @@ impl Pending {
 
     pub fn node(&self) -> Option<&str> {
         match self {
-            Pending::Election => None,
+            Pending::Election | Pending::Probes => None,
             Pending::Scheduled { node, .. } => node.as_deref(),
             Pending::InFlight { node, .. } => Some(node),
         }
@@ -75,6 +78,7 @@ pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
             key: action.operation_key.to_string(),
             node: action.node.as_deref().map(|(name, _)| name.clone()),
         })
+        .chain(awaits_probes(cib, now).then_some(Pending::Probes))
         .collect()
 }
 
@@ -95,6 +99,7 @@ pub fn in_flight(cib: &Document) -> impl Iterator<Item = Pending> {
 pub fn summary(pending: &[Pending]) -> String {
     let named = pending.iter().take(NAMED).map(|pending| match pending {
         Pending::Election => "the election of a DC".to_owned(),
+        Pending::Probes => "the probes at the end of maintenance".to_owned(),
         Pending::Scheduled { key, node: None, .. } => key.clone(),
         Pending::Scheduled { key, node: Some(node), .. } | Pending::InFlight { key, node } => {
             format!("{key} on {node}")

@@ -207,33 +207,6 @@ impl Cleanup {
     }
 }
 
-impl Cluster {
-    /// Erases the history of these primitives on these nodes, so that they are probed there. Fail counts stay.
-    #[doc(hidden)]
-    pub fn reprobe(&self, places: &BTreeSet<(String, String)>) -> Result<()> {
-        let mut waiter = Waiter::new(self, TIMEOUT)?;
-        let before = waiter.status().clone();
-        let chosen = Vec::from_iter(histories(before.cib()).filter(|history| {
-            places.contains(&(without_number(history.resource).to_owned(), history.node.to_owned()))
-        }));
-        let mut pause = SchedulerPause::begin(self)?;
-        let mut erased = Vec::new();
-        for history in chosen {
-            // The containers and addresses of a bundle have no elements whose ACLs could grant this.
-            let purpose = edit::resource::find(before.cib(), history.resource)
-                .map(|_| ("understudy_probe", "true"));
-            match history.request_with(&mut pause.0, "lrm_delete", purpose.as_slice()) {
-                // The loss of a remote node goes unnoticed in maintenance. Its recovery includes probes.
-                Err(error)
-                    if error.kind() == ErrorKind::Rejected
-                        && before.node(history.node).is_some_and(|node| node.remote) => {}
-                result => result.map(|()| erased.push(history))?,
-            }
-        }
-        waiter.eventually("the CIB to show the erased history", |now| are_erased(&erased, now))
-    }
-}
-
 /// While this exists, the DC does not run the scheduler, which therefore sees all of a cleanup or none of it.
 struct SchedulerPause(Controller);
 

@@ -96,18 +96,13 @@ impl<'d> History<'d> {
 
     /// Sends `lrm_delete` or `lrm_fail` for the resource to the node's controller.
     pub fn request(self, controller: &mut Controller, task: &str) -> Result<()> {
-        self.request_with(controller, task, &[])
-    }
-
-    pub fn request_with(
-        self,
-        controller: &mut Controller,
-        task: &str,
-        attributes: &[(&str, &str)],
-    ) -> Result<()> {
         let payload = self.payload();
-        let request =
-            Request { system: "crmd", host: Some(self.node), payload: Some(&payload), attributes };
+        let request = Request {
+            system: "crmd",
+            host: Some(self.node),
+            payload: Some(&payload),
+            attributes: &[],
+        };
         let answer = controller.ask(task, &request)?;
         let entry = answer.root().descendants().find(|entry| entry.name() == "lrm_rsc_op");
         let Some(refusal) = entry.filter(|entry| text(*entry, "op-status") == "4") else {

@@ -10,7 +10,7 @@ use cluster_client::cib::Cib;
 use cluster_client::edit::Edit;
 use cluster_client::{Cleanup, Cluster, Status, now};
 use cluster_infrastructure::Environment;
-use cluster_operations::{drill, maintenance, pipeline, votes};
+use cluster_operations::{drill, pipeline, votes};
 use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy, Store, StoreError};
 
 use crate::lifecycle::Shared;
@@ -21,7 +21,6 @@ const ATTEMPTS: u32 = 10;
 const PAUSE: Duration = Duration::from_millis(100);
 /// How often a node that waits for quorum checks whether it has ended.
 const POLL: Duration = Duration::from_millis(250);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) fn parse(text: &[u8]) -> Result<Policy, Error> {
     let policy = Policy::parse(text).map_err(Error::policy)?;
@@ -126,12 +125,6 @@ pub(crate) fn apply(node: &Shared, policy: &Policy, timeout: Duration) -> Result
         }
         let mut plan = plan(node, policy, status.cib())?;
         check(node, &mut plan)?;
-        if plan.ends_maintenance() {
-            let probe = operate(node, PROBE_TIMEOUT, |options, events| {
-                maintenance::probe_before(plan.cib(), options, events)
-            });
-            probe.map_err(Error::policy)?;
-        }
         attempts += 1;
         match plan.apply_with(&mut live, &options) {
             Ok(applied) => break applied,

@@ -43,11 +43,6 @@ pub trait Host: Sync {
 
     /// Checks that the nodes have the agents that a plan introduces.
     fn check_installed(&self, plan: &mut Plan);
-
-    /// Probes the resources that a plan takes out of maintenance, where the cluster allows that without harm.
-    fn probe(&self, _plan: &Plan, _timeout: Duration) -> std::io::Result<()> {
-        Ok(())
-    }
 }
 
 /// An open CIB.

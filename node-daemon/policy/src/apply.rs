@@ -6,6 +6,7 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Configuration, OnConflict, Rendered, trial};
 use policy_engine::lint::Code;
+use policy_engine::unmanaged;
 
 use crate::assume::Assumed;
 use crate::effects::{Effects, departures};
@@ -135,6 +136,10 @@ impl Plan {
         let Some(planned) = &self.forecast else { return Ok(applied) };
         applied.later_transitions = planned.transitions().saturating_sub(1);
         let current = store.query()?;
+        let refusal = unmanaged::refusal(&current, self.cib(), self.proposal.now());
+        if let Some(reason) = refusal.filter(|_| store.is_live()) {
+            return Err(Error::Unsupported(reason.to_owned()));
+        }
         applied.retried = self.retried(&current);
         applied.required.resources.retain(|resource| !applied.retried.contains(&resource.resource));
         applied.account.announce(planned);

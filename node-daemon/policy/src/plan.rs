@@ -13,7 +13,6 @@ use cluster_census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Condition, Forecast};
 use policy_engine::lint::{self, Code};
-use policy_engine::status::Status;
 use serde::Serialize;
 
 use crate::assume::Assumed;
@@ -163,19 +162,6 @@ impl Plan {
     /// The CIB with the new configuration and the current status. It contains secrets unmasked.
     pub fn cib(&self) -> &Document {
         &self.rendered.cib
-    }
-
-    /// Whether the change ends the maintenance of a node or resource, or makes one managed.
-    pub fn ends_maintenance(&self) -> bool {
-        let unwatched = |cib: &Document| {
-            let status = Status::of(cib, self.proposal.now());
-            let nodes =
-                status.nodes().iter().filter(|node| node.maintenance).map(|node| node.name.clone());
-            let resources =
-                status.instances().filter(|part| !part.managed).map(|part| part.primitive.clone());
-            BTreeSet::from_iter(nodes.chain(resources))
-        };
-        !unwatched(&self.current).is_subset(&unwatched(self.cib()))
     }
 
     pub(crate) fn has_pending_trial(&self) -> bool {

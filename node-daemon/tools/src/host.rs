@@ -1,18 +1,16 @@
 //! Gives the commands of `understudy-policy` the native client.
 
-use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
-use cluster_infrastructure::{Environment, Votes};
+use cluster_infrastructure::Votes;
 use cluster_ipc::Place;
 use cluster_operations::installed::InstalledAgents;
-use cluster_operations::{drill, maintenance, pipeline, status, votes};
+use cluster_operations::{drill, status, votes};
 use cluster_policy::Plan;
 use cluster_policy::catalog::Catalog;
 use cluster_policy::target::Target;
@@ -74,22 +72,6 @@ impl Host for Native {
 
     fn ring_addresses(&self) -> Vec<IpAddr> {
         status::local_ring_addresses()
-    }
-
-    fn probe(&self, plan: &Plan, timeout: Duration) -> io::Result<()> {
-        if IS_PACEMAKER.load(Relaxed) {
-            return Ok(());
-        }
-        let options = pipeline::Options {
-            place: Place::from_environment(),
-            environment: Environment::of(self.votes()),
-            dry_run: false,
-            timeout,
-            confirm: &|| true,
-            is_cancelled: &|| false,
-        };
-        let probed = maintenance::probe_before(plan.cib(), &options, &mut |_| {});
-        probed.map(drop).map_err(|error| io::Error::other(error.to_string()))
     }
 
     fn check_installed(&self, plan: &mut Plan) {

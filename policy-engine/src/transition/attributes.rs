@@ -39,6 +39,12 @@ impl Attributes {
         Arc::clone(&self.own)
     }
 
+    /// Adds or replaces a value.
+    #[doc(hidden)]
+    pub fn set(&mut self, name: &'static str, value: &str) {
+        Arc::make_mut(&mut self.own).set(name, value);
+    }
+
     /// The value of a name.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.own.get(name).or_else(|| self.shared.get(name))

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 21] = [
+const LAYERS: [&str; 22] = [
     "model",
     "options",
     "cluster",
@@ -10,6 +10,7 @@ const LAYERS: [&str; 21] = [
     "estimate",
     "start_rules",
     "related",
+    "unmanaged",
     "status",
     "placement",
     "actions",

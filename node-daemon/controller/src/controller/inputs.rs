@@ -17,7 +17,7 @@ use crate::remote::Presence;
 use crate::resources::Confirmation;
 use crate::role::Role;
 use crate::task::Task;
-use crate::{alerts, joiner, leader, remote, reports, requests, summary};
+use crate::{alerts, joiner, remote, reports, requests, summary};
 
 impl Controller {
     pub(super) fn input(&mut self, Envelope { from, body, .. }: Envelope) {
@@ -307,9 +307,6 @@ impl Controller {
         if self.role.state().may_act() {
             self.resources.probe_abandoned(&mut self.cx, configuration);
         }
-        self.as_leader(|leader, cx| {
-            leader::write_leader_options(cx);
-            leader.watch_trial(cx, configuration);
-        });
+        self.as_leader(|leader, cx| leader.configured(cx, configuration));
     }
 }

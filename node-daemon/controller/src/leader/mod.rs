@@ -6,6 +6,7 @@ mod adoption;
 mod announcements;
 mod fencing;
 mod healing;
+mod histories;
 mod independence;
 mod join;
 mod overtaking;
@@ -14,6 +15,7 @@ mod projection;
 mod promotion;
 mod refusals;
 mod repeated_starts;
+mod reprobes;
 mod results;
 mod run;
 mod schedule;
@@ -31,6 +33,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cib_model::Document;
 use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
 use cluster_types::Timers;
 use policy_engine::StartRules;
@@ -42,9 +45,8 @@ use crate::state::State;
 use join::Join;
 use refusals::Refusals;
 use run::Run;
+use schedule::write_leader_options;
 use stage::{Planning, Stage};
-
-pub(crate) use schedule::write_leader_options;
 
 /// Time in which a DC's own wish to leave reaches the CIB through the ring.
 const HEARING: Duration = Duration::from_millis(100);
@@ -114,6 +116,7 @@ pub(crate) struct Leader {
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
+    reprobes: reprobes::Reprobes,
     healing: healing::Healing,
     /// The clients, by node and session, for which [`Timer::Cleanup`] was last armed.
     cleanups: BTreeSet<(NodeId, u64)>,
@@ -155,6 +158,7 @@ impl Leader {
 
             rules: None,
             refusals: Refusals::default(),
+            reprobes: reprobes::Reprobes::default(),
             healing: healing::Healing::default(),
             cleanups: BTreeSet::new(),
             deleted_history: Vec::new(),
@@ -179,6 +183,13 @@ impl Leader {
     pub fn contest(&mut self, cx: &mut Context) {
         self.halt_transition();
         self.enter(cx, Stage::Contested);
+    }
+
+    /// Takes note of the configuration, which may change again before the scheduler can run.
+    pub fn configured(&mut self, cx: &mut Context, configuration: &Document) {
+        write_leader_options(cx);
+        self.watch_trial(cx, configuration);
+        self.reprobes.observe(cx, configuration);
     }
 
     pub fn state(&self) -> State {

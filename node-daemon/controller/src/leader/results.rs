@@ -120,6 +120,10 @@ impl Leader {
                 if self.only_own_options(change, &changed.origin.client) {
                     continue;
                 }
+                if self.run.as_ref().is_some_and(|run| !run.is_over()) {
+                    // A maintenance may begin and end before the actions in flight let the scheduler run.
+                    cx.ask_options();
+                }
                 let by = format!("by {client} on {}", changed.origin.node_name);
                 let reason = format!("Configuration change {by}: {}", describe(change));
                 return self.restart_transition(cx, &reason);

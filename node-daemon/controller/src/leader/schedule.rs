@@ -172,6 +172,15 @@ impl Leader {
         cx.project();
         claim_feature_set(cx, &cib);
         let mut actions = self.failover.snapshot(cx);
+        if let Some(due) = self.reprobes.prepare(cx, &mut cib, &actions) {
+            projection::apply(cx, &mut cib);
+            return self.calculate(
+                cx,
+                SharedDocument::new(cib),
+                rules,
+                InputFacts::for_reprobes(due),
+            );
+        }
         actions
             .iter_mut()
             .for_each(|work| work.is_retry = self.healing.is_part_of_retry(&work.action));
@@ -191,6 +200,16 @@ impl Leader {
             }
         });
         let input = InputFacts::read(&cib, in_flight);
+        self.calculate(cx, cib, rules, input);
+    }
+
+    fn calculate(
+        &mut self,
+        cx: &mut Context,
+        cib: SharedDocument,
+        rules: Arc<StartRules>,
+        input: InputFacts,
+    ) {
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib });
@@ -231,6 +250,18 @@ impl Leader {
             Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
         };
         match answer.transition.map(SharedTransition::into_transition) {
+            Ok(transition) if input.reprobes.is_some() => {
+                let due = input.reprobes.unwrap_or_default();
+                let mut probes = self.reprobes.select(transition, &due);
+                passes::renumber(cx, &mut probes);
+                let run = Run::new(probes, answer.input);
+                log::info!("controller: transition {} probes what has become managed", run.id);
+                self.reprobes.began(run.id);
+                self.enter(cx, Stage::Executing);
+                self.load(cx, run, rules);
+                // The recovery of a lost node then overtakes slow probes.
+                self.wanted = true;
+            }
             // A node that is told to leave while it is alone leads at once, and may gain quorum before it is out.
             Ok(plan) if cx.now.elapsed < start_is_over && fences_any(&plan, &unseen) => {
                 log::info!(

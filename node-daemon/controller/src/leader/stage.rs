@@ -132,5 +132,5 @@ pub(super) enum Planning {
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
     /// The scheduler has the CIB.
-    Calculating { token: u64, rules: Arc<StartRules>, input: super::passes::InputFacts },
+    Calculating { token: u64, rules: Arc<StartRules>, input: Box<super::passes::InputFacts> },
 }

@@ -63,12 +63,6 @@ pub fn run(
     if !arguments.yes && !interrupt::confirm("Apply this plan?") {
         return Err(CommandError::NotConfirmed);
     }
-    if source.is_live() && plan.ends_maintenance() {
-        // If the probes find anything new, the plan no longer holds, and is refused.
-        host.probe(&plan, arguments.timeout).map_err(|error| {
-            CommandError::Io("probe the resources that leave maintenance", error)
-        })?;
-    }
     let signalled = catch_first_signal()?;
     let is_cancelled = || signalled.load(Ordering::Relaxed);
     let applied = commit(&plan, &mut *source, arguments, resume, &is_cancelled)?;

@@ -3,7 +3,6 @@
 
 mod error;
 pub(crate) mod goal;
-pub(crate) mod probe;
 pub(crate) mod settings;
 mod wait;
 
@@ -98,8 +97,6 @@ pub(crate) struct Pipeline<'p> {
     failures: Vec<cluster_client::Failure>,
     /// What has happened since the announcement.
     pub account: Option<Account>,
-    /// Whether the cluster's changes are not reported.
-    is_quiet: bool,
     /// Whether a change is in effect.
     pub has_changed: bool,
 }
@@ -127,7 +124,6 @@ pub(crate) fn run(
             busy: BTreeSet::new(),
             failures: Vec::new(),
             account: None,
-            is_quiet: false,
             has_changed: false,
         };
         pipeline.wait_for_dc()?;

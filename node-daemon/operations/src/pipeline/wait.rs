@@ -59,9 +59,8 @@ impl Pipeline<'_> {
     /// Returns whether a change was reported.
     pub(super) fn advance(&mut self, status: Status) -> bool {
         let mut changes = status.changes_since(&self.status);
-        changes.retain(|change| {
-            !self.is_quiet && !matches!(change, Change::Configuration | Change::Attribute { .. })
-        });
+        changes
+            .retain(|change| !matches!(change, Change::Configuration | Change::Attribute { .. }));
         for change in &changes {
             (self.events)(Event::Observed(change));
             if let Change::Failure(failure) = change

@@ -148,8 +148,7 @@ impl Clients {
             }
             ("lrm_delete", Some(subject)) if !self.has(session, Right::CleanUp) => {
                 let token = self.ask(id, message, Kind::Permission(call));
-                let is_probe = root.attribute("understudy_probe").is_some();
-                self.ask_permission(session, token, &subject, is_probe, out);
+                self.ask_permission(session, token, &subject, out);
             }
             ("lrm_delete", Some(subject)) => ask(self, &|token| clean_up(token, &subject)),
             ("lrm_fail", Some(Subject { resource, agent, node, .. })) => ask(self, &|token| {
@@ -161,32 +160,15 @@ impl Clients {
     }
 
     /// Asks the CIB manager, which knows the ACLs, whether the user may delete the resource's
-    /// history. Whoever may do that may also have it cleaned up. For the probes of `maintenance off`, it is enough
-    /// that the user may change the resource.
-    fn ask_permission(
-        &self,
-        id: SessionId,
-        token: u64,
-        subject: &Subject,
-        is_probe: bool,
-        out: &mut Outputs,
-    ) {
+    /// history. Whoever may do that may also have it cleaned up.
+    fn ask_permission(&self, id: SessionId, token: u64, subject: &Subject, out: &mut Outputs) {
         let Some(session) = self.sessions.get(&id) else { return };
         let Subject { resource, node, .. } = subject;
         let expression = format!(
             "//node_state[@uname='{node}']/lrm/lrm_resources/lrm_resource[@id='{resource}']"
         );
         let scope = Scope::XPath { expression, multiple: true };
-        let update = if is_probe {
-            let id = policy_engine::status::without_number(resource);
-            let mut content = Document::new("primitive");
-            content.set_attribute(content.root_id(), "id", id);
-            content.set_attribute(content.root_id(), "description", &session.uuid);
-            let scope = Scope::Section("resources".to_owned());
-            CibUpdate::Modify { scope, content: content.into(), create: false, scores: false }
-        } else {
-            CibUpdate::Delete { scope, content: None }
-        };
+        let update = CibUpdate::Delete { scope, content: None };
         let operation = CibOperation::Update { update, dry_run: true };
         let (client, user) = (session.name(), session.user(None));
         out.here(Room::Cib, CibRequest { token, operation, client, user });

@@ -1,9 +1,11 @@
 //! Things that go wrong while the cluster keeps its hands off.
 
+use std::time::Duration;
+
 use cluster_mailbox::{NodeId, Room};
 
-use crate::scene::{Bed, each_seed};
-use crate::world::id;
+use crate::scene::{Bed, Scene, each_seed};
+use crate::world::{Command, Fault, id};
 
 #[test]
 fn what_dies_in_maintenance_is_found_when_it_ends() {
@@ -79,6 +81,99 @@ fn a_resource_that_is_not_managed_is_watched_and_left_alone() {
         scene.set_meta("is-managed", "true");
         scene.settle();
         assert_eq!(scene.places("d").len(), 1);
+        scene.finish();
+    });
+}
+
+/// The ways to begin or end a maintenance that covers `d`.
+const SCOPES: [fn(&mut Scene, bool); 4] = [
+    |scene, on| scene.set_option("maintenance-mode", &on.to_string()),
+    |scene, on| scene.set_meta("maintenance", &on.to_string()),
+    |scene, on| scene.set_meta("is-managed", &(!on).to_string()),
+    |scene, on| scene.world.fault(Fault::Admin(id(2), Command::NodeMaintenance(on))),
+];
+
+fn move_by_hand(scene: &Scene) {
+    scene.reality().dies(id(2), "d");
+    scene.reality().active.entry(id(3)).or_default().insert("d".into());
+}
+
+#[test]
+fn a_service_that_was_moved_by_hand_is_found_however_maintenance_ends() {
+    each_seed(|seed| {
+        for (number, switch) in SCOPES.into_iter().enumerate() {
+            let mut scene = Bed::three().meta("resource-stickiness", "100").settled(seed);
+            switch(&mut scene, true);
+            scene.settle();
+            move_by_hand(&scene);
+            if seed % 2 == 0 {
+                scene.world.fault(Fault::Crash(scene.dc(), Room::Controller));
+                scene.run(3.0);
+                scene.settle();
+            }
+            switch(&mut scene, false);
+            scene.settle();
+            assert_eq!((scene.places("d"), scene.changes()), (vec![id(3)], vec![]), "{number}");
+            assert_eq!(scene.select("//understudy_unmanaged", "text"), [""; 0]);
+            scene.finish();
+        }
+    });
+}
+
+#[test]
+fn the_end_of_maintenance_probes_each_node_once_and_changes_nothing() {
+    each_seed(|seed| {
+        for switch in SCOPES {
+            let mut scene = Bed::three().settled(seed);
+            switch(&mut scene, true);
+            scene.settle();
+            scene.mark();
+            switch(&mut scene, false);
+            scene.settle();
+            let mut probed = scene.did("d", "monitor");
+            probed.sort();
+            assert_eq!((probed, scene.changes()), ([1, 2, 3].map(id).into(), vec![]));
+            scene.finish();
+        }
+    });
+}
+
+#[test]
+fn a_maintenance_counts_even_if_it_ends_before_the_scheduler_has_run() {
+    each_seed(|seed| {
+        let bed = Bed::three().meta("resource-stickiness", "100").service("slow", id(1));
+        let mut scene = bed.settled(seed);
+        scene.reality().slow.insert(("slow".into(), "start".into()), Duration::from_secs(15));
+        scene.reality().dies(id(1), "slow");
+        while scene.did("slow", "start").is_empty() {
+            scene.run(0.2);
+        }
+        scene.set_meta("maintenance", "true");
+        scene.run(1.0);
+        move_by_hand(&scene);
+        scene.set_meta("maintenance", "false");
+        scene.run(20.0);
+        scene.settle();
+        assert_eq!((scene.places("d"), scene.did("d", "start")), (vec![id(3)], vec![]));
+        scene.finish();
+    });
+}
+
+#[test]
+fn a_slow_probe_after_maintenance_delays_no_failover_of_another_service() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().service("other", id(3)).settled(seed);
+        scene.set_meta("maintenance", "true");
+        scene.settle();
+        scene.reality().slow.insert(("d".into(), "monitor".into()), Duration::from_secs(18));
+        scene.set_meta("maintenance", "false");
+        scene.run(1.0);
+        scene.world.kill(id(3));
+        scene.run(14.0);
+        assert_ne!(scene.did("other", "start"), []);
+        scene.reality().slow.clear();
+        scene.until("whole", |world| world.nodes.len() == 3);
+        scene.settle();
         scene.finish();
     });
 }

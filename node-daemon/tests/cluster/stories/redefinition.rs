@@ -97,7 +97,11 @@ fn the_old_definition_survives_crashes_and_cleanups() {
             redefine(&mut scene, "d", agent);
             inject(&mut scene, fault.clone());
             maintenance(&mut scene, false);
-            assert_eq!(calls(&scene, "d", id(2)), format!("{probes}{rest}"), "{fault:?}");
+            assert_eq!(
+                calls(&scene, "d", id(2)),
+                format!("{probes}monitor Dummy(), {rest}"),
+                "{fault:?}"
+            );
             scene.finish();
         }
     });
@@ -112,7 +116,7 @@ fn a_service_that_was_replaced_by_hand_is_adopted_after_a_refresh() {
         scene.reality().started_by.insert((id(2), "d".into()), "New(1)".into());
         inject(&mut scene, Fault::Admin(id(1), Command::RefreshAll));
         maintenance(&mut scene, false);
-        assert_eq!(calls(&scene, "d", id(2)), "monitor Dummy(), monitor New(1)");
+        assert_eq!(calls(&scene, "d", id(2)), "monitor Dummy(), monitor New(1), monitor New(1)");
         scene.finish();
     });
 }
@@ -128,7 +132,7 @@ fn a_failed_resource_is_recovered_with_the_new_agent() {
         scene.run(11.0);
         scene.set_meta("is-managed", "true");
         scene.settle();
-        assert_eq!(calls(&scene, "d", id(2)), REPLACED);
+        assert_eq!(calls(&scene, "d", id(2)), "monitor Dummy(), monitor New(1), start New(1)");
         scene.finish();
     });
 }
@@ -154,7 +158,7 @@ fn a_resource_that_also_moves_does_not_migrate() {
         redefine(&mut scene, "d", "New");
         inject(&mut scene, Fault::Admin(id(1), Command::Move("d".into(), id(3))));
         maintenance(&mut scene, false);
-        assert_eq!(calls(&scene, "d", id(2)), "stop Dummy(), monitor New(1)");
+        assert_eq!(calls(&scene, "d", id(2)), "monitor Dummy(), stop Dummy(), monitor New(1)");
         assert_eq!(calls(&scene, "d", id(3)), "monitor New(1), start New(1)");
         scene.finish();
     });
@@ -197,7 +201,11 @@ fn the_old_definition_follows_the_connection_to_a_remote_node() {
             scene.mark();
             scene.delete("//nvpair[@id='r-managed']");
             scene.settle();
-            assert_eq!(calls(&scene, "r", id(101)), REPLACED, "host lost: {is_lost}");
+            assert_eq!(
+                calls(&scene, "r", id(101)),
+                format!("monitor Dummy(), {REPLACED}"),
+                "host lost: {is_lost}"
+            );
             scene.finish();
         }
     });

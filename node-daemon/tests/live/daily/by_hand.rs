@@ -17,14 +17,12 @@ fn the_end_of_maintenance_finds_what_was_done_by_hand() {
         cluster.does(&format!("maintenance on {scope}"));
         cluster.by_hand("stop", "app", "node1");
         cluster.by_hand("start", "app", "node2");
-        assert_eq!(
-            cluster.does(&format!("maintenance off {scope}")),
-            ["stop app node2", "start app node1"]
-        );
+        let end = || cluster.command(&format!("maintenance off {scope}"), "reached").1;
+        assert_eq!(end(), ["stop app node2", "start app node1"]);
 
         cluster.does(&format!("maintenance on {scope}"));
         cluster.by_hand("stop", "app", "node1");
-        assert_eq!(cluster.does(&format!("maintenance off {scope}")), ["start app node1"]);
+        assert_eq!(end(), ["start app node1"]);
     }
     assert!(!cluster.configuration().contains("understudy-hold"));
     cluster.finish();
@@ -46,8 +44,8 @@ fn the_probes_disturb_no_dependent_and_lose_no_change() {
     cluster.edit_policy("off", "s/maintenance = true/maintenance = false/");
     cluster.by_hand("stop", "app", "node1");
     cluster.by_hand("start", "app", "node2");
-    let refused = cluster.nodes()[0].sh("node-daemon apply -y --no-agents /run/off.toml");
-    assert!(refused.stderr.contains("the plan no longer holds"), "{}", refused.text());
+    cluster.run("node-daemon apply -y --no-agents /run/off.toml");
+    cluster.settled_with("app is back", |status| status.places("app") == ["node1"]);
     cluster.finish();
 }
 
@@ -60,7 +58,7 @@ fn a_missing_resource_may_be_on_a_node_that_nobody_watches() {
     }
     cluster.by_hand("stop", "app", "node1");
     cluster.by_hand("start", "app", "node2");
-    assert_eq!(cluster.command("maintenance off app", "refused").1, [""; 0]);
+    assert_eq!(cluster.command("maintenance off app", "failed").1, [""; 0]);
     cluster.does("maintenance on");
     cluster.does("maintenance off node2");
     cluster.leave("node2");
@@ -69,11 +67,6 @@ fn a_missing_resource_may_be_on_a_node_that_nobody_watches() {
     cluster.command("node fence node2 --off --yes", "reached");
     cluster.does("maintenance off");
     cluster.does("maintenance off app");
-
-    cluster.does("maintenance on app");
-    cluster.by_hand("stop", "app", "node1");
-    cluster.refuses("maintenance off app", "cannot be probed on node2");
-    assert_eq!(cluster.does("maintenance off app"), ["start app node1"]);
 }
 
 #[test]

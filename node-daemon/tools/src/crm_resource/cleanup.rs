@@ -132,6 +132,7 @@ fn timed_out(pending: &[Pending], out: &mut Output) -> u8 {
     for pending in pending {
         out.error(match pending {
             Pending::Election => "\tElection of a DC".to_owned(),
+            Pending::Probes => "\tProbes at the end of maintenance".to_owned(),
             Pending::Scheduled { id, key, node: None } => format!("\tAction {id}: {key}"),
             Pending::Scheduled { id, key, node: Some(node) } => {
                 format!("\tAction {id}: {key}\ton {node}")

@@ -10,6 +10,7 @@ use policy_engine::transition::Transition;
 
 use super::independence::InFlight;
 use super::overtaking::Failover;
+use super::reprobes::Due;
 use super::run::{Run, task};
 use super::{stale_history, unrecovered};
 use crate::context::Context;
@@ -29,6 +30,8 @@ pub(super) struct InputFacts {
     forgotten: redefined::Active,
     /// `None` unless an earlier transition has actions in flight.
     pub in_flight: Option<InFlight>,
+    /// If this is set, the input is only for these probes.
+    pub reprobes: Option<Due>,
 }
 
 impl InputFacts {
@@ -42,7 +45,12 @@ impl InputFacts {
                 .map(|(node, id)| (node.into(), id.into()))
                 .collect(),
             in_flight,
+            reprobes: None,
         }
+    }
+
+    pub fn for_reprobes(due: Due) -> InputFacts {
+        InputFacts { reprobes: Some(due), ..InputFacts::default() }
     }
 
     pub fn left_behind(&self, transition: &Transition) -> redefined::Active {
@@ -87,7 +95,7 @@ pub(super) fn prepare(
 }
 
 /// A restarted scheduler counts from 1 again. With a repeated transition key, an old result could confirm a new action.
-fn renumber(cx: &mut Context, transition: &mut Transition) {
+pub(super) fn renumber(cx: &mut Context, transition: &mut Transition) {
     if let Some((_, id)) =
         transition.attributes.iter_mut().find(|(name, _)| name == "transition_id")
     {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::{Document, Element};
+use cib_model::Document;
 use cluster_mailbox::ToController;
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;
 use crate::context::Context;
+use crate::leader::histories::{History, histories};
 use crate::leader::run::{base, is_probe, node, task};
 use crate::resources::is_configured;
 use crate::task::Task;
@@ -15,28 +16,8 @@ use crate::task::Task;
 /// The node and id of each resource that may be active.
 pub(in crate::leader) type Active = BTreeSet<(String, String)>;
 
-/// Each `lrm_resource`, with the name of its node and its id.
-fn histories(cib: &Document) -> impl Iterator<Item = (&str, &str, Element<'_>)> {
-    let states = cib.root().child("status").into_iter().flat_map(Element::children);
-    states.flat_map(|state| {
-        let lists = state.children_named("lrm").flat_map(Element::children);
-        let node = state.attribute("uname");
-        lists.flat_map(Element::children).filter_map(move |it| Some((node?, it.xml_id()?, it)))
-    })
-}
-
 pub(in crate::leader) fn active(cib: &Document) -> Active {
-    let active = histories(cib).filter_map(|(node, resource, history)| {
-        let once = history.children().filter(|entry| entry.attribute("interval") == Some("0"));
-        // A pending operation has the call id -1.
-        let last = once.max_by_key(|entry| {
-            entry.attribute("call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX)
-        })?;
-        let result = (last.attribute("operation")?, last.attribute("rc-code")?);
-        let is_stopped = matches!(result, ("stop", "0") | ("monitor", "5" | "7"));
-        (!is_stopped).then(|| (node.to_owned(), resource.to_owned()))
-    });
-    active.collect()
+    histories(cib).filter(|history| history.may_be_active()).map(History::place).collect()
 }
 
 /// The node and id of an action's resource.
@@ -75,8 +56,8 @@ pub(super) fn without_unprobed_starts(
 /// The node and id of each resource that is listed without operations. After a restart of its executor, a node lists so
 /// the resources that it had started.
 pub(super) fn forgotten(cib: &Document) -> impl Iterator<Item = (&str, &str)> {
-    let empty = histories(cib).filter(|(.., history)| history.children().next().is_none());
-    empty.map(|(node, id, _)| (node, id))
+    let empty = histories(cib).filter(|history| history.element.children().next().is_none());
+    empty.map(|history| (history.node, history.id))
 }
 
 /// The forgotten resources that a node would shut down with, because `resource-discovery` prevents their probes.

@@ -1,0 +1,116 @@
+//! The resources and nodes that the cluster leaves to the administrator. The DC records them, and probes them before it
+//! manages them again.
+
+use std::collections::BTreeSet;
+
+use cib_model::self_healing::{Kind, Record};
+use cib_model::settings::{ClusterOption, MetaAttribute, NodeAttribute, Settings};
+use cib_model::{DateTime, Document, Element};
+
+use crate::cluster::{Cluster, input};
+use crate::start_rules::upgraded_configuration;
+
+const RESOURCES: &str = "resources";
+const NODES: &str = "nodes";
+
+/// What is unmanaged or in maintenance.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Unmanaged {
+    /// The ids of primitives, without instance numbers.
+    pub resources: BTreeSet<String>,
+    /// The names of nodes.
+    pub nodes: BTreeSet<String>,
+}
+
+impl Unmanaged {
+    /// Reads the settings of a CIB, or of its `configuration` element.
+    pub fn at(cib: &Document, now: DateTime) -> Unmanaged {
+        let configuration = cib.root().child("configuration").unwrap_or(cib.root());
+        let states = || cib.root().children_named("status").flat_map(Element::children);
+        let names = [
+            ClusterOption::MaintenanceMode.name(),
+            MetaAttribute::Maintenance.name(),
+            MetaAttribute::IsManaged.name(),
+        ];
+        let transient = states().filter_map(|state| state.child("transient_attributes"));
+        // Most clusters have none of these settings, and are spared the reading of their resources.
+        let mut elements = transient.chain([configuration]).flat_map(Element::descendants);
+        if !elements.any(|pair| pair.attribute("name").is_some_and(|name| names.contains(&name))) {
+            return Unmanaged::default();
+        }
+        let document = upgraded_configuration(cib);
+        let generated = input::generate(&document);
+        let cluster = Cluster::read_configuration(&document, &generated, now);
+        let resources =
+            cluster.resources.iter().filter(|it| it.is_primitive() && !it.flags.managed);
+        let settings = Settings::at(cib, now);
+        let nodes = cluster.nodes.iter().map(|node| node.name.to_string());
+        Unmanaged {
+            resources: resources.map(|it| it.base_id.to_string()).collect(),
+            nodes: nodes.filter(|it| settings.node(it).flag(NodeAttribute::Maintenance)).collect(),
+        }
+    }
+
+    /// What the DC has recorded, and not probed since.
+    pub fn recorded(cib: &Document) -> Unmanaged {
+        let list = |subject| {
+            let record = Kind::Unmanaged.read(cib).find(|record| record.subject == subject);
+            record.iter().flat_map(|it| it.text.split_whitespace()).map(str::to_owned).collect()
+        };
+        Unmanaged { resources: list(RESOURCES), nodes: list(NODES) }
+    }
+
+    /// The records of [`Kind::Unmanaged`] that [`Unmanaged::recorded`] reads.
+    pub fn records(&self) -> BTreeSet<Record> {
+        let lists = [(RESOURCES, &self.resources), (NODES, &self.nodes)].into_iter();
+        let lists = lists.filter(|(_, list)| !list.is_empty());
+        lists
+            .map(|(subject, list)| {
+                Record::new(subject, "", None, &Vec::from_iter(list.iter().cloned()).join(" "))
+            })
+            .collect()
+    }
+
+    /// Adds the resources and nodes of `other`.
+    pub fn add(&mut self, other: Unmanaged) {
+        self.resources.extend(other.resources);
+        self.nodes.extend(other.nodes);
+    }
+
+    /// The resources and nodes that `other` lacks.
+    pub fn without(&self, other: &Unmanaged) -> Unmanaged {
+        Unmanaged {
+            resources: &self.resources - &other.resources,
+            nodes: &self.nodes - &other.nodes,
+        }
+    }
+
+    /// Whether it has no resource and no node.
+    pub fn is_empty(&self) -> bool {
+        self.resources.is_empty() && self.nodes.is_empty()
+    }
+}
+
+/// Whether the DC runs release 0.5.0, which does not probe what becomes managed.
+fn has_former_dc(cib: &Document) -> bool {
+    let options = Settings::unconditional(cib).options();
+    let version = options.configured(ClusterOption::DcVersion.name());
+    version.is_some_and(|(_, version)| version.contains("-understudy-0.5."))
+}
+
+/// Whether the DC has yet to probe something that has become managed.
+pub fn awaits_probes(cib: &Document, now: DateTime) -> bool {
+    let recorded = Unmanaged::recorded(cib);
+    !recorded.is_empty()
+        && !has_former_dc(cib)
+        && !recorded.without(&Unmanaged::at(cib, now)).is_empty()
+}
+
+/// The reason to refuse a change, if it makes something managed that the DC of `before` would not probe.
+pub fn refusal(before: &Document, after: &Document, now: DateTime) -> Option<&'static str> {
+    let ends = || !Unmanaged::at(before, now).without(&Unmanaged::at(after, now)).is_empty();
+    (has_former_dc(before) && ends()).then_some(
+        "the DC runs release 0.5.0, which does not probe when maintenance ends. Finish the upgrade, \
+         or run `understudy maintenance off` on a node that has that release",
+    )
+}
