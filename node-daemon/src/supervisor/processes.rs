@@ -188,7 +188,7 @@ fn start_servers(
 ) -> io::Result<()> {
     if family.attach_messaging()? {
         attribute_snapshot::discard(node);
-        definitions::discard(node);
+        definitions::discard_remote(node);
     } else {
         let _ = std::fs::remove_file(socket::socket(&node.state));
         family.start(Room::Messaging)?;

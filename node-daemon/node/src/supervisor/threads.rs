@@ -92,7 +92,7 @@ impl Spawner {
             .with_checks(cluster_operations::check::RELOAD)
             .telling(tell);
         attribute_snapshot::discard(node);
-        definitions::discard(node);
+        definitions::discard_remote(node);
         let (mailboxes, node) = (Mailboxes::new(node.id), node.clone());
         mailboxes.open_messaging(ring.mailbox());
         self.spawn(Room::Messaging, &mailboxes, move |mailboxes| {

@@ -17,9 +17,10 @@ fn files(node: &NodeSettings) -> impl Iterator<Item = PathBuf> {
     fs::read_dir(directory(node)).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
-/// While the node was out of the cluster, others may have taken over its resources.
-pub fn discard(node: &NodeSettings) {
-    files(node).for_each(|path| remove(&path));
+/// While the node was out of the cluster, others may have taken over its remote nodes. Its own resources may still run.
+pub fn discard_remote(node: &NodeSettings) {
+    let is_own = |path: &PathBuf| path.to_string_lossy().ends_with("@.v1");
+    files(node).filter(|path| !is_own(path)).for_each(|path| remove(&path));
 }
 
 pub(super) fn restore(controller: Controller, node: &NodeSettings) -> Controller {

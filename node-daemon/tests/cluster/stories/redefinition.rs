@@ -224,3 +224,18 @@ fn a_resource_that_is_deleted_while_the_executor_restarts_is_stopped() {
         scene.finish();
     });
 }
+
+#[test]
+fn the_old_definition_survives_a_restart_of_the_daemon() {
+    each_seed(|seed| {
+        let mut scene = start(Bed::three(), seed);
+        maintenance(&mut scene, true);
+        redefine(&mut scene, "d", "Dummy");
+        inject(&mut scene, Fault::Shutdown(id(2)));
+        inject(&mut scene, Fault::Start(id(2)));
+        maintenance(&mut scene, false);
+        let expected = "monitor Dummy(), monitor Dummy(), stop Dummy(), start Dummy(1)";
+        assert_eq!(calls(&scene, "d", id(2)), expected);
+        scene.finish();
+    });
+}

@@ -216,6 +216,7 @@ impl World {
         self.trace(node, Traced::PoweredOff);
         self.paused.remove(&node);
         self.stored_claims.remove(&node);
+        self.definitions.remove(&node);
         self.events.lose_power(node, self.now);
         // Also what a node left behind that is gone already.
         self.reality.lock().unwrap().power_lost(node);

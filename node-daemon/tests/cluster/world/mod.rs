@@ -436,7 +436,12 @@ impl World {
         let local = VirtualExecutor::new(node, self.reality.clone());
         let links = Box::new(VirtualLinks::new(node, self.lines.clone()));
         let attribute_snapshot = Arc::default();
-        self.definitions.insert(node, Arc::default());
+        self.definitions
+            .entry(node)
+            .or_default()
+            .lock()
+            .unwrap()
+            .retain(|name, _| name.ends_with('@'));
         let sim = SimNode {
             ring,
             numbers,
