@@ -38,6 +38,10 @@ pub enum Kind {
     Announced,
     /// The `subject`, which is `resources` or `nodes`, that `text` lists have been unmanaged since their last probes.
     Unmanaged,
+    /// One change has removed the primitives that `subject` lists, which were active, and added those in `text`.
+    Replaced,
+    /// The primitive `subject` stops after those in `text`, by a former ordering of removed resources.
+    StopsAfter,
     /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`, and after `!`
     /// the parts that another link carries. The longest prefix counts.
     DeadLink,
@@ -80,6 +84,8 @@ impl Kind {
             Kind::LinkBan => "understudy_link_ban",
             Kind::Announced => "understudy_announced",
             Kind::Unmanaged => "understudy_unmanaged",
+            Kind::Replaced => "understudy_replaced",
+            Kind::StopsAfter => "understudy_stops_after",
             Kind::DeadLink => "understudy_dead_link",
             Kind::AlertFailure => "understudy_alert_failure",
             Kind::AlertTest => "understudy_alert_test",

@@ -2,6 +2,7 @@
 
 use crate::cluster::constraint::Ordered;
 use crate::cluster::demand::Demand;
+use crate::cluster::dependencies::Dependencies;
 use crate::cluster::options::PlacementStrategy;
 use crate::cluster::{Cluster, input};
 use crate::start_rules::upgraded_configuration;
@@ -19,7 +20,20 @@ pub fn related_resources(cib: &Document, now: DateTime) -> BTreeMap<String, usiz
     sets(&cluster)
 }
 
-/// The same for a cluster with its constraints.
+/// Each primitive other than a fence device, with those that are ordered directly after it.
+#[doc(hidden)]
+pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>> {
+    let document = upgraded_configuration(cib);
+    let generated = input::generate(&document);
+    let cluster = Cluster::read_configuration(&document, &generated, now).with_constraints();
+    let dependencies = Dependencies::of(&cluster);
+    let primitives =
+        cluster.resources.iter().filter(|it| it.is_primitive() && !it.flags.fence_device);
+    let followers = |id| dependencies.followers(id).map(str::to_owned).collect();
+    primitives.map(|it| (it.base_id.to_string(), followers(&it.base_id))).collect()
+}
+
+/// [`related_resources`] for a cluster with its constraints.
 pub(crate) fn sets(cluster: &Cluster<'_>) -> BTreeMap<String, usize> {
     let mut links = links(cluster);
     let mut sets = BTreeMap::new();

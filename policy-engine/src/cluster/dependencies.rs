@@ -20,6 +20,8 @@ pub(crate) type Primitives<'c> = BTreeSet<&'c str>;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
     StartsAfter,
+    /// An ordering that is not mandatory.
+    MayStartAfter,
     MustRunWith,
     /// The reverse of `MustRunWith`.
     Hosts,
@@ -100,8 +102,11 @@ impl<'c> Dependencies<'c> {
     fn order(&mut self, ordering: &Ordering<'_>) {
         let mut order = |kind, (first, before), (then, after)| {
             let activates = |task| matches!(task, Task::Start | Task::Promote);
-            if kind == Kind::Mandatory && activates(before) && activates(after) {
-                self.add(then, Relation::StartsAfter, first);
+            if activates(before) && activates(after) {
+                let is_mandatory = kind == Kind::Mandatory;
+                let relation =
+                    if is_mandatory { Relation::StartsAfter } else { Relation::MayStartAfter };
+                self.add(then, relation, first);
             }
         };
         let sets = match &ordering.ordered {
@@ -138,6 +143,12 @@ impl<'c> Dependencies<'c> {
             }
         }
         found
+    }
+
+    /// The primitives that are ordered directly after this one.
+    pub fn followers(&self, id: &'c str) -> impl Iterator<Item = &'c str> {
+        let relations = [Relation::StartsAfter, Relation::MayStartAfter].into_iter();
+        relations.filter_map(move |relation| self.edges.get(&(id, relation))).flatten().copied()
     }
 
     /// The primitive, and those that its restart interrupts.

@@ -44,6 +44,11 @@ impl Handover {
         }
     }
 
+    /// It changes with the resources and the constraints between them.
+    pub fn digest(&self) -> &str {
+        &self.state.digest
+    }
+
     pub fn scheduled(&mut self, uuid: &str, transition: i32) {
         if !self.has_same_configuration(uuid, transition) {
             self.state.first_transitions.insert(0, (uuid.to_owned(), transition));

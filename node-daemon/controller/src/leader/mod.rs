@@ -14,6 +14,7 @@ mod passes;
 mod projection;
 mod promotion;
 mod refusals;
+mod removals;
 mod repeated_starts;
 mod reprobes;
 mod results;
@@ -116,6 +117,7 @@ pub(crate) struct Leader {
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
     refusals: Refusals,
+    removals: removals::Removals,
     reprobes: reprobes::Reprobes,
     healing: healing::Healing,
     /// The clients, by node and session, for which [`Timer::Cleanup`] was last armed.
@@ -158,6 +160,7 @@ impl Leader {
 
             rules: None,
             refusals: Refusals::default(),
+            removals: removals::Removals::default(),
             reprobes: reprobes::Reprobes::default(),
             healing: healing::Healing::default(),
             cleanups: BTreeSet::new(),

@@ -12,6 +12,7 @@ use cluster_mailbox::{
     ScheduleRequest, Scope, SharedDocument, SharedTransition, recent,
 };
 use policy_engine::transition::Transition;
+use policy_engine::unmanaged::Unmanaged;
 use policy_engine::{StartRules, related_resources, start_rules};
 use quorum::election::FeatureSet;
 
@@ -171,6 +172,7 @@ impl Leader {
         self.refusals.read_nodes(&cib);
         cx.project();
         claim_feature_set(cx, &cib);
+        let remnants = self.removals.review(cx, &cib, &rules);
         let mut actions = self.failover.snapshot(cx);
         if let Some(due) = self.reprobes.prepare(cx, &mut cib, &actions) {
             projection::apply(cx, &mut cib);
@@ -199,7 +201,7 @@ impl Leader {
                 hides_member: unrecovered::hides_member(cx),
             }
         });
-        let input = InputFacts::read(&cib, in_flight);
+        let input = InputFacts::read(&cib, in_flight, remnants);
         self.calculate(cx, cib, rules, input);
     }
 
@@ -301,9 +303,15 @@ impl Leader {
                 self.enter(cx, Stage::Executing);
                 self.failover.note_displaced(&transition);
                 let transition = self.give_way(cx, transition, input.in_flight.as_ref());
-                let failover = &mut self.failover;
+                let (successors, failover) =
+                    (input.remnants.waiting(&transition), &mut self.failover);
                 let mut run =
                     passes::prepare(cx, transition, &input, &rules, answer.input, failover);
+                // Their earlier probes may have found the services that are about to stop.
+                if run.is_followed && !successors.is_empty() {
+                    self.reprobes
+                        .require(Unmanaged { resources: successors, ..Unmanaged::default() });
+                }
                 run.before_loss = self.starts_that_give_way(run.executor.transition());
                 self.load(cx, run, rules);
             }

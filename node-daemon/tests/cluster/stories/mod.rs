@@ -23,6 +23,7 @@ mod partition;
 mod prediction;
 mod redefinition;
 mod remote;
+mod removal;
 mod start;
 mod subsystem;
 mod tickets;

@@ -10,6 +10,7 @@ use policy_engine::transition::Transition;
 
 use super::independence::InFlight;
 use super::overtaking::Failover;
+use super::removals::Remnants;
 use super::reprobes::Due;
 use super::run::{Run, task};
 use super::{stale_history, unrecovered};
@@ -32,10 +33,11 @@ pub(super) struct InputFacts {
     pub in_flight: Option<InFlight>,
     /// If this is set, the input is only for these probes.
     pub reprobes: Option<Due>,
+    pub remnants: Remnants,
 }
 
 impl InputFacts {
-    pub fn read(cib: &Document, in_flight: Option<InFlight>) -> InputFacts {
+    pub fn read(cib: &Document, in_flight: Option<InFlight>, remnants: Remnants) -> InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
@@ -46,6 +48,7 @@ impl InputFacts {
                 .collect(),
             in_flight,
             reprobes: None,
+            remnants,
         }
     }
 
@@ -131,6 +134,8 @@ fn add_precautions(
     if let Some(first) = redefined::without_unprobed_starts(&transition, &input.active, can_wait) {
         (transition, is_followed) = (first, true);
     }
+    let (mut transition, awaits_removals) = input.remnants.apply(transition);
+    is_followed |= awaits_removals;
     transition = precautions::without_shutdown_of(transition, &input.migration_targets);
     precautions::wait_for_probes(&mut transition);
     precautions::find_guests_before_fencing(&mut transition);

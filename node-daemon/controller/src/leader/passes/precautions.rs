@@ -71,7 +71,7 @@ pub(super) fn find_guests_before_fencing(transition: &mut Transition) {
 }
 
 /// Has some steps wait for some actions, except for those that wait for one of these steps.
-fn let_wait(
+pub(in crate::leader) fn let_wait(
     transition: &mut Transition,
     waits: impl Fn(&Synapse) -> bool,
     is_awaited: impl Fn(&GraphAction) -> bool,
