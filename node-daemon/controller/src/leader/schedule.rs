@@ -201,7 +201,7 @@ impl Leader {
                 hides_member: unrecovered::hides_member(cx),
             }
         });
-        let input = InputFacts::read(&cib, in_flight, remnants);
+        let input = InputFacts::read(cx, &cib, in_flight, remnants);
         self.calculate(cx, cib, rules, input);
     }
 
@@ -213,7 +213,10 @@ impl Leader {
         input: InputFacts,
     ) {
         let token = cx.token();
-        self.enter(cx, Stage::Planning(Planning::Calculating { token, rules, input }));
+        self.enter(
+            cx,
+            Stage::Planning(Planning::Calculating { token, rules, input: Box::new(input) }),
+        );
         cx.out.here(Room::Scheduler, ScheduleRequest { token, cib });
     }
 

@@ -3,6 +3,7 @@
 mod passing_faults;
 mod probes;
 mod scenarios;
+mod second_copies;
 
 use cib_model::Document;
 use cib_model::configuration::initial;

@@ -3,11 +3,13 @@
 mod circles;
 pub(super) mod precautions;
 pub(super) mod redefined;
+mod second_copies;
 
 use cib_model::Document;
 use policy_engine::StartRules;
 use policy_engine::transition::Transition;
 
+use self::second_copies::SecondCopies;
 use super::independence::InFlight;
 use super::overtaking::Failover;
 use super::removals::Remnants;
@@ -34,10 +36,16 @@ pub(super) struct InputFacts {
     /// If this is set, the input is only for these probes.
     pub reprobes: Option<Due>,
     pub remnants: Remnants,
+    second_copies: SecondCopies,
 }
 
 impl InputFacts {
-    pub fn read(cib: &Document, in_flight: Option<InFlight>, remnants: Remnants) -> InputFacts {
+    pub fn read(
+        cx: &mut Context,
+        cib: &Document,
+        in_flight: Option<InFlight>,
+        remnants: Remnants,
+    ) -> InputFacts {
         InputFacts {
             migration_targets: precautions::migration_targets(cib),
             has_interrupted_migration: stale_history::has_interrupted_migration(cib),
@@ -49,6 +57,10 @@ impl InputFacts {
             in_flight,
             reprobes: None,
             remnants,
+            second_copies: match cx.self_healing && cx.handover.unrecovered().is_empty() {
+                true => SecondCopies::find(cib, cx.date()),
+                false => SecondCopies::default(),
+            },
         }
     }
 
@@ -135,7 +147,7 @@ fn add_precautions(
         (transition, is_followed) = (first, true);
     }
     let (mut transition, awaits_removals) = input.remnants.apply(transition);
-    is_followed |= awaits_removals;
+    is_followed |= awaits_removals | input.second_copies.stop_alone(&mut transition);
     transition = precautions::without_shutdown_of(transition, &input.migration_targets);
     precautions::wait_for_probes(&mut transition);
     precautions::find_guests_before_fencing(&mut transition);
