@@ -78,7 +78,9 @@ fn operations() -> Page {
         "Operation options",
         "An operation is an action of a [resource](resources.md)'s agent. In a [policy file](policy-format.md), its \
          options are\nunder `monitor` or `op.ACTION`, and defaults for all resources under `[op-defaults]`. A resource \
-         is monitored only if it has\na `monitor` operation with an interval.",
+         is monitored if it has\na `monitor` operation with an interval. With [self-healing](../how-to/failures.md), one \
+         that has no `monitor` at all is monitored every 20 s,\nunless it is a fence device. To have no monitor, give it \
+         one with `enabled = false`.",
     );
     tables(&mut page, &options::operation());
     page

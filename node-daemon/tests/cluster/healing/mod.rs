@@ -1,5 +1,6 @@
 //! Self-healing, with the defaults of `init`, and never a cleanup.
 
+mod default_monitor;
 mod passing_faults;
 mod probes;
 mod scenarios;

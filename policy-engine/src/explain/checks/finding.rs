@@ -142,7 +142,7 @@ codes! {
     InvalidFencingLevel = "invalid-fencing-level", Error, Warning,
         "List only fence devices, and use an index from 1 to 9.";
     /// A resource, or its promoted role, has no recurring monitor.
-    NoMonitor = "no-monitor", Warning, Note,
+    NoMonitor = "no-monitor", Warning, Warning,
         "Add a recurring monitor for each role.";
     /// A constraint from a manual move or ban is still there; for `status`, a note once it has expired.
     LeftoverConstraint = "leftover-constraint", Warning, Warning,

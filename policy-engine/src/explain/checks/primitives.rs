@@ -333,8 +333,13 @@ impl<'c, 'd> Primitive<'c, 'd> {
         recurring.filter_map(finding).collect()
     }
 
-    /// Fence devices are left out: they are used whether or not they are monitored.
+    /// Fence devices are left out: they are used whether or not they are monitored. So is a resource whose only monitors
+    /// are disabled.
     fn unmonitored(&self) -> Option<Finding> {
+        let mut all = self.operations().iter().filter(|op| op.name == "monitor").peekable();
+        if all.peek().is_some() && all.all(|op| !op.enabled) {
+            return None;
+        }
         let monitors = self.operations().iter();
         let monitors =
             monitors.filter(|op| op.name == "monitor" && op.interval_ms > 0 && op.enabled);
