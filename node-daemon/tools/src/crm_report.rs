@@ -46,13 +46,18 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Ok(matches) => matches,
         Err(code) => return code,
     };
-    match collect(&matches) {
+    let mut code = exit::OK;
+    let mut on_event = |event| {
+        print_event(event);
+        code = exit::ERROR;
+    };
+    match collect(&matches, &mut on_event) {
         Ok(path) => {
             println!("Collected results are available in {}", path.display());
             println!(
                 "The report may contain secrets that were not masked: review it before sharing."
             );
-            exit::OK
+            code
         }
         Err((code, text)) => {
             eprintln!("crm_report: {text}");
@@ -75,7 +80,7 @@ fn seconds(matches: &ArgMatches, option: &str) -> Result<Option<i64>, Failed> {
     Ok(Some(time.max(0)))
 }
 
-fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
+fn collect(matches: &ArgMatches, on_event: &mut dyn FnMut(Event)) -> Result<PathBuf, Failed> {
     let from = seconds(matches, "from")?.ok_or_else(|| {
         (exit::USAGE, "--from is required: give a time before the problem began".to_owned())
     })?;
@@ -101,7 +106,7 @@ fn collect(matches: &ArgMatches) -> Result<PathBuf, Failed> {
         destination: name.unwrap_or(&dated),
         as_directory: given(matches, "as-directory"),
     };
-    report::create(&options, &mut print_event).map_err(|error| match error {
+    report::create(&options, on_event).map_err(|error| match error {
         Error::Pattern(_) => (exit::USAGE, error.to_string()),
         _ => (exit::CANNOT_CREATE, error.to_string()),
     })

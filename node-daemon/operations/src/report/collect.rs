@@ -1,5 +1,6 @@
 //! Collects the files of this node.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use cib_model::Document;
+use cib_model::settings::Settings;
 use cib_text::secret::mask_with;
 pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
 use regex::bytes::Regex;
@@ -89,11 +91,14 @@ pub(super) fn node(
         command.arg0(tool).args(arguments).env("UNDERSTUDY_STATE_DIRECTORY", state);
         add(file, &output(&mut command))?;
     }
-    // The whole journal of the period: agents, services and the kernel log there too.
-    let journal = format!(
-        "journalctl --no-pager -o short-iso-precise --since @{from} --until @{} | tail -c {MAX_LOG}",
+    // Other programs log secrets in forms that no mask knows.
+    let journalctl = format!(
+        "journalctl --no-pager -o short-iso-precise --since @{from} --until @{}",
         to.saturating_add(1)
     );
+    let journal = ["--unit 'understudy*'", "_TRANSPORT=kernel"]
+        .map(|source| format!("{journalctl} {source} | tail -c {MAX_LOG}"))
+        .join("; ");
     for (file, line) in [("machine.txt", HOST), ("journal.log", &journal)] {
         add(file, &output(Command::new("sh").args(["-c", line])))?;
     }
@@ -123,13 +128,48 @@ fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::
         };
         return Ok(cluster_incident::format::masked(&text, &mask).into_bytes());
     }
-    let text = mask_with(&text, is_secret).into_bytes();
+    let mut text = mask_with(&text, is_secret);
+    if name.starts_with(INPUTS) || name.ends_with("cib.xml") {
+        text = without_revealing_digests(text);
+    }
+    let text = text.into_bytes();
     if !name.starts_with(INPUTS) {
         return Ok(text);
     }
     let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
     encoder.write_all(&text)?;
     encoder.finish()
+}
+
+/// Replaces the digests that cover a masked parameter, because a weak password can be guessed from them.
+fn without_revealing_digests(masked: String) -> String {
+    let Ok(cib) = Document::parse(&masked) else { return masked };
+    let (settings, mut digests) = (Settings::unconditional(&cib), BTreeSet::new());
+    let mut secrets = BTreeMap::new();
+    for history in cib.elements().filter(|element| element.name() == "lrm_resource") {
+        let id = history.xml_id().unwrap_or_default();
+        let secrets: &Vec<_> = secrets.entry(id).or_insert_with(|| {
+            let parameters = settings.parameters(id, None);
+            parameters
+                .iter()
+                .filter(|(_, value)| value.contains("****"))
+                .map(|(name, _)| name)
+                .collect()
+        });
+        for entry in history.children().filter(|_| !secrets.is_empty()) {
+            let private = entry.attribute("op-secure-params").unwrap_or_default();
+            let is_secure = secrets.iter().all(|name| private.split(' ').any(|it| it == *name));
+            let names = ["op-digest", "op-restart-digest"]
+                .into_iter()
+                .chain((!is_secure).then_some("op-secure-digest"));
+            digests
+                .extend(names.filter_map(|name| entry.attribute(name)).filter(|it| !it.is_empty()));
+        }
+    }
+    // The node attributes for unfencing repeat them.
+    digests
+        .into_iter()
+        .fold(masked.clone(), |text, digest| text.replace(digest, &"0".repeat(digest.len())))
 }
 
 /// The regular files of a subdirectory, each by its path below `state` and its full path.
@@ -163,4 +203,17 @@ fn a_masked_event_keeps_a_valid_checksum() {
         cluster_incident::format::verify(str::from_utf8(&file).unwrap()),
         Some(&*json.replace("hush", "****"))
     );
+}
+
+#[test]
+fn no_digest_covers_a_masked_password() {
+    let cib = "<cib><configuration><resources>\
+        <primitive id='db'><instance_attributes><nvpair name='password' value='hush'/></instance_attributes></primitive>\
+        <primitive id='web'/></resources></configuration><status>\
+        <lrm_resource id='db'><lrm_rsc_op op-digest='a1a1' op-secure-params=' password ' op-secure-digest='b2b2'/></lrm_resource>\
+        <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource></status></cib>";
+    let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false).unwrap();
+    let kept =
+        ["hush", "a1a1", "b2b2", "c3c3"].map(|it| str::from_utf8(&file).unwrap().contains(it));
+    assert_eq!(kept, [false, false, true, true]);
 }

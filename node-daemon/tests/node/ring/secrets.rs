@@ -42,7 +42,8 @@ fn only_an_offline_node_needs_ssh() {
     let (bed, _nodes) = cluster(3, "");
     let offline = "node3: the node is offline, and ssh failed (exit status: 255): no sshd";
     run(&bed, 0, "head -c 400000 /dev/urandom | od -An -tx8 >large.log");
-    let output = run(&bed, 0, &format!("{REPORT} all; tar -xf all.tar.bz2; ls -R all"));
+    let output =
+        run(&bed, 1, &format!("{REPORT} all")) + &run(&bed, 0, "tar -xf all.tar.bz2; ls -R all");
     assert!(output.contains(offline), "{output}");
     run(&bed, 0, "cd all/node2; cmp large.log ../../large.log; grep -r node2 events");
     run(&bed, 0, "cd all/node2; grep node2/authkey corosync.conf; grep 'Current DC' crm_mon.txt");
@@ -73,7 +74,7 @@ fn only_an_offline_node_needs_ssh() {
 fn an_unencrypted_ring_carries_no_secret() {
     let (bed, _nodes) = cluster(2, "crypto_cipher: none\ncrypto_hash: none\n");
     let report = format!("{REPORT} --as-directory");
-    for (status, script) in [(0, &*format!("{report} first")), (1, "cibsecret stash db password")] {
+    for (status, script) in [(1, &*format!("{report} first")), (1, "cibsecret stash db password")] {
         let output = run(&bed, status, script);
         let has_reasons = output.contains("node2: the ring is not encrypted");
         assert!(has_reasons && output.contains("no sshd"), "{output}");
