@@ -6,12 +6,14 @@ use bytes::Bytes;
 use ciborium::de;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_value::Value;
 
 use super::RequestError;
 
 /// Longest command, in bytes of CBOR.
 pub const MAX_COMMAND: usize = 1 << 20;
 /// Most levels of nested maps, sequences and enums: the decoder's default, which applies to commands, and a state's.
+const SOME_NULL: &str = "it has a value such as Some(None), which CBOR turns into None";
 const DEFAULT_DEPTH: usize = 256;
 const STATE_DEPTH: usize = 4096;
 /// Bytes of stack for a state of that depth. Only the pages that are used take memory.
@@ -22,7 +24,8 @@ pub(super) const STATE_STACK: usize = 64 << 20;
 /// The state and its commands are stored as CBOR, so the next version of your program must be able to deserialize what
 /// this one serialized. Give new fields `#[serde(default)]`, and propose a new command only once all nodes know it.
 ///
-/// A value must be the same after serializing and deserializing it. In CBOR, `Some(None)` and `Some(())` become `None`.
+/// A value must be the same after serializing and deserializing it. CBOR cannot store `Some(None)` or `Some(())`, so a
+/// command with such a value is refused.
 pub trait StateMachine: Serialize + DeserializeOwned {
     /// A change of the state.
     type Command: Serialize + DeserializeOwned;
@@ -99,11 +102,34 @@ pub(super) fn encode_command<S: StateMachine>(command: &S::Command) -> Result<By
         return Err(RequestError::TooLong(bytes.len()));
     }
     // Once committed, a command that cannot be decoded would stop every node.
-    decode_command::<S>(&bytes).map_err(RequestError::Encoding)?;
+    let copy = decode_command::<S>(&bytes).map_err(RequestError::Encoding)?;
+    let sizes = Sizes::new(command, bytes.len());
+    if sizes.postcard.is_none() && serde_value::to_value(command).is_ok_and(|it| has_some_null(&it))
+    {
+        return Err(RequestError::Encoding(SOME_NULL.into()));
+    }
+    sizes.compare(&copy).map_err(RequestError::Encoding)?;
     Ok(bytes.into())
 }
 
-/// A state's size in two encodings, of which only postcard has a byte for each `Some`. Sizes do not depend on the order
+/// Slower than [`Sizes`], but it needs no lengths in advance.
+fn has_some_null(value: &Value) -> bool {
+    fn is_null(value: &Value) -> bool {
+        match value {
+            Value::Newtype(inner) => is_null(inner),
+            other => matches!(other, Value::Unit | Value::Option(None)),
+        }
+    }
+    match value {
+        Value::Option(Some(inner)) => is_null(inner) || has_some_null(inner),
+        Value::Newtype(inner) => has_some_null(inner),
+        Value::Seq(items) => items.iter().any(has_some_null),
+        Value::Map(entries) => entries.keys().chain(entries.values()).any(has_some_null),
+        _ => false,
+    }
+}
+
+/// A value's size in two encodings, of which only postcard has a byte for each `Some`. Sizes do not depend on the order
 /// of a hash map.
 pub(super) struct Sizes {
     cbor: usize,
@@ -120,12 +146,10 @@ impl Sizes {
         Sizes { cbor, postcard: postcard_size(state) }
     }
 
-    /// Fails if CBOR has lost part of the state. A copy that the application's own deserializer has changed passes.
+    /// Fails if CBOR has lost part of the value. A copy that the application's own deserializer has changed passes.
     pub fn compare(&self, copy: &impl Serialize) -> Result<(), String> {
         if postcard_size(copy) < self.postcard && encode(copy, io::sink())? == self.cbor {
-            return Err(
-                "the state has a value such as Some(None), which CBOR turns into None".into()
-            );
+            return Err(SOME_NULL.into());
         }
         Ok(())
     }
@@ -144,6 +168,36 @@ mod tests {
 
         fn apply(&mut self, text: String) {
             self.0 = text;
+        }
+    }
+
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Patch {
+        key: Option<Option<u8>>,
+    }
+
+    #[derive(serde::Serialize, serde::Deserialize)]
+    enum Edit {
+        Plain(Patch),
+        Flat {
+            #[serde(flatten)]
+            patch: Patch,
+        },
+    }
+
+    impl StateMachine for Patch {
+        type Command = Edit;
+        type Output = ();
+
+        fn apply(&mut self, _: Edit) {}
+    }
+
+    #[test]
+    fn a_command_that_cbor_would_change_is_refused() {
+        for key in [None, Some(None), Some(Some(1))] {
+            for edit in [Edit::Plain(Patch { key }), Edit::Flat { patch: Patch { key } }] {
+                assert_eq!(encode_command::<Patch>(&edit).is_err(), key == Some(None), "{key:?}");
+            }
         }
     }
 
