@@ -105,8 +105,6 @@ pub struct Assembly {
     led: Option<u64>,
     claims: BTreeMap<NodeId, (Option<u64>, Option<Lists>)>,
     lists: Option<Lists>,
-    /// When `lists` is no longer `is_starting`.
-    started_by: Duration,
     unstored: Option<BTreeSet<List>>,
     list_fault: Option<String>,
     /// The verdict on the ring: its number, its members, and whether they are enough.
@@ -136,7 +134,6 @@ impl Assembly {
             led: None,
             claims: BTreeMap::new(),
             lists: None,
-            started_by: Duration::ZERO,
             unstored: None,
             list_fault: None,
             verdict: None,
@@ -146,8 +143,8 @@ impl Assembly {
         }
     }
 
-    pub(crate) fn with_lists(self, lists: Lists, started_by: Duration) -> Assembly {
-        Assembly { lists: Some(lists), started_by, ..self }
+    pub(crate) fn with_lists(self, lists: Lists) -> Assembly {
+        Assembly { lists: Some(lists), ..self }
     }
 
     /// Lists to write to disk, and then to pass to [`Assembly::stored`].
@@ -191,21 +188,13 @@ impl Assembly {
 
     /// When to call [`Assembly::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let is_starting = self.lists.as_ref().is_some_and(|lists| lists.is_starting);
-        self.votes.poll_timeout().into_iter().chain(is_starting.then_some(self.started_by)).min()
+        self.votes.poll_timeout()
     }
 
     /// Handles expired quorum timers. `now` is the time since any fixed origin.
     pub fn handle_timeout(&mut self, now: Duration) {
         if self.votes.poll_timeout().is_some_and(|at| at <= now) {
             self.vote(now, Input::Timeout);
-        }
-        if let Some(lists) = &mut self.lists
-            && lists.is_starting
-            && now >= self.started_by
-        {
-            lists.is_starting = false;
-            self.claim();
         }
     }
 

@@ -84,16 +84,14 @@ impl Member {
         let lists_file = state.join(list_store::NAME);
         let stored = list_store::load(&lists_file)
             .map_err(|error| Error::Directory(lists_file.display().to_string(), error))?;
-        let lists =
-            Lists { configured: cluster.ids().collect(), is_starting: stored.is_empty(), stored };
+        let lists = Lists { configured: cluster.ids().collect(), stored, is_starting: true };
         let mut driver = Driver::start(configuration)?;
         driver.act_on_endpoint(|endpoint, _| endpoint.report_unlisted())?;
-        let started_by = driver.now().since(Time::ZERO) + cluster.timeout() * 2;
         let mut member = Member {
             me: node,
             driver,
             client: None,
-            assembly: Assembly::new(node, votes).with_lists(lists, started_by),
+            assembly: Assembly::new(node, votes).with_lists(lists),
             waiting: VecDeque::new(),
             refused: None,
             cluster: cluster.clone(),

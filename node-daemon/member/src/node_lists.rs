@@ -4,7 +4,7 @@
 //! A member remembers each list under which it had quorum. Its vote counts only if a majority of every list that it
 //! remembers or is configured with is present, so two partitions with an old and a new list cannot both have quorum. An
 //! old list is forgotten once a majority of its nodes has stored the new one. A new node adopts the lists of the
-//! members that it meets.
+//! members that it meets. Nodes that remember no list need all listed nodes, because the missing ones may have a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub(crate) struct Lists {
     /// The node lists that the member has stored on disk. Empty until it first has quorum, or meets a node that has had
     /// quorum.
     pub stored: BTreeSet<List>,
-    /// Whether the member has just started, and so may not have found an existing cluster yet.
+    /// Whether the member waits for all listed nodes before it founds a cluster. Only one of 0.5.0 stops waiting.
     pub is_starting: bool,
 }
 
@@ -128,10 +128,10 @@ mod tests {
     }
 
     #[test]
-    fn new_nodes_that_are_a_majority_first_look_for_the_cluster() {
+    fn new_nodes_that_are_a_majority_wait_for_all_others() {
         let starting = Lists { is_starting: true, ..lists(3, &[]) };
-        assert!(Ring([(2, starting.clone()), (3, starting)].into()).voters().is_empty());
-        assert_eq!(Ring([(2, lists(3, &[])), (3, lists(3, &[]))].into()).voters().len(), 2);
+        assert!(Ring([(2, starting.clone()), (3, starting.clone())].into()).voters().is_empty());
+        assert_eq!(Ring((1..=3).map(|node| (node, starting.clone())).collect()).voters().len(), 3);
     }
 
     /// Nodes 1 to 3 have had quorum. Any node may restart with either list, and any set may form a ring.

@@ -94,3 +94,16 @@ fn a_majority_of_the_new_list_alone_has_no_quorum() {
     nodes.until(|nodes| nodes.reported("changed from [1, 2, 3] to [1, 2, 3, 4, 5]"));
     assert!(nodes.running.values().all(|member| !member.may_act()));
 }
+
+#[test]
+fn new_nodes_form_no_quorum_without_the_old_ones() {
+    let mut nodes = Nodes::three();
+    nodes.running.clear();
+    (4..=7).for_each(|node| nodes.start(node, 7));
+    nodes.until(|nodes| nodes.running.values().all(|it| it.standing().members.len() == 4));
+    let end = Instant::now() + Duration::from_secs(1);
+    nodes.until(|nodes| {
+        assert!(nodes.running.values().all(|member| !member.may_act()));
+        Instant::now() > end
+    });
+}
