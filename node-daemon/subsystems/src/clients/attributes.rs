@@ -1,8 +1,7 @@
 //! The IPC endpoint for clients of the attribute manager. Their messages are forwarded unchanged.
 
-use cib_model::Document;
 use cib_model::manager::{CibAnswer, CibOperation, CibRequest, CibUpdate, Scope};
-use cib_model::self_healing::{ALERT_TEST, Kind as RecordKind, Record};
+use cib_model::{Document, Element};
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
 use cluster_mailbox::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
@@ -11,6 +10,72 @@ use super::authority::Right;
 use super::session::SessionId;
 use super::tag::Tag;
 use super::{Clients, Kind};
+
+/// A change of the `status` section that needs the same rights as a request. A request without a name, such as one with a
+/// pattern, needs the right to write every attribute of its nodes.
+fn like_change(
+    request: &Document,
+    status: Element<'_>,
+    own_node: Option<&str>,
+    value: &str,
+) -> CibUpdate {
+    let mut content = Document::new("status");
+    let mut add = |ids: [&str; 4], name: &str| {
+        let mut parent = content.root_id();
+        for (tag, id) in ["node_state", "transient_attributes", "instance_attributes", "nvpair"]
+            .into_iter()
+            .zip(ids)
+        {
+            parent = content.append_element(parent, tag);
+            content.set_attribute(parent, "id", id);
+        }
+        content.set_attribute(parent, "name", name);
+        content.set_attribute(parent, "value", value);
+    };
+    for part in
+        request.elements().filter(|part| part.is_empty() || part.attribute("attr_name").is_some())
+    {
+        let name = part.attribute("attr_name");
+        let host = part.attribute("attr_host").filter(|host| !matches!(*host, "" | "localhost"));
+        let host = host.or(own_node.filter(|_| name.is_some()));
+        let is_host = |state: &Element<'_>| {
+            host.is_none() || [state.xml_id(), state.attribute("uname")].contains(&host)
+        };
+        let states = Vec::from_iter(status.children_named("node_state").filter(is_host));
+        let unknown = host.filter(|_| states.is_empty()).map(|host| (host, None));
+        for (node, state) in
+            states.iter().filter_map(|it| Some((it.xml_id()?, Some(*it)))).chain(unknown)
+        {
+            let pairs = state
+                .and_then(|it| it.child("transient_attributes"))
+                .into_iter()
+                .flat_map(Element::descendants);
+            let pairs = pairs.filter(|it| {
+                it.name() == "nvpair" && (name.is_none() || it.attribute("name") == name)
+            });
+            let mut is_new = true;
+            for pair in pairs {
+                let [set, id] = [pair.parent(), Some(pair)]
+                    .map(|it| it.and_then(Element::xml_id).unwrap_or_default());
+                add([node, node, set, id], pair.attribute("name").unwrap_or_default());
+                is_new = false;
+            }
+            if is_new {
+                let name = name.unwrap_or("any");
+                add(
+                    [node, node, &format!("status-{node}"), &format!("status-{node}-{name}")],
+                    name,
+                );
+            }
+        }
+    }
+    CibUpdate::Modify {
+        scope: Scope::Section("status".to_owned()),
+        content: content.into(),
+        create: true,
+        scores: false,
+    }
+}
 
 impl Clients {
     pub(super) fn attributes_message(
@@ -46,23 +111,18 @@ impl Clients {
             );
             return self.acknowledge(id, &message, 4);
         }
-        let is_alert_test = task != "query"
-            && document.elements().any(|part| part.attribute("attr_name") == Some(ALERT_TEST));
-        if is_alert_test && !session.has(Right::TestAlerts) {
-            let record = Record::new(&session.uuid, "", None, "");
-            let (client, user) = (session.name(), session.user(None));
-            let mut status = Document::new("status");
-            status.copy_subtree(status.root_id(), RecordKind::AlertTest.element(&record).root());
-            let (scope, content) = (Scope::Section("status".to_owned()), status.into());
-            let update = CibUpdate::Modify { scope, content, create: false, scores: false };
-            let operation = CibOperation::Update { update, dry_run: true };
-            let token = self.ask(id, message, Kind::AlertTest(SharedDocument::new(document)));
-            return out.here(Room::Cib, CibRequest { token, operation, client, user });
-        }
         // An update is acknowledged even when the client did not ask for it.
         let wanted = message.flags & flag::RESPONSE_WANTED != 0
             || task.starts_with("update")
             || task == "query";
+        if task != "query" && !session.has(Right::ChangeAttributes) {
+            // ACLs may name the ids of elements, so the status is read first.
+            let (client, user) = (session.name(), None);
+            let operation =
+                CibOperation::Query { scope: Scope::Section("status".to_owned()), children: true };
+            let token = self.ask(id, message, Kind::AttributePermission(document.into(), wanted));
+            return out.here(Room::Cib, CibRequest { token, operation, client, user });
+        }
         let token = if wanted { self.ask(id, message, Kind::Attributes) } else { 0 };
         out.here(
             Room::Attributes,
@@ -70,16 +130,33 @@ impl Clients {
         );
     }
 
-    /// Takes the CIB manager's decision whether a user may test the alerts. False if the answer is to something else.
-    pub(super) fn alert_permission(&mut self, answer: &CibAnswer, out: &mut Outputs) -> bool {
+    /// Takes the CIB manager's decision whether a user may change attributes. False if the answer is to something else.
+    pub(super) fn attribute_permission(&mut self, answer: &CibAnswer, out: &mut Outputs) -> bool {
         let token = answer.token;
         let Some(pending) = self.pending.get_mut(&token) else { return false };
-        let Kind::AlertTest(message) = &pending.kind else { return false };
-        let message = message.clone();
+        let Kind::AttributePermission(message, wanted) = &pending.kind else { return false };
+        let (message, wanted) = (message.clone(), *wanted);
+        if let (Ok(Some(status)), Some(session)) =
+            (&answer.result, self.sessions.get(&pending.session))
+        {
+            let own_node = session.remote.is_none().then_some(&*self.node);
+            let update = like_change(&message, status.root(), own_node, &session.uuid);
+            let (operation, client, user) = (
+                CibOperation::Update { update, dry_run: true },
+                session.name(),
+                session.user(None),
+            );
+            out.here(Room::Cib, CibRequest { token, operation, client, user });
+            return true;
+        }
         pending.kind = Kind::Attributes;
-        if answer.result.is_ok() {
+        if answer.result == Ok(None) {
+            if !wanted {
+                self.answered(token);
+            }
+            let token = if wanted { token } else { 0 };
             out.here(Room::Attributes, AttributesRequest { token, message });
-        } else if let Some(pending) = self.answered(token) {
+        } else if let Some(pending) = self.answered(token).filter(|_| wanted) {
             self.acknowledge_always(pending.session, &pending.question, 4);
         }
         true

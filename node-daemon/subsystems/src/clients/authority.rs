@@ -11,7 +11,8 @@ pub(super) enum Right {
     /// To fence a node, confirm that it is down, or erase the fencing history.
     Fence,
     CleanUp,
-    TestAlerts,
+    /// To change transient node attributes, which also tests the alerts.
+    ChangeAttributes,
     /// To add or remove fence devices and levels outside the CIB.
     ConfigureFencing,
     /// To fail a resource, reprobe all resources, or pause the scheduler.
@@ -33,7 +34,7 @@ impl Session {
     pub fn permit(&self, right: Right) -> Permit {
         match right {
             _ if self.access.privileged => Permit::Granted,
-            Right::Fence | Right::CleanUp | Right::TestAlerts => Permit::ByAcls,
+            Right::Fence | Right::CleanUp | Right::ChangeAttributes => Permit::ByAcls,
             Right::ConfigureFencing
             | Right::DirectController
             | Right::RemoveNode

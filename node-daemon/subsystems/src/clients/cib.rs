@@ -264,7 +264,7 @@ impl Clients {
                 self.finish(session, question, &call, code, output);
             }
             Kind::Attributes
-            | Kind::AlertTest(_)
+            | Kind::AttributePermission(..)
             | Kind::Fencer(_)
             | Kind::FencePermission(..)
             | Kind::Controller(_)

@@ -176,7 +176,7 @@ impl Clients {
 
     /// Takes the answer to such a question. False if it is one to something else.
     pub(super) fn permission(&mut self, now: Now, answer: &CibAnswer, out: &mut Outputs) -> bool {
-        if self.alert_permission(answer, out) {
+        if self.attribute_permission(answer, out) {
             return true;
         }
         let Some(pending) = self.pending.get_mut(&answer.token) else { return false };

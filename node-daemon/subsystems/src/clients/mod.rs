@@ -72,8 +72,8 @@ struct Pending {
 enum Kind {
     Cib(cib::Call),
     Attributes,
-    /// A request for a test of the alerts, while the CIB manager checks the ACLs.
-    AlertTest(cluster_mailbox::SharedDocument),
+    /// A request to the attribute manager that waits for the ACLs' decision, and whether the client wants an answer.
+    AttributePermission(cluster_mailbox::SharedDocument, bool),
     Controller(controller::Call),
     /// Whether the controller may be asked.
     Permission(controller::Call),

@@ -11,9 +11,10 @@ impl Kind {
     /// The subsystem whose answer is awaited.
     fn server(&self) -> Room {
         match self {
-            Kind::Cib(_) | Kind::Permission(_) | Kind::FencePermission(..) | Kind::AlertTest(_) => {
-                Room::Cib
-            }
+            Kind::Cib(_)
+            | Kind::Permission(_)
+            | Kind::FencePermission(..)
+            | Kind::AttributePermission(..) => Room::Cib,
             Kind::Attributes => Room::Attributes,
             Kind::Controller(_) | Kind::Supervisor(_) => Room::Controller,
             Kind::Fencer(_) => Room::Fencer,
@@ -66,7 +67,7 @@ impl Clients {
             Kind::Permission(_) => drop(self.permission(now, &not_connected, out)),
             Kind::Supervisor(_) => self.supervisor_state(now, token, None),
             Kind::Attributes
-            | Kind::AlertTest(_)
+            | Kind::AttributePermission(..)
             | Kind::Controller(_)
             | Kind::Fencer(_)
             | Kind::FencePermission(..) => self.close(pending.session),

@@ -157,12 +157,35 @@ fn acls_decide_what_a_user_may_change() {
         let outcome = run(line);
         assert!(outcome.stderr.contains("permission denied"), "{line}: {}", outcome.text());
     }
+    cluster.nodes()[0].run("attrd_updater -n colour -U blue");
+    let update = |arguments| {
+        cluster.nodes()[0].sh(&format!(
+            "setpriv --reuid nobody --regid haclient --clear-groups attrd_updater {arguments}"
+        ))
+    };
+    for arguments in ["-n colour -U red", "-n colour -D", "-n shape -U round"] {
+        assert_eq!(update(arguments).status, Some(4), "{arguments}");
+    }
+    assert!(update("-n colour -Q").unwrap().contains("blue"));
+    cluster.run(r#"cibadmin -M -c -X '<acl_role id="operator"><acl_permission id="attributes" kind="write" xpath="//transient_attributes[@id=&apos;1&apos;]"/>
+        <acl_permission id="secret" kind="deny" xpath="//nvpair[@name=&apos;colour&apos;]"/></acl_role>'"#);
+    for (arguments, status) in [
+        ("-n shape -U round", 0),
+        ("-n shape -U square", 0),
+        ("-N node2 -n shape -U round", 4),
+        ("-P col -U red", 4),
+    ] {
+        assert_eq!(update(arguments).status, Some(status), "{arguments}");
+    }
     assert_eq!(cluster.changes(), []);
     run("maintenance on app").unwrap();
     run("maintenance off app").unwrap();
     cluster.agents().inject("app.stop", Fault::Slow(std::time::Duration::from_secs(4)));
     run("resource stop app").unwrap();
     assert_eq!(cluster.did("app", "stop").len(), 1);
+    cluster.run("crm_attribute -n enable-acl -v false");
+    update("-n colour -U red").unwrap();
+    run("resource cleanup").unwrap();
 }
 
 /// Mocks stand in for the container and its address, and another host runs the container's remote daemon.
