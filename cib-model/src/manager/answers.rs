@@ -128,7 +128,7 @@ impl<H: Host> Manager<H> {
     /// Answers those whose changes are durable, or will not be soon: the cluster has them in memory, and the disk
     /// may get them later.
     pub(super) fn answer_held(&mut self, now: Now) {
-        let (kept, health, mut is_news) = (self.kept, self.health, false);
+        let (kept, health) = (self.kept, self.health);
         while let Some(held) = self.held.front() {
             let (is_kept, number) = (held.saves <= kept, held.number);
             if !is_kept && health != Health::Failing && now.elapsed < held.until {
@@ -140,12 +140,11 @@ impl<H: Host> Manager<H> {
                 self.open.push((number, updates));
                 continue;
             }
-            is_news |= !is_kept;
             let result = if is_kept { Ok(None) } else { Err(CibError::Unusable) };
             self.conclude(number, result);
         }
         let doubted = health != Health::Well;
-        if std::mem::replace(&mut self.disk_doubted, doubted) != doubted || is_news {
+        if std::mem::replace(&mut self.disk_doubted, doubted) != doubted {
             self.emit(Output::DiskDoubted(doubted));
         }
     }

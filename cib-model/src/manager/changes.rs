@@ -160,7 +160,7 @@ impl<H: Host> Manager<H> {
 
 impl UpdateOrigin {
     /// In UTC, so that all nodes judge and write alike.
-    fn time(&self) -> DateTime {
+    pub(super) fn time(&self) -> DateTime {
         DateTime::from_epoch(i64::try_from(self.wall.as_secs()).unwrap_or(i64::MAX), 0)
     }
 

@@ -1,9 +1,8 @@
 //! Protects configuration changes that this node acknowledged while it was not in a majority partition.
 //!
-//! Rejoining the cluster may overwrite this node's CIB replica. If the cluster's configuration has not changed in the
-//! meantime, the local changes are reapplied; otherwise they are passed to the caller to be saved. They are reapplied
-//! as an ordinary CIB change, so the status section and the choice of CIB during a join are unaffected, and other nodes
-//! need no support for this feature.
+//! Rejoining the cluster may overwrite this node's CIB replica. The local changes are then merged into the cluster's
+//! configuration as an ordinary CIB change, so the status section and the choice of CIB during a join are unaffected. If
+//! both sides have changed the same thing, the local configuration is also passed to the caller to be saved.
 
 use std::collections::VecDeque;
 
@@ -30,7 +29,7 @@ pub enum LocalChanges {
     Record(SharedDocument),
     /// The cluster's CIB now includes the changes made without a majority, so their persisted record can be removed.
     Confirmed,
-    /// The changes made without a majority cannot be reapplied, because the cluster's configuration has also changed.
+    /// Some changes made without a majority cannot be reapplied, because the cluster has changed the same elements.
     /// Save this CIB for the administrator, then remove the persisted record of the changes.
     Superseded(SharedDocument),
 }
@@ -41,6 +40,8 @@ pub(super) struct Tracker {
     /// The configuration before the first change that no majority is known to have.
     base: Option<Document>,
     pending: Option<Pending>,
+    /// Other nodes have had the changes with quorum, so the cluster may have reverted them by the next join.
+    is_shared: bool,
     operations: VecDeque<LocalChanges>,
     /// Requests whose changes were displaced before they were answered. The answer depends on whether they return.
     pub(super) unanswered: Vec<(u64, Vec<CibUpdate>)>,
@@ -67,7 +68,7 @@ enum Pending {
     Restoring {
         local: Document,
         number: u64,
-        guard: String,
+        onto: Box<Document>,
     },
 }
 
@@ -80,6 +81,8 @@ impl<H: Host> Manager<H> {
         let part = |name| Some(Document::from_subtree(record?.root().child(name)?.child("cib")?));
         let Some(local) = part("local") else { return };
         self.local.base = part("base");
+        self.local.is_shared =
+            record.is_some_and(|it| it.root().attribute("shared") != Some("false"));
         let is_in_replica = merge::is_same(&local, &self.document);
         self.local.pending =
             Some(if is_in_replica { Pending::InReplica } else { Pending::Displaced(local) });
@@ -108,14 +111,22 @@ impl<H: Host> Manager<H> {
         if !self.local.enabled || self.unity.is_majority() {
             return false;
         }
-        if let Some(Pending::Displaced(local) | Pending::Restoring { local, .. }) =
-            self.local.pending.replace(Pending::InReplica)
-        {
+        match self.local.pending.replace(Pending::InReplica) {
             // There is one record, and the new change was not made on top of the displaced ones.
-            self.local.base = None;
-            self.store_local(LocalChanges::Superseded(local.into()));
+            Some(Pending::Displaced(local) | Pending::Restoring { local, .. }) => {
+                self.supersede(local)
+            }
+            None => self.local.is_shared = false,
+            Some(_) => {}
         }
+        self.write_record();
+        true
+    }
+
+    fn write_record(&mut self) {
+        self.local.is_shared |= self.unity.is_shared_with_quorum();
         let mut record = Document::new("local_changes");
+        record.set_attribute(record.root_id(), "shared", &self.local.is_shared.to_string());
         let local = merge::configuration_of(&self.document);
         for (name, cib) in [("base", self.local.base.as_ref()), ("local", Some(&local))] {
             let Some(cib) = cib else { continue };
@@ -123,7 +134,6 @@ impl<H: Host> Manager<H> {
             record.copy_subtree(part, cib.root());
         }
         self.store_local(LocalChanges::Record(record.into()));
-        true
     }
 
     /// Called before another node's CIB replaces the replica.
@@ -141,17 +151,16 @@ impl<H: Host> Manager<H> {
     /// Called with the result of each change that this node sent.
     pub(super) fn own_change_applied(&mut self, applied: u64, result: &Result<(), CibError>) {
         let is_it = |pending: &mut Pending| matches!(pending, Pending::Restoring { number, .. } if *number == applied);
-        let Some(Pending::Restoring { local, guard, .. }) = self.local.pending.take_if(is_it)
-        else {
+        let Some(Pending::Restoring { local, onto, .. }) = self.local.pending.take_if(is_it) else {
             return;
         };
         match result {
             Ok(()) => {
                 log::info!("cib: reapplied configuration changes that were made without quorum");
-                self.local.pending = Some(Pending::InReplica);
+                (self.local.base, self.local.pending) = (Some(*onto), Some(Pending::InReplica));
             }
             // Another change came first, so the comparison is out of date.
-            Err(_) if guard != merge::guard(&self.document) => {
+            Err(_) if merge::guard(&onto) != merge::guard(&self.document) => {
                 self.local.pending = Some(Pending::Displaced(local));
             }
             Err(error) => {
@@ -182,6 +191,10 @@ impl<H: Host> Manager<H> {
             return;
         }
         let is_majority = self.unity.is_majority();
+        let is_in_replica = matches!(self.local.pending, Some(Pending::InReplica));
+        if is_in_replica && !self.local.is_shared && self.unity.is_shared_with_quorum() {
+            self.write_record();
+        }
         match self.local.pending.take() {
             None if is_majority => self.local.base = None,
             Some(Pending::Displaced(local)) if self.unity.is_whole() => self.restore(now, local),
@@ -203,16 +216,21 @@ impl<H: Host> Manager<H> {
     }
 
     fn restore(&mut self, now: Now, local: Document) {
-        match merge::merge(self.local.base.as_ref(), &local, &self.document) {
+        match merge::merge(self.local.base.as_ref(), &local, &self.document, self.local.is_shared) {
             Merge::Contained => {
+                self.local.is_shared = true;
                 self.local.pending = Some(Pending::InReplica);
                 self.advance(now);
             }
             Merge::Conflict => self.supersede(local),
-            Merge::Apply(updates) => {
-                let (number, guard) = (self.next_number, merge::guard(&self.document));
+            Merge::Apply { updates, is_partial } => {
+                if is_partial {
+                    self.store_local(LocalChanges::Superseded(local.clone().into()));
+                }
+                let (number, onto) =
+                    (self.next_number, Box::new(merge::configuration_of(&self.document)));
                 self.next_number += 1;
-                self.local.pending = Some(Pending::Restoring { local, number, guard });
+                self.local.pending = Some(Pending::Restoring { local, number, onto });
                 let origin = self.origin(now, CLIENT.to_owned(), None);
                 self.broadcast(CibPeer::Apply { number, origin, updates, dry_run: false });
             }

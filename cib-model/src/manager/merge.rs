@@ -1,12 +1,13 @@
-//! Decides whether a configuration that was changed without quorum can replace the cluster's configuration.
+//! Merges the changes that a node has made without a majority into the cluster's configuration.
 //!
-//! CIB versions cannot decide this, because the DC of each partition raises `epoch` with its own automatic updates. The
-//! contents are therefore compared, and the automatic updates are merged.
+//! CIB versions are of no use for this, because the DC of each partition raises `epoch` with its own automatic updates.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::message::{CibUpdate, Scope};
 use crate::CibVersion;
 use crate::settings::ClusterOption;
-use crate::{Document, Element};
+use crate::{Document, Element, ElementId};
 
 /// Cluster options that only controllers write.
 const BOOKKEEPING: [&str; 4] =
@@ -31,7 +32,11 @@ pub(super) enum Merge {
     /// The cluster's configuration lacks none of the local changes.
     Contained,
     /// This transaction makes them. It fails if the configuration changes first.
-    Apply(Vec<CibUpdate>),
+    Apply {
+        updates: Vec<CibUpdate>,
+        /// Both sides have changed some element, of which the cluster's version stays.
+        is_partial: bool,
+    },
     Conflict,
 }
 
@@ -66,8 +71,14 @@ pub(super) fn guard(cib: &Document) -> String {
     format!("/cib{}", names.into_iter().filter_map(condition).collect::<String>())
 }
 
-/// Merges the changes from `base` to `local` into `current`. Without a base, any difference is a conflict.
-pub(super) fn merge(base: Option<&Document>, local: &Document, current: &Document) -> Merge {
+/// Merges the changes from `base` to `local` into `current`. Without a base, any difference is a conflict. `is_shared`
+/// means that the cluster may have had the changes already, and may have reverted them since.
+pub(super) fn merge(
+    base: Option<&Document>,
+    local: &Document,
+    current: &Document,
+    is_shared: bool,
+) -> Merge {
     if is_same(local, current) || base.is_some_and(|base| is_same(base, local)) {
         return Merge::Contained;
     }
@@ -75,93 +86,122 @@ pub(super) fn merge(base: Option<&Document>, local: &Document, current: &Documen
     // A change that was made and reverted with quorum leaves no trace in the content.
     let version = |cib: &Document| CibVersion::of(cib.root(), 0).fields()[..2].to_vec();
     let was_edited = version(current) > version(base)
-        && current.root().attribute("update-client") != Some("crmd");
-    let theirs = administered(current);
-    if theirs != administered(local) && (was_edited || theirs != administered(base)) {
-        return Merge::Conflict;
-    }
-    let mut merged = configuration_of(local);
-    let result = merge_nodes(base, current, &mut merged);
-    if result.and_then(|()| merge_options(base, current, &mut merged)).is_none() {
-        return Merge::Conflict;
-    }
+        && current.root().attribute("update-client") != Some("crmd")
+        || administered(current) != administered(base);
+    let [base, local] = [base, local].map(|cib| without(cib, &|it| is_option(it, &BOOKKEEPING)));
+    let theirs = configuration_of(current);
+    let mut merged = theirs.clone();
+    let is_partial = !merge_element(&mut merged, Some(base.root()), local.root(), theirs.root());
     if is_same(&merged, current) {
-        return Merge::Contained;
+        return if is_partial { Merge::Conflict } else { Merge::Contained };
     }
-    let Some(configuration) = merged.root().child("configuration") else { return Merge::Conflict };
+    let configuration = merged.root().child("configuration");
+    let Some(configuration) = configuration.filter(|_| !(is_shared && was_edited)) else {
+        return Merge::Conflict;
+    };
     let mut root = Document::new("cib");
     for (name, value) in merged.root().attributes().filter(|(name, _)| !MAINTAINED.contains(name)) {
         root.set_attribute(root.root_id(), name, value);
     }
     let scope = Scope::XPath { expression: guard(current), multiple: false };
     let content = Document::from_subtree(configuration).into();
-    Merge::Apply(vec![
+    let updates = vec![
         CibUpdate::Modify { scope, content: root.into(), create: false, scores: false },
         CibUpdate::Replace { scope: Scope::All, content, keep_version: false },
-    ])
+    ];
+    Merge::Apply { updates, is_partial }
 }
 
-/// Repeats in `merged` what the cluster did to its node entries. None if that conflicts.
-fn merge_nodes(base: &Document, current: &Document, merged: &mut Document) -> Option<()> {
-    fn entries(cib: &Document) -> impl Iterator<Item = Element<'_>> {
-        section(cib, "nodes").into_iter().flat_map(|nodes| nodes.children_named("node"))
+/// Identifies an element among its siblings: its tag, its name or id, and the number of earlier ones with the same.
+type Key<'d> = (&'d str, Option<&'d str>, usize);
+
+fn keyed(parent: Option<Element<'_>>) -> Vec<(Key<'_>, Element<'_>)> {
+    let mut counts = BTreeMap::new();
+    let children = parent.into_iter().flat_map(Element::children);
+    Vec::from_iter(children.map(|child| {
+        // Each tool has its own ids for the same setting.
+        let name = child.attribute("name").filter(|_| child.name() == "nvpair").or(child.xml_id());
+        let count = counts.entry((child.name(), name)).or_insert(0);
+        *count += 1;
+        ((child.name(), name, *count - 1), child)
+    }))
+}
+
+fn is_equal(one: Element<'_>, other: Element<'_>) -> bool {
+    one.to_xml_compact() == other.to_xml_compact()
+}
+
+/// Makes the changes from `base` to `local` in `merged`, a copy of the document of `current` in which that element has
+/// the same handle. Returns false if it has left out any, because the cluster has changed the same thing.
+fn merge_element(
+    merged: &mut Document,
+    base: Option<Element<'_>>,
+    local: Element<'_>,
+    current: Element<'_>,
+) -> bool {
+    let at = current.id();
+    if is_equal(local, current) || base.is_some_and(|base| is_equal(base, local)) {
+        return true;
     }
-    fn find<'d>(cib: &'d Document, like: Element<'_>) -> Option<Element<'d>> {
-        entries(cib).find(|node| node.xml_id() == like.xml_id())
+    if let Some(parent) =
+        current.parent().filter(|_| base.is_some_and(|base| is_equal(base, current)))
+    {
+        let position = merged.element(at).as_node().position();
+        merged.remove(at);
+        merged.copy_node_at(parent.id(), position, local.as_node());
+        return true;
     }
-    for removed in entries(base).filter(|node| find(current, *node).is_none()) {
-        match find(merged, removed).map(|node| (node.id(), is_bare_node(node))) {
-            Some((node, true)) => merged.remove(node),
-            Some((_, false)) => return None,
+    if local.name() == "nvpair" {
+        return local.attribute("value") == current.attribute("value");
+    }
+    let [before, ours, theirs] = [base, Some(local), Some(current)].map(keyed);
+    let order = |children: &[(Key<'_>, Element<'_>)]| {
+        format!("{:?}", Vec::from_iter(children.iter().map(|it| it.0)))
+    };
+    let is_reordered = order(&ours) != order(&before) && order(&ours) != order(&theirs);
+    if matches!(local.name(), "group" | "resource_set") && is_reordered
+        || local.name() == "description"
+    {
+        return false;
+    }
+    let mut is_complete = merge_attributes(merged, at, base, local);
+    let [mut before, theirs] = [before, theirs].map(BTreeMap::from_iter);
+    for (key, child) in ours {
+        match (before.remove(&key), theirs.get(&key)) {
+            (base, Some(current)) => is_complete &= merge_element(merged, base, child, *current),
+            (Some(base), None) => is_complete &= is_equal(base, child),
+            (None, None) => drop(merged.copy_subtree(at, child)),
+        }
+    }
+    for (key, deleted) in before {
+        match theirs.get(&key) {
+            Some(current) if is_equal(deleted, *current) => merged.remove(current.id()),
+            Some(_) => is_complete = false,
             None => {}
         }
     }
-    for node in entries(current) {
-        let name = node.attribute("uname");
-        if find(base, node).is_some_and(|before| before.attribute("uname") == name) {
-            continue;
-        }
-        match find(merged, node).map(Element::id) {
-            Some(own) => merged.set_attribute(own, "uname", name?),
-            None => drop(merged.copy_subtree(section(merged, "nodes")?.id(), node)),
-        }
-    }
-    Some(())
+    is_complete
 }
 
-/// Takes over the options that the cluster's controllers wrote. None if that conflicts.
-fn merge_options(base: &Document, current: &Document, merged: &mut Document) -> Option<()> {
-    fn find<'d>(cib: &'d Document, name: &str) -> Option<Element<'d>> {
-        section(cib, "crm_config")?.descendants().find(|pair| is_option(*pair, &[name]))
-    }
-    let [before, theirs, ours] = [base, current, merged]
-        .map(|cib| Some(find(cib, CLUSTER_NAME)?.attribute("value")?.to_owned()));
-    if theirs != before && ours != before && ours != theirs {
-        return None;
-    }
-    for name in BOOKKEEPING.into_iter().chain((theirs != before).then_some(CLUSTER_NAME)) {
-        match (find(merged, name).map(Element::id), find(current, name)) {
-            (Some(own), Some(pair)) => merged.set_attribute(own, "value", pair.attribute("value")?),
-            (Some(own), None) => merged.remove(own),
-            (None, Some(pair)) => {
-                let (options, set_id) = (section(merged, "crm_config")?, pair.parent()?.xml_id()?);
-                let set = options.children().find(|set| set.xml_id() == Some(set_id));
-                let (options, set) = (options.id(), set.map(Element::id));
-                let set = set.unwrap_or_else(|| {
-                    let set = merged.append_element(options, "cluster_property_set");
-                    merged.set_attribute(set, "id", set_id);
-                    set
-                });
-                merged.copy_subtree(set, pair);
-            }
-            (None, None) => {}
+fn merge_attributes(
+    merged: &mut Document,
+    at: ElementId,
+    base: Option<Element<'_>>,
+    local: Element<'_>,
+) -> bool {
+    let names = base.into_iter().chain([local]).flat_map(Element::attributes).map(|(name, _)| name);
+    let mut is_complete = true;
+    for name in BTreeSet::from_iter(names.filter(|name| !MAINTAINED.contains(name))) {
+        let (before, ours) = (base.and_then(|base| base.attribute(name)), local.attribute(name));
+        let theirs = merged.element(at).attribute(name);
+        match ours {
+            _ if ours == before || ours == theirs => {}
+            _ if theirs != before => is_complete = false,
+            Some(value) => merged.set_attribute(at, name, value),
+            None => drop(merged.remove_attribute(at, name)),
         }
     }
-    Some(())
-}
-
-fn section<'d>(cib: &'d Document, name: &str) -> Option<Element<'d>> {
-    cib.root().child("configuration")?.child(name)
+    is_complete
 }
 
 fn is_option(element: Element<'_>, names: &[&str]) -> bool {
@@ -186,18 +226,23 @@ fn administered(cib: &Document) -> String {
     })
 }
 
-/// A configuration as text, without the ignored elements and without option sets that hold nothing else.
-fn canonical(cib: &Document, is_ignored: &dyn Fn(Element<'_>) -> bool) -> String {
+/// A copy of a configuration without some elements.
+fn without(cib: &Document, is_left_out: &dyn Fn(Element<'_>) -> bool) -> Document {
     let mut copy = configuration_of(cib);
-    let is_left_out = |element: &Element<'_>| {
-        is_ignored(*element)
-            || element.name() == "cluster_property_set" && element.children().all(is_ignored)
-    };
-    let outermost = |element: &Element<'_>| !element.parent().is_some_and(|set| is_left_out(&set));
-    let left_out = copy.root().descendants().filter(is_left_out).filter(outermost);
-    for element in left_out.map(Element::id).collect::<Vec<_>>() {
+    let is_outermost =
+        |element: &Element<'_>| is_left_out(*element) && !element.parent().is_some_and(is_left_out);
+    for element in Vec::from_iter(copy.root().descendants().filter(is_outermost).map(Element::id)) {
         copy.remove(element);
     }
+    copy
+}
+
+/// A configuration as text, without the ignored elements and without option sets that hold nothing else.
+fn canonical(cib: &Document, is_ignored: &dyn Fn(Element<'_>) -> bool) -> String {
+    let copy = without(cib, &|element| {
+        is_ignored(element)
+            || element.name() == "cluster_property_set" && element.children().all(is_ignored)
+    });
     let mut own: Vec<_> =
         cib.root().attributes().filter(|(name, _)| !MAINTAINED.contains(name)).collect();
     own.sort_unstable();
@@ -229,47 +274,86 @@ mod tests {
         .unwrap()
     }
 
-    #[test]
-    fn bookkeeping_is_merged_and_other_changes_conflict() {
-        let base = cib(5, "cibadmin", "", "1 2");
-        // Options and nodes of the local and the current version, the last writer of that, and the result.
-        let cases = [
-            (("a=1", "1 2"), ("", "1 2"), "crmd", Some(("a=1", "1 2"))),
-            (
-                ("a=1", "1 2"),
-                ("dc-version=2", "1 2 3"),
-                "crmd",
-                Some(("a=1 dc-version=2", "1 2 3")),
-            ),
-            (
-                ("dc-version=1 a=1", "1 2"),
-                ("dc-version=2", "1"),
-                "crmd",
-                Some(("dc-version=2 a=1", "1")),
-            ),
-            (("", "1"), ("cluster-name=c", "1 2"), "crmd", Some(("cluster-name=c", "1"))),
-            (("cluster-name=l", "1 2"), ("cluster-name=c", "1 2"), "crmd", None),
-            (("a=1", "1 2"), ("b=1", "1 2"), "crmd", None),
-            (("a=1", "1 2"), ("", "1 2"), "cibadmin", None),
-        ];
-        let text = |cib: &Document| cib.root().child("configuration").unwrap().to_xml_compact();
-        for (ours, theirs, writer, expected) in cases {
-            let local = cib(9, "cibadmin", ours.0, ours.1);
-            let mut current = cib(7, writer, theirs.0, theirs.1);
-            let merged = match merge(Some(&base), &local, &current) {
-                Merge::Apply(updates) => {
-                    let mut later = cib(8, writer, theirs.0, theirs.1);
-                    assert!(update::apply(&mut later, &updates[0]).is_err(), "the guard holds");
-                    for change in &updates {
-                        update::apply(&mut current, change).unwrap();
-                    }
-                    Some(text(&current))
+    /// The merged configuration, and whether it lacks a local change.
+    fn merged(
+        base: &Document,
+        local: &Document,
+        mut current: Document,
+        is_shared: bool,
+    ) -> (String, bool) {
+        let is_partial = match merge(Some(base), local, &current, is_shared) {
+            Merge::Apply { updates, is_partial } => {
+                assert!(
+                    update::apply(&mut cib(8, "", "", ""), &updates[0]).is_err(),
+                    "the guard holds"
+                );
+                for change in &updates {
+                    update::apply(&mut current, change).unwrap();
                 }
-                Merge::Conflict => None,
-                Merge::Contained => panic!("{ours:?} is not in {theirs:?}"),
-            };
-            let expected = expected.map(|(options, nodes)| text(&cib(0, "", options, nodes)));
-            assert_eq!(merged, expected, "{ours:?} into {theirs:?}");
+                is_partial
+            }
+            Merge::Conflict => true,
+            Merge::Contained => false,
+        };
+        (text(&current), is_partial)
+    }
+
+    fn text(cib: &Document) -> String {
+        cib.root().child("configuration").unwrap().to_xml_compact()
+    }
+
+    #[test]
+    fn options_and_nodes_of_both_sides_are_kept() {
+        let base = cib(5, "cibadmin", "x=0", "1 2");
+        // Options and nodes of the local, the current and the merged version, and whether a local change is left out.
+        for (ours, theirs, expected, is_partial) in [
+            (("x=0 a=1", "1 2"), ("x=0", "1 2"), ("x=0 a=1", "1 2"), false),
+            (("x=0 a=1", "1 2"), ("x=0 b=1", "1 2 3"), ("x=0 b=1 a=1", "1 2 3"), false),
+            (
+                ("dc-version=1 x=1", "1 2"),
+                ("x=0 dc-version=2", "1"),
+                ("x=1 dc-version=2", "1"),
+                false,
+            ),
+            (("a=1", "1"), ("x=0 b=1", "1 2"), ("b=1 a=1", "1"), false),
+            (("x=1 a=1", "1 2"), ("x=2", "1 2"), ("x=2 a=1", "1 2"), true),
+            (("x=1", "1 2"), ("b=1", "1 2"), ("b=1", "1 2"), true),
+            (("a=1", "1 2"), ("x=2", "1 2"), ("x=2 a=1", "1 2"), true),
+        ] {
+            let [local, current, expected] = [(9, ours), (7, theirs), (0, expected)]
+                .map(|(epoch, (options, nodes))| cib(epoch, "cibadmin", options, nodes));
+            assert_eq!(
+                merged(&base, &local, current, false),
+                (text(&expected), is_partial),
+                "{ours:?} into {theirs:?}"
+            );
         }
+    }
+
+    #[test]
+    fn a_change_that_the_cluster_may_have_reverted_does_not_return() {
+        let (base, local) = (cib(5, "cibadmin", "", "1"), cib(6, "cibadmin", "a=1", "1"));
+        assert_eq!(merged(&base, &local, cib(7, "crmd", "", "1"), true), (text(&local), false));
+        assert_eq!(merged(&base, &local, cib(7, "cibadmin", "", "1"), true), (text(&base), true));
+    }
+
+    #[test]
+    fn the_order_of_a_group_is_never_guessed() {
+        let cib = |members: &str, other: &str| {
+            let members =
+                String::from_iter(members.chars().map(|id| format!("<primitive id='{id}'/>")));
+            let resources =
+                format!("<resources><group id='g'>{members}</group>{other}</resources>");
+            Document::parse(&format!(
+                "<cib epoch='1'><configuration>{resources}</configuration><status/></cib>"
+            ))
+            .unwrap()
+        };
+        let (base, local, other) = (cib("ab", ""), cib("axb", ""), "<primitive id='z'/>");
+        assert_eq!(
+            merged(&base, &local, cib("ab", other), false),
+            (text(&cib("axb", other)), false)
+        );
+        assert_eq!(merged(&base, &local, cib("ayb", ""), false), (text(&cib("ayb", "")), true));
     }
 }

@@ -208,6 +208,9 @@ pub enum CibError {
     /// The CIB manager has not joined the cluster yet, or too many requests are pending.
     #[error("not connected to the cluster")]
     NotConnected,
+    /// The node has no quorum, and the change affects more than cluster options and nodes. It was not applied.
+    #[error("Operation requires quorum")]
+    NoQuorum,
 }
 
 impl CibError {
@@ -218,6 +221,7 @@ impl CibError {
             CibError::Exists(_) => -17,
             CibError::Invalid(_) => -22,
             CibError::Denied => -13,
+            CibError::NoQuorum => -202,
             CibError::Schema { .. } => -203,
             CibError::OldData { .. } => -205,
             CibError::PatchFailed(_) => -206,

@@ -9,10 +9,11 @@ use super::message::{CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Sco
 use super::shared::{SharedDocument, SharedPatch};
 use super::state::{MAX_UNDER_WAY, Manager, QUIET, Subscriber};
 use super::{compressed, update};
-use crate::Document;
 use crate::operation::Change;
 use crate::patch::{AttributeOrder, Patch};
 use crate::schema::Schema;
+use crate::settings::{ClusterOption, Settings};
+use crate::{Document, Element};
 
 impl<H: Host> Manager<H> {
     pub(super) fn request(&mut self, now: Now, from: H::Client, request: CibRequest) {
@@ -109,9 +110,38 @@ impl<H: Host> Manager<H> {
         if durable && self.health != Health::Well && self.needs_disk(&updates) {
             return self.answer(from, token, Err(CibError::Unusable));
         }
+        if durable && self.has_lost_quorum() && self.needs_quorum(&origin, &updates) {
+            log::warn!("cib: rejected change by {}: this node has no quorum", origin.client);
+            return self.answer(from, token, Err(CibError::NoQuorum));
+        }
         if let Some(number) = self.remember(from, token) {
             self.broadcast(CibPeer::Apply { number, origin, updates, dry_run });
         }
+    }
+
+    /// Whether this node has been in a quorate cluster, and has no quorum now. It then rejects requests for most changes
+    /// of the configuration, so clients must not use [`Input::DeliveredFromClient`](super::Input).
+    pub fn has_lost_quorum(&self) -> bool {
+        self.unity.is_minority() && self.certificate.ring != 0
+    }
+
+    /// Options and nodes stay writable, because an administrator may need them to regain quorum.
+    fn needs_quorum(&self, origin: &UpdateOrigin, updates: &[CibUpdate]) -> bool {
+        let mut changed = Document::clone(&self.document);
+        if updates.iter().any(|update| update::apply(&mut changed, update).is_err()) {
+            return false;
+        }
+        let guarded = |cib: &Document| {
+            let sections =
+                cib.root().child("configuration").into_iter().flat_map(Element::children);
+            let guarded = sections
+                .filter(|it| !matches!(it.name(), "crm_config" | "nodes") && !it.is_empty());
+            Vec::from_iter(guarded.map(Element::to_xml_compact))
+        };
+        let options = Settings::at(&changed, origin.time()).options();
+        let policy = options.text(ClusterOption::NoQuorumPolicy);
+        !policy.is_some_and(|it| it.eq_ignore_ascii_case("ignore"))
+            && guarded(&changed) != guarded(&self.document)
     }
 
     /// An upgrade as what it changes up to the newest schema that this node is to go to: other nodes may know later

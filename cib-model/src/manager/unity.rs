@@ -114,6 +114,11 @@ impl Unity {
         self.is_quorate() && 2 * self.members.len() > self.configured && self.is_whole()
     }
 
+    /// Whether another node has this CIB in a ring with quorum.
+    pub(super) fn is_shared_with_quorum(&self) -> bool {
+        self.is_quorate() && self.is_whole() && self.united.len() > 1
+    }
+
     /// Whether the ring is one without quorum.
     pub(super) fn is_minority(&self) -> bool {
         self.settled && !self.quorate

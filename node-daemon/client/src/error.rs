@@ -144,6 +144,10 @@ pub(crate) fn meaning(code: i32) -> (ErrorKind, Option<&'static str>) {
         -93 => (ErrorKind::Rejected, "the protocol or feature set is not supported"),
         -95 => (ErrorKind::Rejected, "the operation is not supported"),
         -107 | -111 => (ErrorKind::Unavailable, "it is not connected to the cluster"),
+        -202 => (
+            ErrorKind::Rejected,
+            "this node has no quorum, so only options and nodes can be changed",
+        ),
         -203 => (ErrorKind::Rejected, "the result would not conform to the schema"),
         -204 => (ErrorKind::Rejected, "the configuration cannot be upgraded to a newer schema"),
         -205 => (ErrorKind::Rejected, "the update is older than the current configuration"),

@@ -20,6 +20,7 @@ pub const DISCONNECTED: u8 = 102;
 pub const OLD: u8 = 103;
 pub const DIGEST: u8 = 104;
 pub const NO_SUCH: u8 = 105;
+pub const QUORUM: u8 = 106;
 pub const UNSAFE: u8 = 107;
 pub const EXISTS: u8 = 108;
 pub const MULTIPLE: u8 = 109;
@@ -98,6 +99,7 @@ pub fn of_cib(code: i32) -> u8 {
         -71 => PROTOCOL,
         -93 | -95 => UNSUPPORTED,
         -107 | -111 => DISCONNECTED,
+        -202 => QUORUM,
         -203 => CONFIGURATION,
         -205 => OLD,
         -210 => CANNOT_CREATE,
@@ -123,6 +125,7 @@ pub fn text_of_cib(code: i32) -> &'static str {
         -95 => "Operation not supported",
         -107 => "Transport endpoint is not connected",
         -111 => "Connection refused",
+        -202 => "Operation requires quorum",
         -203 => "Update does not conform to the configured schema",
         -205 => "Update was older than existing configuration",
         -206 => "Application of update diff failed",

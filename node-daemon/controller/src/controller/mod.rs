@@ -169,7 +169,7 @@ impl Controller {
     }
 
     /// Makes the agents and parameters of active resources survive a restart of the controller. `save` stores or
-    /// removes the named record, and must not block. `records` are those that are stored.ed.
+    /// removes the named record, and must not block. `records` are those that are stored.
     #[doc(hidden)]
     #[must_use]
     pub fn with_definitions(

@@ -12,8 +12,8 @@ use super::RequestError;
 
 /// Longest command, in bytes of CBOR.
 pub const MAX_COMMAND: usize = 1 << 20;
-/// Most levels of nested maps, sequences and enums: the decoder's default, which applies to commands, and a state's.
 const SOME_NULL: &str = "it has a value such as Some(None), which CBOR turns into None";
+/// Most levels of nested maps, sequences and enums: the decoder's default, which applies to commands, and a state's.
 const DEFAULT_DEPTH: usize = 256;
 const STATE_DEPTH: usize = 4096;
 /// Bytes of stack for a state of that depth. Only the pages that are used take memory.

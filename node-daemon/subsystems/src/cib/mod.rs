@@ -42,6 +42,8 @@ pub struct CibManager {
     /// `None` unless it uses the groups of this host.
     lookups: Option<lookups::Lookups>,
     is_disk_failing: bool,
+    /// What the clients subsystem was last sent, with token 0: why it must not multicast changes by itself.
+    restriction: Option<CibError>,
     /// When the latest write counts as hung, unless it has completed.
     write_deadline: Option<Duration>,
 }
@@ -85,6 +87,7 @@ impl CibManager {
             backlog: Backlog::default(),
             lookups: None,
             is_disk_failing: false,
+            restriction: Some(CibError::NotConnected),
             write_deadline: None,
         }
     }
@@ -164,6 +167,17 @@ impl CibManager {
             }
         }
         self.store.begin();
+        let restriction = match self.is_disk_failing {
+            true => Some(CibError::Unusable),
+            false => self.manager.has_lost_quorum().then_some(CibError::NoQuorum),
+        };
+        if restriction != self.restriction {
+            self.restriction.clone_from(&restriction);
+            out.here(
+                Room::Clients,
+                CibAnswer { token: 0, result: restriction.map_or(Ok(None), Err) },
+            );
+        }
     }
 
     fn carry_out(&mut self, now: Now, output: Output<Address>, out: &mut Outputs) {
@@ -187,8 +201,6 @@ impl CibManager {
                 self.manager.handle(now, self.disk());
             }
             Output::DiskDoubted(doubted) => {
-                let result = if doubted { Err(CibError::Unusable) } else { Ok(None) };
-                out.here(Room::Clients, CibAnswer { token: 0, result });
                 self.is_disk_failing = doubted;
                 out.send(ToController::DiskFailing(doubted));
             }
@@ -210,6 +222,15 @@ impl Subsystem for CibManager {
                 // A controller subscribes when it starts.
                 if self.is_disk_failing && matches!(request.operation, CibOperation::Subscribe(_)) {
                     out.send(ToController::DiskFailing(true));
+                }
+                // A clients subsystem that has just started sends all changes here.
+                if from.room == Room::Clients
+                    && matches!(
+                        request.operation,
+                        CibOperation::Update { .. } | CibOperation::Transaction(_)
+                    )
+                {
+                    self.restriction = Some(CibError::NotConnected);
                 }
                 if let Some(lookups) = self.lookups.as_mut().filter(|_| request.user.is_some()) {
                     lookups.waiting.push((now.elapsed, from, request));

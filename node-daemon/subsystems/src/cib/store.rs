@@ -403,8 +403,8 @@ impl<D: Directory> CibFiles<D> {
                     format!("cib.superseded.{}.xml", last.map_or(1, |last| u64::from(last) + 1));
                 replace(&name, &cib.to_xml())?;
                 log::warn!(
-                    "cib: changes made on this node without quorum conflict with the cluster's configuration and \
-                     are not in effect; this node's version is saved in {}",
+                    "cib: changes made on this node without quorum conflict with the cluster's configuration, so \
+                     not all are in effect; this node's version is saved in {}",
                     self.directory.path().join(name).display()
                 );
             }

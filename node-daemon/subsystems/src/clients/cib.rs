@@ -168,7 +168,9 @@ impl Clients {
         };
         // The user of a remote node has no groups here.
         let groups = groups.or(session.remote.as_ref().map(|_| Vec::new()));
-        let is_direct = groups.is_some() && !self.disk_doubted;
+        // An agent's stop must not fail for lack of quorum.
+        let is_direct = groups.is_some()
+            && self.cib_restriction.as_ref().is_none_or(|it| is_agent && *it != CibError::Unusable);
         let mut groups = groups.or_else(|| session.groups.clone()).unwrap_or_default();
         match asked {
             Ok(Asked::Nothing) => self.finish(id, &message, &call, 0, None),
@@ -191,8 +193,8 @@ impl Clients {
                     {
                         (updates, only_tried)
                     }
-                    // The manager answers questions, and judges upgrades, times for watchdog fencing and what a full
-                    // disk takes.
+                    // The manager answers questions, and checks upgrades, watchdog timeouts, and changes without
+                    // quorum or with a full disk.
                     operation => {
                         let request = CibRequest { token: number, operation, client, user };
                         return out.here(Room::Cib, request);
@@ -229,10 +231,9 @@ impl Clients {
     }
 
     pub(super) fn cib_answer(&mut self, answer: CibAnswer) {
-        match answer.result {
-            Err(CibError::Unusable) => self.disk_doubted = true,
-            Ok(_) if answer.token == 0 => self.disk_doubted = false,
-            _ => {}
+        if answer.token == 0 {
+            self.cib_restriction = answer.result.err();
+            return;
         }
         let Some(pending) = self.answered(answer.token) else { return };
         let code = answer.result.as_ref().err().map_or(0, CibError::code);

@@ -34,7 +34,9 @@ use cib_model::Document;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
-use cluster_mailbox::{Body, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_mailbox::{
+    Body, CibError, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room,
+};
 
 use self::session::Session;
 use self::subscriptions::Subscriptions;
@@ -97,8 +99,8 @@ pub struct Clients {
     next_token: u64,
     next_session: u64,
     subscriptions: Subscriptions,
-    /// The disk may not take changes of the configuration: the CIB manager looks at them before they are ordered.
-    disk_doubted: bool,
+    /// Why the CIB manager must check changes before they are multicast.
+    cib_restriction: Option<CibError>,
     /// Until when questions after the supervisor's state wait for the controller.
     patience: VecDeque<(Duration, u64)>,
     actions: VecDeque<Action>,
@@ -127,7 +129,7 @@ impl Clients {
             next_token: 1,
             next_session: 1,
             subscriptions: Subscriptions::default(),
-            disk_doubted: false,
+            cib_restriction: Some(CibError::NotConnected),
             patience: VecDeque::new(),
             actions: VecDeque::new(),
             on_remote_node: false,

@@ -28,7 +28,7 @@ impl Clients {
             ToClients::SubsystemDown(room) => drop(self.down.insert(room)),
             ToClients::SubsystemUp(room) if self.down.remove(&room) && room == Room::Cib => {
                 // The new process has neither the subscription nor the disk state of the old one.
-                self.disk_doubted = false;
+                self.cib_restriction = Some(CibError::NotConnected);
                 self.resubscribe(out);
             }
             ToClients::SubsystemUp(_) => {}

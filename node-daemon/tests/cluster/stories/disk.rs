@@ -9,8 +9,8 @@ use crate::scene::{Bed, Scene, each_seed};
 use crate::world::id;
 
 /// What a client was answered, by its token.
-fn answer(scene: &Scene, token: u64) -> Option<Result<(), CibError>> {
-    scene.world.answers.iter().find_map(|(_, body)| match body {
+pub fn answer(scene: &Scene, token: u64) -> Option<Result<(), CibError>> {
+    scene.world.answers.iter().rev().find_map(|(_, body)| match body {
         Body::CibAnswer(answer) if answer.token == token => Some(answer.result.clone().map(|_| ())),
         _ => None,
     })
@@ -24,7 +24,7 @@ fn option(name: &str) -> String {
 }
 
 /// Asks the CIB manager itself, as the clients' subsystem does once it knows that the disk is full.
-fn ask(scene: &mut Scene, node: NodeId, token: u64, section: &str, text: &str) {
+pub fn ask(scene: &mut Scene, node: NodeId, token: u64, section: &str, text: &str) {
     let content = SharedDocument::new(Document::parse(text).unwrap());
     let scope = Scope::Section(section.to_owned());
     let update = CibUpdate::Modify { scope, content, create: true, scores: false };

@@ -1,7 +1,8 @@
 //! Configuration changes that are acknowledged without a majority.
 
-use cluster_mailbox::{NodeId, Room};
+use cluster_mailbox::{CibError, NodeId, Room};
 
+use super::disk::{answer, ask};
 use crate::agents::FenceMode;
 use crate::assert_recorded;
 use crate::scene::{Bed, Scene, each_seed};
@@ -73,7 +74,7 @@ fn they_survive_a_power_cut_and_the_bookkeeping_of_a_running_cluster() {
 }
 
 #[test]
-fn they_are_saved_if_the_majority_changed_the_configuration_too() {
+fn they_are_merged_with_the_changes_of_the_majority() {
     each_seed(|seed| {
         let mut scene = edited_alone(seed);
         scene.world.kill(id(1));
@@ -82,7 +83,7 @@ fn they_are_saved_if_the_majority_changed_the_configuration_too() {
         scene.world.fault(Fault::CleanUp(id(2), "d".to_owned()));
         scene.settle();
         start(&mut scene, &[1]);
-        assert_outcome(&mut scene, &["quorate"], 1);
+        assert_outcome(&mut scene, &["quorate", "a", "b"], 0);
     });
 }
 
@@ -117,7 +118,22 @@ fn two_nodes_that_both_have_quorum_lose_nothing() {
             scene.run(10.0);
             assert_recorded(&scene.world);
             let saved = [1, 2].map(|node| scene.world.superseded(id(node)).len());
-            assert_eq!(saved[0] + saved[1], writers.len() - 1);
+            assert_eq!(saved, [0, 0]);
         }
+    });
+}
+
+#[test]
+fn without_quorum_only_options_and_nodes_can_be_changed() {
+    each_seed(|seed| {
+        let mut scene = edited_alone(seed);
+        let resource = "<resources><primitive id='d' description='edited'/></resources>";
+        let option = "<cluster_property_set id='late'><nvpair id='late-1' name='no-quorum-policy' value='ignore'/></cluster_property_set>";
+        ask(&mut scene, id(1), 501, "resources", resource);
+        assert_eq!(answer(&scene, 501), Some(Err(CibError::NoQuorum)));
+        assert_eq!(answer(&scene, 0), Some(Err(CibError::NoQuorum)), "the clients subsystem knows");
+        ask(&mut scene, id(1), 502, "crm_config", option);
+        ask(&mut scene, id(1), 503, "resources", resource);
+        assert_eq!([502, 503].map(|token| answer(&scene, token)), [Some(Ok(())), Some(Ok(()))]);
     });
 }

@@ -170,7 +170,7 @@ impl Player {
         self.world.deliver(node, Room::Cib, request.into());
         let is_accepted = |world: &World| {
             world.answers.iter().find_map(|(_, body)| match body {
-                Body::CibAnswer(answer) => Some(answer.result.is_ok()),
+                Body::CibAnswer(answer) if answer.token == 1 => Some(answer.result.is_ok()),
                 _ => None,
             })
         };
