@@ -1,16 +1,20 @@
 //! Decides when a CIB change is acknowledged to the client. All members must have received the change. If the client
-//! requires durability, the change must also be on disk, and no node join may be able to overwrite it. The disk write
-//! runs in parallel with delivery to the other nodes.
+//! requires durability, the change must also be on this node's disk and on enough others, and no node join may be able
+//! to overwrite it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_types::{NodeId, Now};
 
 use super::interface::{Health, Host, Mutation, Output};
-use super::message::{CibAnswer, CibError, CibUpdate};
+use super::message::{CibAnswer, CibError, CibPeer, CibUpdate};
 use super::shared::SharedDocument;
 use super::state::Manager;
 use super::update;
+
+/// How long a change that half of the nodes have on disk waits for one more.
+const GRACE: Duration = Duration::from_secs(1);
 
 /// A change that other members may not have yet.
 pub(super) struct Unstable {
@@ -28,12 +32,24 @@ impl Unstable {
     }
 }
 
-/// An answer that waits for the disk.
+/// An answer that waits for the disks.
 pub(super) struct Held {
     saves: u64,
     number: u64,
     updates: Vec<CibUpdate>,
-    until: Duration,
+    since: Duration,
+    /// The other nodes that have been asked to write the change, and have not replied.
+    awaited: BTreeSet<NodeId>,
+    /// How many other nodes have written it, and how many must have, so that every majority includes a copy.
+    copies: usize,
+    needed: usize,
+}
+
+/// Another node's request to write the replica.
+pub(super) struct Owed {
+    saves: u64,
+    node: NodeId,
+    number: u64,
 }
 
 impl<H: Host> Manager<H> {
@@ -75,8 +91,50 @@ impl<H: Host> Manager<H> {
         updates: Vec<CibUpdate>,
     ) {
         let saves = if self.record_local_change() { self.saves } else { saves };
-        let until = now.elapsed + self.settings.disk_timeout;
-        self.held.push_back(Held { saves, number, updates, until });
+        let awaited =
+            BTreeSet::from_iter(self.unity.in_sync().filter(|node| *node != self.settings.node));
+        if !awaited.is_empty() {
+            self.broadcast(CibPeer::Persist { number });
+        }
+        let needed = awaited.len().min(self.unity.configured().saturating_sub(1) / 2);
+        self.held.push_back(Held {
+            saves,
+            number,
+            updates,
+            since: now.elapsed,
+            awaited,
+            copies: 0,
+            needed,
+        });
+    }
+
+    pub(super) fn persist_for(&mut self, now: Now, node: NodeId, number: u64) {
+        self.owed.push_back(Owed { saves: self.saves, node, number });
+        self.emit(Output::Flush);
+        self.answer_held(now);
+    }
+
+    pub(super) fn persisted_by(&mut self, now: Now, node: NodeId, number: u64, is_durable: bool) {
+        if let Some(held) = self.held.iter_mut().find(|held| held.number == number) {
+            held.copies += usize::from(held.awaited.remove(&node) && is_durable);
+        }
+        self.answer_held(now);
+    }
+
+    /// The answers that wait for nodes that have left start over, with the remaining nodes.
+    pub(super) fn reopen_held(&mut self, left: &[NodeId]) {
+        if self.held.iter().any(|held| left.iter().any(|node| held.awaited.contains(node))) {
+            self.open.extend(self.held.drain(..).map(|held| (held.number, held.updates)));
+        }
+    }
+
+    fn is_durable(&self, held: &Held) -> bool {
+        held.saves <= self.kept
+            && (held.copies >= held.needed || self.without_copies.contains(&held.number))
+    }
+
+    fn deadline(&self, held: &Held) -> Duration {
+        held.since + if self.is_durable(held) { GRACE } else { self.settings.disk_timeout }
     }
 
     /// Whether a join may yet undo what is changed, or was.
@@ -129,9 +187,19 @@ impl<H: Host> Manager<H> {
     /// may get them later.
     pub(super) fn answer_held(&mut self, now: Now) {
         let (kept, health) = (self.kept, self.health);
+        while let Some(&Owed { saves, node, number }) = self.owed.front()
+            && (saves <= kept || health == Health::Failing)
+        {
+            self.owed.pop_front();
+            self.emit(Output::Send(node, CibPeer::Persisted { number, is_durable: saves <= kept }));
+        }
         while let Some(held) = self.held.front() {
-            let (is_kept, number) = (held.saves <= kept, held.number);
-            if !is_kept && health != Health::Failing && now.elapsed < held.until {
+            let (is_kept, number) = (self.is_durable(held), held.number);
+            let is_decided = match held.saves <= kept {
+                true => held.awaited.is_empty() || 2 * (held.copies + 1) > self.unity.configured(),
+                false => health == Health::Failing,
+            };
+            if !is_decided && now.elapsed < self.deadline(held) {
                 break;
             }
             let Some(Held { updates, .. }) = self.held.pop_front() else { break };
@@ -151,7 +219,7 @@ impl<H: Host> Manager<H> {
 
     /// When somebody has waited long enough for the disk.
     pub(super) fn disk_timeout(&self) -> Option<Duration> {
-        self.held.front().map(|held| held.until)
+        self.held.front().map(|held| self.deadline(held))
     }
 
     pub(super) fn conclude(
@@ -160,6 +228,7 @@ impl<H: Host> Manager<H> {
         result: Result<Option<SharedDocument>, CibError>,
     ) {
         self.awaited.remove(&number);
+        self.without_copies.remove(&number);
         if let Some((client, token)) = self.under_way.remove(&number) {
             self.answer(client, token, result);
         }

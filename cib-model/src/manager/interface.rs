@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster_types::NodeId;
 
 use super::certificate::Certificate;
-use super::message::{CibAnswer, CibChanged, CibPeer, CibRequest, CibUpdate};
+use super::message::{CibAnswer, CibChanged, CibPeer, CibRequest, CibUpdate, UpdateOrigin};
 use super::shared::SharedPatch;
 use crate::Document;
 use crate::schema::Schema;
@@ -48,6 +48,11 @@ pub trait Host {
     /// Whether a client's configuration changes must be on disk before they are acknowledged. Return `false` for
     /// clients that must keep managing resources when the disk is slow or full.
     fn waits_for_disk(_client: Self::Client) -> bool {
+        true
+    }
+
+    /// Whether a change fails if too few other nodes can write it to disk.
+    fn needs_copies(_origin: &UpdateOrigin) -> bool {
         true
     }
 

@@ -200,7 +200,7 @@ pub enum CibError {
     /// The schema is the latest already.
     #[error("Schema is already the latest available")]
     SchemaUnchanged,
-    /// The node that received the request cannot write the CIB to disk. A change that was broadcast before the failure
+    /// The node that received the request, or a majority of the nodes, cannot write the CIB to disk. A change that was broadcast before the failure
     /// was detected stays in memory on all members and is written once the disk recovers. Any other change was not
     /// applied.
     #[error("Could not save new configuration to disk")]
@@ -305,5 +305,17 @@ pub enum CibPeer {
         number: u64,
         /// The digest of the sender's CIB when the ping was delivered.
         digest: String,
+    },
+    /// Asks every CIB manager to write its replica to disk.
+    Persist {
+        /// The number of the request that waits for this, on the sending node.
+        number: u64,
+    },
+    /// The reply to a `Persist`.
+    Persisted {
+        /// The request's number.
+        number: u64,
+        /// False if the disk fails.
+        is_durable: bool,
     },
 }

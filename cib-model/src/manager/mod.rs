@@ -3,8 +3,8 @@
 //! Changes are broadcast to the process group in total order, and every manager applies them on delivery, so all
 //! replicas stay identical. The node that received a request replies once all members have received the change, so that
 //! the change survives the loss of that node. For a client's configuration change, it also waits until the change is on
-//! its own disk and, if the change was made with quorum, until a join has synchronised the replicas. Queries are
-//! answered from the local replica.
+//! its own disk and on those of half of the nodes, and, if the change was made with quorum, until a join has
+//! synchronised the replicas. Queries are answered from the local replica.
 //!
 //! While a node cannot write to disk, it continues in memory and rejects its clients' configuration changes before
 //! broadcasting them. Changes that were already broadcast when the disk failed also get an error reply, but stay

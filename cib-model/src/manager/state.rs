@@ -1,13 +1,13 @@
 //! The state of a manager, and the dispatch of its inputs.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cluster_types::{NodeId, Now};
 
-use super::answers::{Held, Unstable};
+use super::answers::{Held, Owed, Unstable};
 use super::certificate::Certificate;
 use super::interface::{Health, Host, Input, Output, Settings};
 use super::local_changes::Tracker;
@@ -57,6 +57,9 @@ pub struct Manager<H: Host> {
     pub(super) health: Health,
     /// Clients that are answered when so many of them are durable.
     pub(super) held: VecDeque<Held>,
+    pub(super) owed: VecDeque<Owed>,
+    /// The requests that succeed with this node's disk alone; see [`Host::needs_copies`].
+    pub(super) without_copies: BTreeSet<u64>,
     /// Clients know that the disk may not take what they change.
     pub(super) disk_doubted: bool,
     /// Clients whose changes a join may yet undo, and the changes.
@@ -121,6 +124,8 @@ impl<H: Host> Manager<H> {
             kept: 0,
             health: Health::Well,
             held: VecDeque::new(),
+            owed: VecDeque::new(),
+            without_copies: BTreeSet::new(),
             disk_doubted: false,
             open: Vec::new(),
             primary: false,
@@ -214,6 +219,7 @@ impl<H: Host> Manager<H> {
             }
             Input::Group { members, left } => {
                 self.give_up_on(&left);
+                self.reopen_held(&left);
                 self.questions.forget(&left);
                 self.unity.take_view(&members, &left);
                 self.consider_unity(now);
@@ -312,6 +318,9 @@ impl<H: Host> Manager<H> {
                         if !status_only && self.applied == applied {
                             self.note_base();
                         }
+                        if !H::needs_copies(&origin) && self.under_way.contains_key(&number) {
+                            self.without_copies.insert(number);
+                        }
                         self.hold(now, number, (!status_only).then_some(updates));
                     }
                 }
@@ -360,6 +369,11 @@ impl<H: Host> Manager<H> {
             }
             CibPeer::Pong { number: compressed::NO_PING, .. } => self.unity.may_lack_cib(sender),
             CibPeer::Pong { number, digest } => self.compare(now, sender, number, &digest),
+            CibPeer::Persist { .. } if sender == me => {}
+            CibPeer::Persist { number } => self.persist_for(now, sender, number),
+            CibPeer::Persisted { number, is_durable } => {
+                self.persisted_by(now, sender, number, is_durable)
+            }
         }
     }
 }

@@ -7,6 +7,10 @@ struct Program;
 
 impl Host for Program {
     type Client = ();
+
+    fn needs_copies(origin: &UpdateOrigin) -> bool {
+        origin.user.as_deref() != Some("agent")
+    }
 }
 
 /// Managers with the ids 1, 2, …. Clients ask the first.
@@ -74,6 +78,7 @@ impl Group {
         while let Some(output) = self.managers[index].poll_output() {
             match output {
                 Output::Broadcast(message) => self.sent.push((id(index), message)),
+                Output::Send(_, message) => self.sent.push((id(index), message)),
                 Output::Answer((), answer) => self.answers.push(answer.result),
                 _ => {}
             }
@@ -175,7 +180,30 @@ fn a_majority_in_sync_does_not_wait_for_the_join_of_another_node() {
         group.ask("root", add_node());
         group.deliver();
         group.tell(0, Input::Stable(u64::MAX));
+        group.deliver();
         assert_eq!(group.answers, vec![Ok(None); answers]);
+    }
+}
+
+#[test]
+fn the_failing_disk_of_a_needed_peer_fails_a_change_unless_the_host_exempts_it() {
+    for (user, expected) in [("root", Err(CibError::Unusable)), ("agent", Ok(None))] {
+        let mut group = Group::before_join();
+        group.tell_all(Input::Ring(Ring {
+            sequence: 4,
+            members: vec![id(0), id(1)],
+            configured: 3,
+            quorate: true,
+            settled: true,
+        }));
+        group.ask("root", CibOperation::Synchronise { from: id(1), ring: 4 });
+        group.deliver();
+        group.tell(1, Input::Disk { kept: 0, health: Health::Failing });
+        group.ask(user, add_node());
+        group.deliver();
+        group.tell(0, Input::Stable(u64::MAX));
+        group.deliver();
+        assert_eq!(group.answers[1..], [expected]);
     }
 }
 

@@ -69,6 +69,10 @@ impl Unity {
         self.united.contains(&node)
     }
 
+    pub(super) fn in_sync(&self) -> impl Iterator<Item = NodeId> {
+        self.united.iter().copied()
+    }
+
     pub(super) fn configured(&self) -> usize {
         self.configured
     }

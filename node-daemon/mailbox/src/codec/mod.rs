@@ -3,6 +3,9 @@
 //!
 //! [`Positions`] numbers the kinds of message. The `To...` messages have no number: each travels inside that of
 //! `FencerPeer`, as a marker, a format version and a [`Wire`]. No message of a fencer begins with that marker.
+//!
+//! A CIB manager's `Persist` travels as a `Ping` with a flag in its number, and the reply as a `Pong`. A node of 0.5.0
+//! thereby confirms a change as soon as it has it in memory.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,6 +22,7 @@ use crate::{Address, Envelope, FrameError, NodeId, Room, Target, decode, encode}
 const MARKER: &[u8] = b"\0EXT";
 /// Changes only if an existing variant changes.
 const VERSION: u8 = 1;
+const PERSIST: u64 = 1 << 63;
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Body")]
@@ -157,7 +161,19 @@ enum Gate {
 
 impl Serialize for Encoded<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Some(wire) = Wire::of(self.0) else { return Positions::serialize(self.0, serializer) };
+        let Some(wire) = Wire::of(self.0) else {
+            let message = match *self.0 {
+                Body::CibPeer(CibPeer::Persist { number }) => {
+                    CibPeer::Ping { number: number | PERSIST }
+                }
+                Body::CibPeer(CibPeer::Persisted { number, is_durable }) => CibPeer::Pong {
+                    number: number | PERSIST,
+                    digest: if is_durable { "durable" } else { "" }.into(),
+                },
+                _ => return Positions::serialize(self.0, serializer),
+            };
+            return Positions::serialize(&message.into(), serializer);
+        };
         let value = encode(&wire).map_err(S::Error::custom)?;
         Positions::serialize(&Body::FencerPeer([MARKER, &[VERSION], &value].concat()), serializer)
     }
@@ -192,6 +208,12 @@ fn unwrap(from: Address, to: Target, body: Body) -> Result<Envelope, FrameError>
             Some(_) => return Err(FrameError::UnknownFormat),
             None => body,
         },
+        Body::CibPeer(CibPeer::Ping { number }) if number & PERSIST != 0 => {
+            CibPeer::Persist { number: number ^ PERSIST }.into()
+        }
+        Body::CibPeer(CibPeer::Pong { number, digest }) if number & PERSIST != 0 => {
+            CibPeer::Persisted { number: number ^ PERSIST, is_durable: !digest.is_empty() }.into()
+        }
         _ => body,
     };
     let is_allowed = match &body {

@@ -72,3 +72,25 @@ fn newer_and_truncated_messages_do_not_reach_the_fencer() {
         assert!(Envelope::decode(&wrapped(Fencer, Fencer, rest)).is_err(), "{rest:?}");
     }
 }
+
+#[test]
+fn the_last_release_can_confirm_a_change() {
+    let bytes = |message: CibPeer| {
+        encode(&Envelope {
+            from: address(Room::Cib),
+            to: Target::Here(Room::Cib),
+            body: message.into(),
+        })
+        .unwrap()
+    };
+    let number = 7 | PERSIST;
+    assert_eq!(bytes(CibPeer::Persist { number: 7 }), bytes(CibPeer::Ping { number }));
+    assert_round_trip("CibPeer(Persist { number: 7 })", &bytes(CibPeer::Ping { number }));
+    for (digest, expected) in [("8f14e45f", true), ("", false)] {
+        let reply =
+            Envelope::decode(&bytes(CibPeer::Pong { number, digest: digest.into() })).unwrap().body;
+        assert!(
+            matches!(reply, Body::CibPeer(CibPeer::Persisted { number: 7, is_durable }) if is_durable == expected)
+        );
+    }
+}

@@ -31,6 +31,11 @@ impl Host for Node {
         client.room == Room::Clients
     }
 
+    /// Another node's full disk must not fail an agent's action.
+    fn needs_copies(origin: &manager::UpdateOrigin) -> bool {
+        !super::agents::is_local_agent(origin, origin.node)
+    }
+
     fn groups_of(&self, user: &str) -> Vec<String> {
         self.groups.clone().unwrap_or_else(|| (self.groups_of)(user))
     }

@@ -79,6 +79,22 @@ fn a_change_that_no_disk_takes_is_refused_and_one_of_the_status_is_not() {
 }
 
 #[test]
+fn a_change_is_acknowledged_only_when_every_majority_has_it_on_a_disk() {
+    each_seed(|seed| {
+        for (nodes, full, is_acknowledged) in
+            [(3, 1, true), (3, 2, false), (2, 1, true), (4, 2, true), (5, 3, false)]
+        {
+            let mut scene = Bed::of(nodes).settled(seed);
+            (1..=full).for_each(|node| scene.world.fill_disk(id(node), true));
+            ask(&mut scene, id(nodes), 501, "crm_config", &option("new"));
+            scene.run(1.0);
+            let expected = if is_acknowledged { Ok(()) } else { Err(CibError::Unusable) };
+            assert_eq!(answer(&scene, 501), Some(expected), "{full} of {nodes} disks are full");
+        }
+    });
+}
+
+#[test]
 fn a_service_moves_though_all_disks_are_full() {
     each_seed(lose_a_node_with_full_disks);
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_mailbox::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
-use crate::world::{Fault, World, id};
+use crate::world::{World, id};
 use crate::{check, configuration, settle, started, whole_and_quiet};
 
 const LONG: Duration = Duration::from_secs(30);
@@ -82,8 +82,11 @@ fn a_follower_puts_changes_off_until_it_is_asked_and_not_for_long() {
     let [writer, asked, unasked] = [0, 1, 2].map(|next| id((dc(&world).get() + next) % 4 + 1));
     let has_it =
         |world: &World, node| world.nodes[&node].cib.document().to_xml().contains("written-it");
-    world.fault(Fault::Write(writer, "it".to_owned()));
-    assert!(world.run_until(world.now + LONG, |world| !world.acknowledged.is_empty()));
+    // Nobody waits for the answer, so no disk is asked to confirm it.
+    let text = "<cluster_property_set id='s'><nvpair id='written-it' name='it' value='1'/></cluster_property_set>";
+    world.modify(writer, 0, "crm_config", text);
+    assert!(world.run_until(world.now + LONG, |world| has_it(world, dc(world))));
+    world.run_for(Duration::from_millis(20));
     assert_eq!([dc(&world), asked, unasked].map(|node| has_it(&world, node)), [true, false, false]);
 
     let operation = CibOperation::Query { scope: Scope::All, children: true };

@@ -48,6 +48,14 @@ impl World {
                 }
                 let is_kept = self.disk_holds(node, &format!("written-{key}"));
                 assert!(is_kept, "acknowledged before the disk has it: {key} at node {node}");
+                let copies = self
+                    .everyone
+                    .iter()
+                    .filter(|it| self.disk_holds(**it, &format!("written-{key}")));
+                assert!(
+                    2 * copies.count() >= self.everyone.len(),
+                    "acknowledged before half of the disks have it: {key}"
+                );
                 self.holders.insert(key.clone(), members);
                 self.acknowledged.insert(key);
             }
