@@ -1,5 +1,6 @@
 //! The CIB manager: the configuration and the status of the cluster, to read and to change.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use cib_model::operation::{CallOptions, Operation};
@@ -8,9 +9,9 @@ use cluster_ipc::client::{Client, ClientError};
 use cluster_ipc::parts::{MAX_TEXT, MessageError};
 use cluster_ipc::{Endpoint, Place};
 
-use crate::TIMEOUT;
 use crate::edit::Edit;
 use crate::fencer::element;
+use crate::{Cluster, TIMEOUT};
 
 /// How many schema violations an error message names.
 const NAMED_FINDINGS: usize = 3;
@@ -81,6 +82,9 @@ pub struct Cib {
     call: u32,
     user: Option<String>,
     as_2_1: bool,
+    /// The cluster of this connection, and the state directory of its node.
+    #[doc(hidden)]
+    pub node: (Cluster, PathBuf),
 }
 
 fn command(attributes: &[(&str, &str)]) -> Document {
@@ -102,8 +106,9 @@ impl Cib {
         ]);
         let reply = client.ask(&register.root().to_xml_compact(), TIMEOUT)?;
         let reply = Document::parse(&reply).map_err(|_| CibError::Senseless)?;
+        let node = (Cluster::at(place.clone()).with_name(program), place.state_directory());
         match reply.root().attribute("cib_clientid") {
-            Some(_) => Ok(Cib { client, call: 1, user: None, as_2_1: false }),
+            Some(_) => Ok(Cib { client, call: 1, user: None, as_2_1: false, node }),
             None => Err(CibError::Senseless),
         }
     }

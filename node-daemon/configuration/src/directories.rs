@@ -18,15 +18,9 @@ const CLASSIC: &str = "/var/lib/pacemaker";
 /// What the classic stack has left is renamed to this, if this node has kept something of its own.
 const SET_ASIDE: &str = "before-understudy";
 
-/// The state directory of the node that a command addresses if it has no `--state`: `UNDERSTUDY_STATE_DIRECTORY`, else
-/// the IPC directory if a node keeps its state there, else the default.
+/// The state directory of the node that a command addresses if it has no `--state`.
 pub fn local_state() -> PathBuf {
-    let named = std::env::var_os("UNDERSTUDY_STATE_DIRECTORY").filter(|path| !path.is_empty());
-    match (named, Place::from_environment()) {
-        (Some(path), _) => path.into(),
-        (None, Place::Directory(path)) if path.join("ring").is_dir() => path,
-        (None, _) => default_state().to_owned(),
-    }
+    Place::from_environment().state_directory()
 }
 
 /// The path of a node's data directory: below `state`, or Pacemaker's location if `state` is the default.

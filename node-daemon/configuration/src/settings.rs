@@ -428,7 +428,7 @@ fn name_of(node: &ConfiguredNode) -> Option<String> {
 
 /// The default state directory.
 pub fn default_state() -> &'static Path {
-    Path::new("/var/lib/understudy")
+    Path::new(cluster_ipc::endpoint::DEFAULT_STATE)
 }
 
 /// The directory of secret resource parameters. With the default state directory this is Pacemaker's location, so a

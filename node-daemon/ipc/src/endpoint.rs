@@ -68,6 +68,8 @@ impl fmt::Display for Endpoint {
 /// Environment variable naming the directory of a node's sockets, for nodes that share a network
 /// namespace.
 pub const DIRECTORY_VARIABLE: &str = "UNDERSTUDY_IPC_DIRECTORY";
+/// The state directory of a node that was given none.
+pub const DEFAULT_STATE: &str = "/var/lib/understudy";
 
 /// Length of a name in an abstract address; names are padded with zeros, which are part of them.
 const ABSTRACT_LENGTH: usize = 107;
@@ -88,6 +90,17 @@ impl Place {
         match std::env::var_os(DIRECTORY_VARIABLE) {
             Some(directory) if !directory.is_empty() => Place::Directory(directory.into()),
             _ => Place::Namespace,
+        }
+    }
+
+    /// The node's state directory: `UNDERSTUDY_STATE_DIRECTORY`, else this directory if a node keeps its state there,
+    /// else the default.
+    pub fn state_directory(&self) -> PathBuf {
+        let named = std::env::var_os("UNDERSTUDY_STATE_DIRECTORY").filter(|path| !path.is_empty());
+        match (named, self) {
+            (Some(path), _) => path.into(),
+            (None, Place::Directory(path)) if path.join("ring").is_dir() => path.clone(),
+            (None, _) => DEFAULT_STATE.into(),
         }
     }
 

@@ -8,10 +8,10 @@ use cib_model::configuration::initial;
 use cib_model::operation::Operation;
 use cluster_client::cib::Cib;
 use cluster_client::edit::Edit;
-use cluster_client::{Cleanup, Cluster, Status, now};
+use cluster_client::{Status, now};
 use cluster_infrastructure::Environment;
-use cluster_operations::{drill, pipeline, votes};
-use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy, Store, StoreError};
+use cluster_operations::pipeline;
+use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy};
 
 use crate::lifecycle::Shared;
 use crate::{Error, Event};
@@ -40,7 +40,7 @@ pub(crate) fn operate(
 ) -> Result<(), Error> {
     let options = pipeline::Options {
         place: node.settings.ipc.clone(),
-        environment: Environment::of(votes::of_node(&node.settings.state)),
+        environment: Environment::of(cluster_policy::live::votes_of_node(&node.settings.state)),
         dry_run: false,
         timeout,
         confirm: &|| true,
@@ -54,54 +54,18 @@ pub(crate) fn operate(
     operation(&options, &mut log).map(drop).map_err(Error::request)
 }
 
-/// The CIB of the running node.
-struct Live {
-    cib: Cib,
-    cluster: Cluster,
-    node: String,
+fn connect(node: &Shared) -> Result<Cib, Error> {
+    let mut cib = Cib::connect(&node.settings.ipc, "apply").map_err(Error::policy)?;
+    cib.node.1.clone_from(&node.settings.state);
+    Ok(cib)
 }
 
-impl Live {
-    fn connect(node: &Shared) -> Result<Live, Error> {
-        let cib = Cib::connect(&node.settings.ipc, "apply").map_err(Error::policy)?;
-        Ok(Live { cib, cluster: node.client(), node: node.settings.name.clone() })
-    }
-}
-
-impl Store for Live {
-    fn query(&mut self) -> Result<Document, StoreError> {
-        self.cib.query()
-    }
-
-    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
-        Store::patch(&mut self.cib, patch)
-    }
-
-    fn is_live(&self) -> bool {
-        true
-    }
-
-    fn author(&self) -> (Option<String>, Option<String>) {
-        (None, Some(self.node.clone()))
-    }
-
-    fn clean_up(&mut self, resource: &str, node: Option<&str>) -> Result<(), String> {
-        let request = node.into_iter().fold(Cleanup::resource(resource), Cleanup::on);
-        self.cluster.cleanup(request).map(drop).map_err(|error| error.to_string())
-    }
-}
-
-fn plan(node: &Shared, policy: &Policy, cib: &Document) -> Result<Plan, Error> {
-    let ring =
-        node.settings.cluster().nodes.iter().flat_map(|node| node.addresses.values().copied());
-    let context = Context::at(now()).votes(votes::of_node(&node.settings.state));
-    let context = context.ring_addresses(ring.collect()).clear_failures(true);
-    cluster_policy::plan(policy, cib, &context).map_err(Error::policy)
+fn plan(live: &Cib, policy: &Policy, cib: &Document) -> Result<Plan, Error> {
+    cluster_policy::plan(policy, cib, &Context::at(now()).cluster(live)).map_err(Error::policy)
 }
 
 /// Refuses what `understudy apply` refuses without `--force`.
-fn check(node: &Shared, plan: &mut Plan) -> Result<(), Error> {
-    plan.check_installed(|questions| drill::installed(&node.settings.state, questions));
+fn check(plan: &Plan) -> Result<(), Error> {
     let unstoppable = plan.unstoppable.iter().map(|id| format!("{id} cannot be stopped first"));
     let objections = Vec::from_iter(plan.verification.errors().chain(unstoppable));
     if objections.is_empty() { Ok(()) } else { Err(Error::Policy(objections.join("; "))) }
@@ -114,17 +78,17 @@ fn is_outdated(error: &cluster_policy::Error) -> bool {
 
 /// See [`Node::apply`](crate::Node::apply).
 pub(crate) fn apply(node: &Shared, policy: &Policy, timeout: Duration) -> Result<Outcome, Error> {
-    let (mut live, is_cancelled) = (Live::connect(node)?, || node.is_ending());
+    let (mut live, is_cancelled) = (connect(node)?, || node.is_ending());
     let mut options = ApplyOptions::default();
     (options.utc_offset, options.is_cancelled) = (now().offset(), &is_cancelled);
     let mut attempts = 0;
     let applied = loop {
-        let status = live.cluster.status().map_err(Error::policy)?;
+        let status = node.client().status().map_err(Error::policy)?;
         if !is_formed(&status) {
             return Err(Error::policy("this node has no quorum, or no DC"));
         }
-        let mut plan = plan(node, policy, status.cib())?;
-        check(node, &mut plan)?;
+        let plan = plan(&live, policy, status.cib())?;
+        check(&plan)?;
         attempts += 1;
         match plan.apply_with(&mut live, &options) {
             Ok(applied) => break applied,
@@ -189,22 +153,22 @@ fn configure(
     policy: Option<&Policy>,
     status: &Status,
 ) -> Result<Option<Event>, Error> {
-    let mut live = Live::connect(node)?;
+    let mut live = connect(node)?;
     let defaults = initial::missing_in(status.cib());
     if initial::is_unconfigured(status.cib()) && defaults.root().children().next().is_some() {
         let edits =
             [pipeline::guard(status), Edit::new(Operation::Modify, "configuration", defaults)];
-        live.cib.apply(&edits).map_err(Error::policy)?;
+        live.apply(&edits).map_err(Error::policy)?;
     }
     let Some(policy) = policy else { return Ok(None) };
     let cib = live.query().map_err(Error::policy)?;
-    let mut plan = plan(node, policy, &cib)?;
+    let plan = plan(&live, policy, &cib)?;
     if plan.has_changes() && !initial::is_unconfigured(&cib) {
         let reason = "the cluster has another configuration, which stays until a policy is applied";
         return Ok(Some(Event::PolicyNotApplied(reason.to_owned())));
     }
     if plan.has_changes() {
-        check(node, &mut plan)?;
+        check(&plan)?;
         plan.apply(&mut live, None, now().offset()).map_err(Error::policy)?;
     }
     Ok(Some(Event::PolicyInEffect))

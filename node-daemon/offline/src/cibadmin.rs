@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use cib_model::operation::OperationError::OldData;
 use cib_model::{CibVersion, Document};
+use cluster_policy::installed::{Answers, Presence, Questions};
 use cluster_policy::target::Target;
 use cluster_policy::{Activity, Store, StoreError};
 
+use crate::agents::CrmResource;
 use crate::host::{Connection, Failure};
 use crate::tool::{self, Output};
 
@@ -69,6 +71,22 @@ impl Store for Cibadmin {
             return Err(unknown(io::Error::other("this node's CIB is out of date")));
         }
         Ok(())
+    }
+
+    /// Other nodes cannot be asked. An agent that this one lacks is far more often misspelt than installed elsewhere.
+    fn installed(&self, questions: Questions<'_>) -> Option<Answers> {
+        let local = CrmResource::default();
+        let presence = |agent: &str| match local.lacks(agent) {
+            true => {
+                Presence::Missing(format!("{agent} is probably missing, as it is on this node"))
+            }
+            false => Presence::Unknown("only this node can be asked".to_owned()),
+        };
+        let all = questions.iter().flat_map(|(node, agents)| agents.iter().map(|it| (*node, *it)));
+        Some(
+            all.map(|(node, agent)| ((node.to_owned(), agent.to_owned()), presence(agent)))
+                .collect(),
+        )
     }
 
     fn clean_up(&mut self, resource: &str, node: Option<&str>) -> Result<(), String> {

@@ -1,14 +1,12 @@
 //! What differs between `understudy` and `understudy-policy`.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use cib_model::Document;
 use cluster_infrastructure::Votes;
+use cluster_policy::Store;
 use cluster_policy::catalog::Catalog;
-use cluster_policy::installed::Presence;
-use cluster_policy::{Plan, Store};
 
 use crate::agents::CrmResource;
 use crate::cib_file::{self, FileCib, REMOTE_VARIABLES, USER_VARIABLE};
@@ -37,12 +35,6 @@ pub trait Host: Sync {
 
     /// The votes of this host's cluster.
     fn votes(&self) -> Option<Votes>;
-
-    /// The addresses of the nodes in this host's ring.
-    fn ring_addresses(&self) -> Vec<IpAddr>;
-
-    /// Checks that the nodes have the agents that a plan introduces.
-    fn check_installed(&self, plan: &mut Plan);
 }
 
 /// An open CIB.
@@ -112,27 +104,6 @@ impl Host for Standalone {
 
     fn votes(&self) -> Option<Votes> {
         cluster_input::votes::of_file("/etc/corosync/corosync.conf".as_ref()).ok()
-    }
-
-    fn ring_addresses(&self) -> Vec<IpAddr> {
-        Vec::new()
-    }
-
-    /// Other nodes cannot be asked. An agent that this one lacks is far more often misspelt than installed elsewhere.
-    fn check_installed(&self, plan: &mut Plan) {
-        let local = CrmResource::default();
-        let presence = |agent: &str| match local.lacks(agent) {
-            true => {
-                Presence::Missing(format!("{agent} is probably missing, as it is on this node"))
-            }
-            false => Presence::Unknown("only this node can be asked".to_owned()),
-        };
-        plan.check_installed(|questions| {
-            let all =
-                questions.iter().flat_map(|(node, agents)| agents.iter().map(|it| (*node, *it)));
-            all.map(|(node, agent)| ((node.to_owned(), agent.to_owned()), presence(agent)))
-                .collect()
-        });
     }
 }
 

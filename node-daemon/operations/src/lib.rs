@@ -52,7 +52,6 @@ pub mod installed;
 pub mod peers;
 pub mod shell;
 pub mod systemd;
-pub mod votes;
 
 /// The name of this host.
 pub fn host_name() -> String {

@@ -1,18 +1,14 @@
 //! The other nodes, for the operations that fall back to a remote shell when a call fails.
 
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
 
-use cluster_client::control::Control;
+use cluster_client::control::{Control, retry_while_busy};
 use cluster_client::controller::{Controller, Request};
 use cluster_client::{ClientError, Place};
 
 use crate::calls::{self, Call, CallError};
 use crate::shell;
-
-const BUSY_PAUSE: Duration = Duration::from_millis(500);
-const BUSY_ATTEMPTS: usize = 20;
 
 /// Neither a call nor the remote shell has worked.
 #[derive(Debug, thiserror::Error)]
@@ -56,13 +52,7 @@ pub(crate) fn ask<C: Call>(
     call: &C,
     timeout: Duration,
 ) -> Result<C::Answer, CallError> {
-    let mut attempts = 1..BUSY_ATTEMPTS;
-    loop {
-        match calls::ask(state, node, call, timeout) {
-            Err(CallError::Busy) if attempts.next().is_some() => thread::sleep(BUSY_PAUSE),
-            result => return result,
-        }
-    }
+    retry_while_busy(|| calls::ask(state, node, call, timeout))
 }
 
 /// Runs a command line at `destination` with `rsh`, or else with ssh.

@@ -12,6 +12,7 @@ use crate::assume::Assumed;
 use crate::effects::{Effects, departures};
 use crate::outcome::record;
 use crate::plan::absence;
+use crate::retry::Retry;
 use crate::store::{commit, epoch};
 use crate::{Applied, Error, Plan, Store};
 
@@ -115,7 +116,8 @@ impl Plan {
     }
 
     /// Plans again, runs the [stop stage](Plan::stop_stage) if there is one, and commits the configuration. Broken
-    /// expectations, lint findings and [unstoppable](Plan::unstoppable) resources do not prevent that.
+    /// expectations, lint findings and [unstoppable](Plan::unstoppable) resources do not prevent that, unless the
+    /// plan was made without [`Context::cluster`](crate::Context::cluster) and only the cluster's facts reveal them.
     ///
     /// # Errors
     /// [`Error::Outdated`] when an administrator has changed the configuration since the plan was made, and
@@ -127,6 +129,10 @@ impl Plan {
         options: &ApplyOptions<'_>,
     ) -> Result<Applied, Error> {
         self.check_applicable(options.trial.is_some())?;
+        // Only a plan for a cluster retries anything.
+        if self.proposal.retry == Retry::Never && self.has_changes() && store.ring().is_some() {
+            return self.for_cluster(store)?.apply_with(store, options);
+        }
         let mut applied = Applied {
             required: self.expected.clone(),
             cleared: self.cleared.clone(),
@@ -145,13 +151,7 @@ impl Plan {
         applied.account.announce(planned);
         applied.before = Some(current.clone());
         record(&mut applied.account, &current, self.proposal.now())?;
-        let unsteady = [&self.current, &current]
-            .map(|cib| policy_engine::healing::retried(cib, self.proposal.now()));
-        let departures =
-            departures(planned, &self.replan(&current)?.forecast, &(&unsteady[0] | &unsteady[1]));
-        if !departures.is_empty() {
-            return Err(Error::OtherEffects(departures));
-        }
+        self.check_effects(&current)?;
         let stop_stage = self.stop_stage.as_ref().filter(|_| store.is_live());
         let mut finish = |store: &mut dyn Store| {
             commit(store, |current| {
@@ -175,6 +175,25 @@ impl Plan {
             None => finish(store)?,
         }
         Ok(applied)
+    }
+
+    /// The same change, planned with the facts of a running cluster.
+    fn for_cluster(&self, store: &mut dyn Store) -> Result<Plan, Error> {
+        self.check_effects(&store.query()?)?;
+        let context = self.proposal.context().cluster(store);
+        let plan = crate::plan(&self.proposal.policy, &self.current, &context)?;
+        let known = Vec::from_iter(self.verification.errors());
+        let new = Vec::from_iter(plan.verification.errors().filter(|error| !known.contains(error)));
+        if new.is_empty() { Ok(plan) } else { Err(Error::Unsupported(new.join("; "))) }
+    }
+
+    fn check_effects(&self, current: &Document) -> Result<(), Error> {
+        let Some(planned) = &self.forecast else { return Ok(()) };
+        let unsteady = [&self.current, current]
+            .map(|cib| policy_engine::healing::retried(cib, self.proposal.now()));
+        let departures =
+            departures(planned, &self.replan(current)?.forecast, &(&unsteady[0] | &unsteady[1]));
+        if departures.is_empty() { Ok(()) } else { Err(Error::OtherEffects(departures)) }
     }
 
     /// The new configuration with the latest state of agents.

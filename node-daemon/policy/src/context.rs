@@ -7,6 +7,8 @@ use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
 use policy_engine::lint::{AgentLookup, Agents, NoAgents};
 
+use crate::{Ring, Store};
+
 /// Longest secret that is read from a file, in bytes.
 const MAX_SECRET: u64 = 64 * 1024;
 
@@ -17,10 +19,13 @@ pub struct Context<'c> {
     pub(crate) progress: &'c dyn Fn(usize, usize),
     /// Where secret files are; `None` if secrets are not read.
     directory: Option<PathBuf>,
+    /// Those that an earlier plan has read.
+    pub(crate) known_secrets: &'c [(ValueSource, String)],
     pub(crate) votes: Option<Votes>,
     pub(crate) ring: Vec<IpAddr>,
     pub(crate) on_conflict: OnConflict,
-    pub(crate) clears_failures: bool,
+    pub(crate) cluster: Option<&'c dyn Store>,
+    pub(crate) checks_installed: bool,
 }
 
 impl std::fmt::Debug for Context<'_> {
@@ -40,10 +45,12 @@ impl<'c> Context<'c> {
             agents: &NoAgents,
             progress: &|_, _| {},
             directory: None,
+            known_secrets: &[],
             votes: None,
             ring: Vec::new(),
             on_conflict: OnConflict::Refuse,
-            clears_failures: false,
+            cluster: None,
+            checks_installed: true,
         }
     }
 
@@ -54,19 +61,20 @@ impl<'c> Context<'c> {
         Context { votes, ..self }
     }
 
-    /// Sets the nodes' own addresses, which no resource may take.
-    #[doc(hidden)]
+    /// Plans for the running cluster behind `store`: with its real votes and addresses, and with a check that its nodes
+    /// have the new agents. [`Applied::wait`](crate::Applied::wait) then clears the failures of redefined resources.
     #[must_use]
-    pub fn ring_addresses(self, ring: Vec<IpAddr>) -> Context<'c> {
-        Context { ring, ..self }
+    pub fn cluster(self, store: &'c dyn Store) -> Context<'c> {
+        let Ring { votes, addresses } = store.ring().unwrap_or_default();
+        let cluster = Some(store).filter(|store| store.is_live());
+        Context { votes: self.votes.or(votes), ring: addresses, cluster, ..self }
     }
 
-    /// Sets whether [`Applied::wait`](crate::Applied::wait) clears the failures of redefined resources.
-    /// The store must support that.
+    /// Sets whether the nodes of a [cluster](Context::cluster) are asked for their agents, as they are by default.
     #[doc(hidden)]
     #[must_use]
-    pub fn clear_failures(self, clears_failures: bool) -> Context<'c> {
-        Context { clears_failures, ..self }
+    pub fn check_installed(self, checks_installed: bool) -> Context<'c> {
+        Context { checks_installed, ..self }
     }
 
     /// Sets what a plan does if the policy contradicts an agent. By default it cannot be applied.

@@ -57,7 +57,7 @@ pub enum Error {
     /// The change cannot be applied as a trial, because the cluster could not safely revert it, for this reason.
     #[error("cannot try this change: {0}; nothing was applied")]
     NoTrial(&'static str),
-    /// The cluster's version cannot load the configuration or make the change safely, for this reason.
+    /// The cluster cannot load the configuration or make the change safely, for this reason.
     #[error("{0}")]
     Unsupported(String),
     /// An input cannot be read, or is no CIB, policy or report. The text names the file and the cause.

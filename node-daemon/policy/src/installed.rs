@@ -72,7 +72,7 @@ fn may_run(placements: &[Placement], id: &str, node: &str) -> bool {
 
 impl Plan {
     /// Adds a finding for each new agent that a node lacks. `ask` is called only if the plan introduces one.
-    pub fn check_installed(&mut self, ask: impl FnOnce(Questions<'_>) -> Answers) {
+    pub fn check_installed(&mut self, ask: impl FnOnce(Questions<'_>) -> Option<Answers>) {
         let Some(forecast) = &self.forecast else { return };
         let (old, new) = (agents(&self.current), agents(&self.rendered.cib));
         let introduced = Vec::from_iter(new.iter().filter(|(id, agent)| {
@@ -98,7 +98,7 @@ impl Plan {
                 }
             }
         }
-        let answers = ask(questions);
+        let Some(answers) = ask(questions) else { return };
         let remote = Presence::Unknown("it is a remote or guest node".to_owned());
         let (mut missing, mut unknown) =
             (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, BTreeSet<_>>::new());

@@ -14,6 +14,9 @@ mod export;
 pub mod history;
 #[doc(hidden)]
 pub mod installed;
+#[cfg(target_os = "linux")]
+#[doc(hidden)]
+pub mod live;
 mod masks;
 mod outcome;
 mod plan;
@@ -50,6 +53,7 @@ pub use {
     export::assume_as_recorded,
     masks::{mask_warning, masked_objects},
     outcome::Report,
+    store::Ring,
     trial::abort_trial,
     wait::{Activity, poll},
 };

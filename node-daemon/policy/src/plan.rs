@@ -150,6 +150,9 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
             .notes
             .push("an earlier change is still on trial, and may be reverted".to_owned());
     }
+    if let Some(cluster) = context.cluster.filter(|_| context.checks_installed) {
+        plan.check_installed(|questions| cluster.installed(questions));
+    }
     Ok(plan)
 }
 

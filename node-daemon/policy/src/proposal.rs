@@ -31,7 +31,9 @@ impl Proposal {
     ) -> Result<(Proposal, Rendered), Error> {
         let secrets = RefCell::new(Vec::new());
         let lookup = |source: &ValueSource| {
-            let value = context.secret(source)?;
+            let known = context.known_secrets.iter().find(|(known, _)| known == source);
+            let value = known
+                .map_or_else(|| context.secret(source), |(_, value)| Ok(Some(value.clone())))?;
             secrets.borrow_mut().extend(value.clone().map(|value| (source.clone(), value)));
             Ok(value)
         };
@@ -44,7 +46,7 @@ impl Proposal {
             target,
             environment: policy.environment_in(&rendered.cib, context)?,
             on_conflict: context.on_conflict,
-            retry: match (context.clears_failures, policy.is_rollback) {
+            retry: match (context.cluster.is_some(), policy.is_rollback) {
                 (false, _) => Retry::Never,
                 (true, false) => Retry::Redefined,
                 (true, true) => Retry::RedefinedOrDown,
@@ -69,6 +71,13 @@ impl Proposal {
             &lookup,
             self.on_conflict,
         )?)
+    }
+
+    /// A context with the inputs of this proposal, but without the agents' metadata.
+    pub fn context(&self) -> Context<'_> {
+        let mut context = Context::at(self.now()).on_conflict(self.on_conflict);
+        context.known_secrets = &self.secrets;
+        context
     }
 
     /// The context's time, advanced by the age of the plan.

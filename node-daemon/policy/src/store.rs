@@ -1,16 +1,14 @@
 //! Reads and changes the CIB to which a policy is applied.
 
+use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cib_model::operation::OperationError;
 use cib_model::patch::{self, AttributeOrder, Patch};
 use cib_model::{DateTime, Document};
-#[cfg(target_os = "linux")]
-use {
-    cib_model::operation::Operation,
-    cluster_client::cib::{Call, Cib},
-};
+use cluster_infrastructure::Votes;
 
+use crate::installed::{Answers, Questions};
 use crate::{Activity, Error};
 
 /// A patch names the exact version that it applies to, and every operation result raises that.
@@ -70,6 +68,18 @@ pub trait Store {
         Err("this connection does not support it".to_owned())
     }
 
+    /// `None` if no node can be asked.
+    #[doc(hidden)]
+    fn ring(&self) -> Option<Ring> {
+        None
+    }
+
+    /// Whether nodes have agents; `None` if that cannot be found out.
+    #[doc(hidden)]
+    fn installed(&self, _questions: Questions<'_>) -> Option<Answers> {
+        None
+    }
+
     /// What the DC of `cib` is doing, if it has another scheduler than ours and can be asked.
     #[doc(hidden)]
     fn activity(&mut self, _cib: &Document) -> Option<Activity> {
@@ -77,19 +87,13 @@ pub trait Store {
     }
 }
 
-#[cfg(target_os = "linux")]
-impl Store for Cib {
-    fn is_live(&self) -> bool {
-        true
-    }
-
-    fn query(&mut self) -> Result<Document, StoreError> {
-        Cib::query(self)
-    }
-
-    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
-        self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() }).map(drop)
-    }
+/// What a running node knows of its ring.
+#[derive(Debug, Default)]
+pub struct Ring {
+    /// `None` until the quorum service has started.
+    pub votes: Option<Votes>,
+    /// The nodes' own addresses, which no resource may take.
+    pub addresses: Vec<IpAddr>,
 }
 
 /// Commits the configuration that `propose` makes of the latest CIB.

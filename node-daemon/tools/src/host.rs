@@ -1,6 +1,5 @@
 //! Gives the commands of `understudy-policy` the native client.
 
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,9 +9,8 @@ use cluster_configuration::directories::local_state;
 use cluster_infrastructure::Votes;
 use cluster_ipc::Place;
 use cluster_operations::installed::InstalledAgents;
-use cluster_operations::{drill, status, votes};
-use cluster_policy::Plan;
 use cluster_policy::catalog::Catalog;
+use cluster_policy::live::votes_of_node;
 use cluster_policy::target::Target;
 use understudy_policy::cibadmin::Cibadmin;
 use understudy_policy::host::{Connection, Failure, Host, Standalone};
@@ -66,18 +64,7 @@ impl Host for Native {
     }
 
     fn votes(&self) -> Option<Votes> {
-        votes::of_node(&local_state())
+        votes_of_node(&local_state())
             .or_else(|| IS_PACEMAKER.load(Relaxed).then(|| Standalone.votes())?)
-    }
-
-    fn ring_addresses(&self) -> Vec<IpAddr> {
-        status::local_ring_addresses()
-    }
-
-    fn check_installed(&self, plan: &mut Plan) {
-        if IS_PACEMAKER.load(Relaxed) {
-            return Standalone.check_installed(plan);
-        }
-        plan.check_installed(|questions| drill::installed(&local_state(), questions));
     }
 }

@@ -15,7 +15,7 @@ use cluster_infrastructure::Environment;
 use cluster_input::FileError;
 use cluster_ipc::server::Authority;
 use cluster_operations::installed::advised_timeouts;
-use cluster_operations::{page, votes};
+use cluster_operations::page;
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
@@ -123,8 +123,11 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
             let shown = Arc::clone(&board);
             let watch = crate::local_node::cluster(voice().tool).watch()?;
             let (given, state) = (arguments.votes.given()?, arguments.state.to_path_buf());
-            let environment =
-                move || Environment::of(given.clone().or_else(|| votes::of_node(&state)));
+            let environment = move || {
+                Environment::of(
+                    given.clone().or_else(|| cluster_policy::live::votes_of_node(&state)),
+                )
+            };
             thread::spawn(move || follow_cluster(&shown, watch, &environment));
             access = access.with_readers(readers(Arc::clone(&board)));
             board

@@ -10,7 +10,6 @@ use cluster_configuration::directories::local_state;
 use cluster_configuration::program;
 use cluster_infrastructure::Environment;
 use cluster_operations::pipeline::{Error, Event, Events, Options, Outcome};
-use cluster_operations::votes;
 use serde_json::json;
 use understudy_policy::policy::text;
 
@@ -52,7 +51,7 @@ impl Common {
         };
         let options = Options {
             place: Place::from_environment(),
-            environment: Environment::of(votes::of_node(&local_state())),
+            environment: Environment::of(cluster_policy::live::votes_of_node(&local_state())),
             dry_run: self.dry_run,
             timeout: self.timeout,
             confirm: &confirm,

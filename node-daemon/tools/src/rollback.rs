@@ -11,8 +11,8 @@ use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{DifferenceKind, OnConflict, trial};
 use clap::Args;
 use cluster_configuration::{directories, program};
-use cluster_policy::Outcome;
 use cluster_policy::history::{History, Revision, Version};
+use cluster_policy::{Outcome, Store};
 use understudy_policy::host::Connection;
 use understudy_policy::policy::arguments::{CheckArguments, CommitArguments, PolicyArguments};
 use understudy_policy::policy::error::{CommandError, about};
@@ -114,7 +114,7 @@ pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>)
         let history = arguments.history(&current, read)?;
         history.notes.iter().for_each(|note| eprintln!("note: {note}"));
         match arguments.target {
-            Some(target) => return arguments.restore(&history, target, &current, source.is_live()),
+            Some(target) => return arguments.restore(&history, target, &current, &*source),
             None if arguments.json => print_json(&history)?,
             None => print_list(&history),
         }
@@ -174,7 +174,7 @@ impl RollbackArguments {
         history: &History,
         target: Target,
         current: &Document,
-        is_live: bool,
+        store: &dyn Store,
     ) -> Result<ExitCode, Error> {
         let revision = match target {
             Target::Previous => history.previous()?,
@@ -203,7 +203,7 @@ impl RollbackArguments {
             )
             .map_err(Error::Command);
         }
-        let plan = input.plan(&Native, &policy, current, is_live, OnConflict::Keep)?;
+        let plan = input.plan(&Native, &policy, current, Some(store), OnConflict::Keep)?;
         show(&plan);
         Ok(if plan.verification.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }

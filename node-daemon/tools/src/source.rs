@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use cib_model::Document;
 use cib_model::operation::{CallOptions, Operation, Request};
-use cluster_client::Cleanup;
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
 use cluster_ipc::parts::MessageError;
-use cluster_policy::Store;
+use cluster_policy::installed::{Answers, Questions};
+use cluster_policy::{Ring, Store};
 use understudy_policy::cib_file::{FileCib, REMOTE_VARIABLES, plain_file, variable};
 use understudy_policy::host::Connection;
 
@@ -218,11 +218,18 @@ impl Store for Source {
     }
 
     fn clean_up(&mut self, resource: &str, node: Option<&str>) -> Result<(), String> {
-        let request = node.into_iter().fold(Cleanup::resource(resource), Cleanup::on);
-        crate::local_node::cluster("apply")
-            .cleanup(request)
-            .map(drop)
-            .map_err(|error| error.to_string())
+        match self {
+            Source::Live(cib) => cib.clean_up(resource, node),
+            Source::File(file) => file.clean_up(resource, node),
+        }
+    }
+
+    fn ring(&self) -> Option<Ring> {
+        if let Source::Live(cib) = self { cib.ring() } else { None }
+    }
+
+    fn installed(&self, questions: Questions<'_>) -> Option<Answers> {
+        if let Source::Live(cib) = self { cib.installed(questions) } else { None }
     }
 
     fn author(&self) -> (Option<String>, Option<String>) {

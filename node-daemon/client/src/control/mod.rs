@@ -1,5 +1,7 @@
 //! The client of a node's control socket: ring status, administration, claims, events, and calls to other nodes.
 
+mod calls;
+
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -14,6 +16,8 @@ pub use cluster_control::{Claim, Claims, Failure, Holder, TenureState};
 use cluster_control::{Request, Response, TRANSFER_TIMEOUT, exchange, socket};
 use cluster_incident::exchange::{Message, Records, Transport, collect};
 use nix::sys::socket::{getsockopt, sockopt};
+
+pub use self::calls::{Reply, retry_while_busy};
 
 /// Why a request to the local node has no result.
 #[derive(Debug, thiserror::Error)]

@@ -6,8 +6,10 @@ use std::time::Duration;
 use std::{env, fs};
 
 use cluster_lab::{TIMEOUT, wait_until};
-use cluster_node::cluster_client::Status;
+use cluster_node::cluster_client::cib::Cib;
+use cluster_node::cluster_client::{Place, Status, now};
 use cluster_node::{Error, Event, Outcome};
+use cluster_policy::{Context, Policy, plan};
 
 use crate::bed::{Bed, NAMES, POWER, await_on, policy_event, writer};
 
@@ -40,6 +42,27 @@ fn a_newer_policy_takes_effect_by_apply_and_not_by_a_restart() {
         bed.record.take_until("start recorder bert"),
         ["stop writer anna", "start recorder bert"]
     );
+}
+
+#[test]
+fn a_controller_of_its_own_cannot_apply_an_agent_that_the_nodes_lack() {
+    let bed = Bed::new(3);
+    let nodes = bed.start_all(&writer(""));
+    await_on(&nodes[0], "writer", "anna");
+    let mut store =
+        Cib::connect(&Place::Directory(bed.directory.path().join("bert")), "controller").unwrap();
+    let mut apply = |text: String| {
+        let cib = nodes[1].client().wait_idle(TIMEOUT).unwrap().cib().clone();
+        let plan =
+            plan(&Policy::parse(text.as_bytes()).unwrap(), &cib, &Context::at(now())).unwrap();
+        assert!(plan.verification.passes());
+        plan.apply(&mut store, None, 0).map(drop).map_err(|error| error.to_string())
+    };
+    assert!(
+        apply(writer("").replace("Probe", "Missing")).unwrap_err().contains("ocf:rust:Missing")
+    );
+    assert_eq!(apply(writer("").replace("anna", "cleo")), Ok(()));
+    await_on(&nodes[0], "writer", "cleo");
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub fn run(
     if arguments.trial.is_some() && !source.is_live() {
         return Err(CommandError::TrialOnFile);
     }
-    let plan = input.plan(host, policy, &current, source.is_live(), on_conflict)?;
+    let plan = input.plan(host, policy, &current, Some(&*source), on_conflict)?;
     show(&plan);
     plan.check_applicable(arguments.trial.is_some())?;
     if !plan.verification.passes() && !arguments.force {

@@ -18,7 +18,7 @@ use cib_model::configuration::{Configuration, ExportOptions, KeyPath, OnConflict
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
 use cluster_input::cause;
-use cluster_policy::{Context, Error, Plan, Policy};
+use cluster_policy::{Context, Error, Plan, Policy, Store};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
 use serde_json::json;
@@ -170,28 +170,27 @@ impl PolicyArguments {
         host: &dyn Host,
         policy: &Policy,
         current: &Document,
-        is_live: bool,
+        store: Option<&dyn Store>,
         on_conflict: OnConflict,
     ) -> Result<Plan, CommandError> {
+        let cluster = store.filter(|store| store.is_live());
+        let is_live = cluster.is_some();
         let votes = if is_live {
             self.checks.votes.of_cluster(host)?
         } else {
             self.offline_votes(host, policy, current)?
         };
-        let ring = if is_live { host.ring_addresses() } else { Vec::new() };
         let agents = self.agents(host, is_live)?;
         let plan = self.with_context(&agents, time_of(current), votes, |context| {
+            let context = context.on_conflict(on_conflict).check_installed(!self.checks.no_agents);
             cluster_policy::plan(
                 policy,
                 current,
-                &context.ring_addresses(ring).on_conflict(on_conflict).clear_failures(is_live),
+                &cluster.into_iter().fold(context, Context::cluster),
             )
         });
         let mut plan = plan.map_err(|error| about(&self.file, error))?;
         plan.verification.notes.extend(agents.notes(UNCHECKED));
-        if is_live && !self.checks.no_agents {
-            host.check_installed(&mut plan);
-        }
         choose_remedies(host, &mut plan.verification.findings);
         choose_remedies(host, &mut plan.existing_findings);
         Ok(plan)
@@ -322,19 +321,21 @@ fn invalid(error: &Error) -> serde_json::Value {
 pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
         let policy = arguments.policy.load()?;
-        let (input, current) = match &arguments.against {
+        let (input, (source, current)) = match &arguments.against {
             Some(path) => {
                 let file = open(path)?;
                 (
                     arguments.policy.with_votes_of(&file),
-                    arguments.policy.saved_cluster(&policy, path, &file)?,
+                    (None, arguments.policy.saved_cluster(&policy, path, &file)?),
                 )
             }
-            None => (arguments.policy.clone(), connect(host)?.1),
+            None => {
+                (arguments.policy.clone(), connect(host).map(|(source, cib)| (Some(source), cib))?)
+            }
         };
-        let is_live = arguments.against.is_none() && host.cib_file().is_none();
+        let store = source.as_deref().map(|it| it as &dyn Store);
         let on_conflict = arguments.conflicts.action();
-        let plan = input.plan(host, &policy, &current, is_live, on_conflict)?;
+        let plan = input.plan(host, &policy, &current, store, on_conflict)?;
         if arguments.json {
             print_json(&plan)?;
         } else {
@@ -343,7 +344,7 @@ pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
         if let Some(path) = &arguments.save_cib {
             plan.check_cib()
                 .map_err(|error| about(path, format!("not saved: {}", with_advice(&error))))?;
-            if let Some(ids) = masked(plan.cib()).filter(|_| !is_live) {
+            if let Some(ids) = masked(plan.cib()).filter(|_| !store.is_some_and(Store::is_live)) {
                 return Err(about(
                     path,
                     format!(

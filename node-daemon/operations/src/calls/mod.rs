@@ -1,7 +1,4 @@
 //! Runs a function of this program on another member of the ring, in a process that its node starts.
-//!
-//! A request is the call's name on one line and its JSON on the next. Nodes of different releases call each other, so
-//! the types of a call may only gain fields that have defaults.
 
 mod answer;
 mod embedded;
@@ -12,10 +9,9 @@ use std::path::Path;
 use std::time::Duration;
 
 pub use cluster_client::control::{CallError, Here};
-use cluster_client::control::{CallRequest, Control};
+use cluster_client::control::{Control, Reply};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 pub use self::answer::serve;
 pub use self::embedded::Embedded;
@@ -36,20 +32,6 @@ pub trait Call: Serialize + DeserializeOwned {
     fn answer(self, here: &Here) -> Result<Self::Answer, Self::Error>;
 }
 
-/// The same in all releases.
-const INVALID_REQUEST: &str = "invalid request: ";
-
-/// The last line of the answering process's output.
-#[derive(Serialize, Deserialize)]
-enum Reply {
-    /// The call succeeded.
-    Answer(Value),
-    /// The call failed.
-    Failed(String),
-    /// This release has no call of that name.
-    UnknownCall,
-}
-
 /// Makes a call through the local node with this state directory. After [`CallError::Timeout`] or
 /// [`CallError::NotAMember`] it may or may not have run.
 pub fn ask<C: Call>(
@@ -58,25 +40,7 @@ pub fn ask<C: Call>(
     call: &C,
     timeout: Duration,
 ) -> Result<C::Answer, CallError> {
-    let json = serde_json::to_string(call).map_err(|error| CallError::Failed(error.to_string()))?;
-    let payload = format!("{}\n{json}", C::NAME);
-    let request = CallRequest { node: node.to_owned(), timeout, payload };
-    let output = Control::at(state).call(request, C::SECRET)?;
-    let last_line = output.rsplit('\n').next().unwrap_or_default();
-    let invalid = |error| CallError::Failed(format!("invalid answer: {}", position(&error)));
-    match serde_json::from_str(last_line).map_err(invalid)? {
-        Reply::Answer(value) => serde_json::from_value(value).map_err(invalid),
-        Reply::Failed(reason) if reason.starts_with(INVALID_REQUEST) => Err(CallError::Failed(
-            format!("the node does not understand this request; upgrade it first ({reason})"),
-        )),
-        Reply::Failed(reason) => Err(CallError::Failed(reason)),
-        Reply::UnknownCall => Err(CallError::OlderRelease),
-    }
-}
-
-/// The error's own text may quote a secret.
-fn position(error: &serde_json::Error) -> String {
-    format!("{:?} error at column {}", error.classify(), error.column())
+    Control::at(state).ask(node, (C::NAME, call), C::SECRET, timeout)
 }
 
 /// Answers a call of type `C`.
@@ -85,9 +49,10 @@ fn run<C: Call>(here: &Here, json: &str) -> Reply {
 }
 
 fn run_with<C: Call>(json: &str, answer: impl FnOnce(C) -> Result<C::Answer, C::Error>) -> Reply {
-    let call = serde_json::from_str::<C>(json);
-    let call = call.map_err(|error| format!("{INVALID_REQUEST}{}", position(&error)));
-    let answer = call.and_then(|call| answer(call).map_err(|error| error.to_string()));
+    let answer = match serde_json::from_str::<C>(json) {
+        Ok(call) => answer(call).map_err(|error| error.to_string()),
+        Err(error) => return Reply::invalid(&error),
+    };
     let value = answer.and_then(|it| serde_json::to_value(it).map_err(|e| e.to_string()));
     value.map_or_else(Reply::Failed, Reply::Answer)
 }

@@ -6,10 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use cluster_drill::answer::{NoAnswer, ResourceAnswer, Validation};
-use cluster_drill::question::{ResourceQuestion, Role};
+use cluster_drill::answer::{NoAnswer, ResourceAnswer};
+use cluster_drill::question::ResourceQuestion;
 use cluster_drill::{Answers, Drill, Hosts, Report};
-use cluster_policy::installed::{self, Presence, Questions};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
 use super::store;
@@ -24,13 +23,10 @@ const BATCH_BYTES: usize = 96 << 10;
 const OVERHEAD: Duration = Duration::from_secs(30);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 const LONGEST_CALL: Duration = Duration::from_secs(600);
-/// For a call that runs no agent.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Asker<'a> {
     state: &'a Path,
     terms: Terms,
-    longest_call: Duration,
 }
 
 impl Asker<'_> {
@@ -40,12 +36,12 @@ impl Asker<'_> {
             timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
             prefers_configured: timeout.is_none(),
         };
-        Asker { state, terms, longest_call: LONGEST_CALL }
+        Asker { state, terms }
     }
 
     /// `agents` is how long the call's agents may take.
     fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
-        let timeout = OVERHEAD.saturating_add(agents).min(self.longest_call);
+        let timeout = OVERHEAD.saturating_add(agents).min(LONGEST_CALL);
         crate::peers::ask(self.state, node, call, timeout)
             .map_err(|error| NoAnswer(error.to_string()))
     }
@@ -115,33 +111,6 @@ impl Asker<'_> {
     }
 }
 
-/// Asks whether agents and units exist, without running them.
-pub fn installed(state: &Path, questions: Questions<'_>) -> installed::Answers {
-    let asker = Asker { longest_call: LOOKUP_TIMEOUT, ..Asker::new(state, Some(LOOKUP_TIMEOUT)) };
-    let question = |agent: &str| ResourceQuestion {
-        id: agent.to_owned(),
-        agent: agent.to_owned(),
-        parameters: BTreeMap::new(),
-        role: Role::Bystander,
-        timeout: None,
-        may_validate: false,
-    };
-    in_parallel(questions, |(node, agents)| {
-        let batches = batches(agents.into_iter().map(question).collect());
-        let answers = batches.into_iter().flat_map(|batch| asker.resources(node, batch));
-        answers.map(|(key, answer)| (key, presence(answer))).collect()
-    })
-}
-
-fn presence(answer: Result<ResourceAnswer, NoAnswer>) -> Presence {
-    match answer.map(|it| (it.unusable, it.validation)) {
-        Err(cause) => Presence::Unknown(cause.0),
-        Ok((Some(fault), _)) => Presence::Missing(fault),
-        Ok((None, Some(Validation::Inconclusive(reason)))) => Presence::Unknown(reason),
-        Ok(_) => Presence::Installed,
-    }
-}
-
 type ResourceEntry = ((String, String), Result<ResourceAnswer, NoAnswer>);
 
 fn batches(questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
@@ -187,7 +156,7 @@ mod tests {
             id: "r".into(),
             agent: "ocf:p:T".into(),
             parameters: [("text".to_owned(), "x".repeat(bytes))].into(),
-            role: Role::Standby,
+            role: cluster_drill::question::Role::Standby,
             timeout: None,
             may_validate: true,
         };

@@ -15,7 +15,6 @@ use cluster_client::control::{self, Control};
 use cluster_drill::{Drill, Report, Start};
 
 use self::ask::Asker;
-pub use self::ask::installed;
 pub use self::store::last_result;
 
 #[derive(Debug)]
@@ -80,7 +79,7 @@ pub fn drill(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Repor
     if let Some(Err(cause)) = hosts.get(local) {
         return Err(Error::NoAnswer(cause.0.clone()));
     }
-    let votes = crate::votes::of_report(&ring);
+    let votes = cluster_policy::live::votes_of_report(&ring);
     let start = Start { cib: &cib, now, node: local, skipped: options.skip, votes: votes.as_ref() };
     let drill = Drill::new(&start, hosts).map_err(Error::Scenarios)?;
     let (answers, latest) = (asker.answers(&drill), live_cib()?);

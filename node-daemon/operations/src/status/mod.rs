@@ -25,6 +25,7 @@ use cluster_health::{
 };
 use cluster_incident::report::NearMiss;
 use cluster_incident::{analysis, files, format};
+use cluster_policy::live::ring_addresses;
 use policy_engine::lint::Agents;
 
 pub use self::boot::disabled_nodes;
@@ -93,12 +94,6 @@ pub fn local_ring_addresses() -> Vec<IpAddr> {
     Control::at(&local_state()).status().iter().flat_map(ring_addresses).collect()
 }
 
-fn ring_addresses(report: &RingReport) -> Vec<IpAddr> {
-    let all = report.nodes.iter().flat_map(|node| &node.addresses).map(|(_, text)| text);
-    all.filter_map(|text| text.parse().or(text.parse().map(|it: SocketAddr| it.ip())).ok())
-        .collect()
-}
-
 fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     let mut facts = Facts::of_cib(Probe::Skipped, now(), program::name());
     let (state, timeout) = (options.state.to_owned(), options.timeout);
@@ -121,7 +116,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.host = host::of_report(&report);
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
-    facts.environment.votes = crate::votes::of_report(&report);
+    facts.environment.votes = cluster_policy::live::votes_of_report(&report);
     facts.environment.watchdog = processes::is_always_fed().then_some(false);
     facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(&options.configuration(), &report);

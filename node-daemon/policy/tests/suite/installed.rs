@@ -24,7 +24,7 @@ fn check(old: &str, new: &str) -> Option<Vec<String>> {
             (_, "systemd:ngnix") => Presence::Missing("it is absent".into()),
             _ => Presence::Installed,
         };
-        all.map(|it| ((it.0.into(), it.1.into()), presence(it))).collect()
+        Some(all.map(|it| ((it.0.into(), it.1.into()), presence(it))).collect())
     });
     let findings =
         plan.verification.findings.iter().filter(|it| it.lint.code == Code::MissingAgent);
