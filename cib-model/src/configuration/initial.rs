@@ -8,6 +8,9 @@ use crate::{Document, Element, self_healing};
 /// Only `init` writes this option, so it identifies the backup of such a cluster.
 const RACE_DELAY: &str = ClusterOption::FenceRaceDelay.name();
 
+/// The id of the pair that keeps a provisioned first node in standby until another has joined.
+pub const AWAITS_JOIN: &str = "understudy-awaits-join";
+
 /// Section, kind and id of the set, name, and value. A stickiness of 1 prevents moves that only balance the load, and
 /// yields to preferences.
 const DEFAULTS: [[&str; 5]; 4] = [

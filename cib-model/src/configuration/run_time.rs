@@ -15,6 +15,7 @@ use crate::{Document, Element, ElementId};
 pub(super) fn is_temporary(element: Element<'_>) -> bool {
     let id = element.xml_id().unwrap_or_default();
     matches!(Holder::of_id(id), Some(Holder::Roll | Holder::Probe))
+        || id == super::initial::AWAITS_JOIN
         || id.starts_with("cli-") && id.ends_with(".temporary")
 }
 

@@ -113,6 +113,11 @@ impl Token {
         self.preshared.is_some()
     }
 
+    /// Whether it is pre-shared, and not for an arbiter.
+    pub fn is_for_nodes(&self) -> bool {
+        self.preshared.is_some_and(|it| !it.is_for_arbiter)
+    }
+
     /// The listener's TCP port.
     pub fn port(&self) -> u16 {
         self.port

@@ -1,9 +1,10 @@
 //! `init`: makes this host the first node of a new cluster.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
+use cib_model::configuration::initial::AWAITS_JOIN;
 use cib_model::operation::Operation;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::Edit;
@@ -19,6 +20,8 @@ use crate::{keygen, token};
 
 /// corosync's port for the first link.
 pub const DEFAULT_PORT: u16 = 5405;
+/// Members ping each listed node every 250 ms, unless the cluster is large.
+const LISTEN_FOR: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub struct Options {
@@ -43,6 +46,11 @@ pub struct Outcome {
 pub enum Error {
     #[error("a join of this host was interrupted; run `understudy join` again")]
     UnfinishedJoin,
+    #[error(
+        "a running cluster lists this host: {0} sends to its ring port. A second cluster would run the same services. \
+         To take this host's place again, run `understudy node replace {1}` on a member; to leave, `understudy ring remove-node {1}`"
+    )]
+    StillListed(IpAddr, String),
     #[error("init needs a token from `understudy token --generate`")]
     NotPreshared,
     #[error("the token is for port {0}; give `token --generate` and `init` the same --port")]
@@ -90,6 +98,9 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
         [] => vec![addresses::first()?],
         given => given.to_vec(),
     };
+    if let Some(member) = caller(addresses[0], options.port.unwrap_or(DEFAULT_PORT)) {
+        return Err(Error::StillListed(member, host.node.clone()));
+    }
     let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
     let configuration = configuration(options, &host, &addresses)?;
 
@@ -105,6 +116,13 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
 pub fn tolerance(options: &Options) -> Result<(Duration, Option<String>), Error> {
     let tolerance = Host::new(&options.host)?.settings()?.cluster().timing.tolerance();
     Ok((tolerance, platform::advice(Path::new("/"), tolerance)))
+}
+
+/// A host that sends to this ring address. If the port cannot be bound, the checks before the start report that.
+fn caller(address: IpAddr, port: u16) -> Option<IpAddr> {
+    let socket = UdpSocket::bind((address, port)).ok()?;
+    socket.set_read_timeout(Some(LISTEN_FOR)).ok()?;
+    Some(socket.recv_from(&mut [0]).ok()?.1.ip())
 }
 
 fn check_tokens(options: &Options) -> Result<(), Error> {
@@ -127,7 +145,7 @@ fn finish(
     runner::start_messaging(host)?;
     runner::enable(host, report)?;
     let status = runner::start_node(host, &host.node)?;
-    set_defaults(host, status.cib())?;
+    set_defaults(host, status.cib(), options.preshared.iter().any(Token::is_for_nodes))?;
     journal.commit()?;
     let node = Node::new(&host.settings()?, true);
     let member = token::Member { state: host.state.clone(), has_systemd: host.has_systemd };
@@ -138,14 +156,35 @@ fn finish(
     Ok(Outcome { node, issued: (options.tokens > 0).then(issue).transpose()? })
 }
 
-fn set_defaults(host: &Host, cib: &cib_model::Document) -> Result<(), CibError> {
+/// A provisioning tool also runs `init` on a rebuilt host, whose cluster may be out of reach. Nobody joins that host, so
+/// with `awaits_join` it never runs a resource.
+fn set_defaults(host: &Host, cib: &cib_model::Document, awaits_join: bool) -> Result<(), CibError> {
     // An administrator may have set one since an interrupted run.
-    let data = cib_model::configuration::initial::missing_in(cib);
+    let mut data = cib_model::configuration::initial::missing_in(cib);
+    let own = cib.root().descendants().find(|it| it.name() == "node").and_then(|it| it.xml_id());
+    if let Some(id) = own.filter(|_| awaits_join) {
+        let mut parent = data.append_element(data.root_id(), "nodes");
+        for (name, id) in
+            [("node", id), ("instance_attributes", &format!("nodes-{id}")), ("nvpair", AWAITS_JOIN)]
+        {
+            parent = data.append_element(parent, name);
+            data.set_attribute(parent, "id", id);
+        }
+        data.set_attribute(parent, "name", "standby");
+        data.set_attribute(parent, "value", "on");
+    }
     Cib::connect(&runner::place(host), "init")?.apply(&[Edit::new(
         Operation::Modify,
         "configuration",
         data,
     )])
+}
+
+/// Ends the standby of a first node that has waited for a join.
+pub(crate) fn release_first_node(host: &Host, cib: &cib_model::Document) -> Result<(), CibError> {
+    let Some(pair) = cib.get_by_id(AWAITS_JOIN) else { return Ok(()) };
+    let edit = Edit::new(Operation::Delete, "nodes", cib_model::Document::from_subtree(pair));
+    Cib::connect(&runner::place(host), "join")?.apply(&[edit])
 }
 
 fn configuration(

@@ -113,6 +113,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             println!("{result:#}");
         } else if node.changed {
             println!("Cluster {} is running, with node {}.", options.name, describe(&node));
+            if options.preshared.iter().any(|token| token.is_for_nodes()) {
+                println!("It is in standby until another node has joined.");
+            }
             println!("Before it is excluded, {}.", cluster_health::describe_tolerance(tolerance));
             advice.inspect(|advice| println!("{advice}"));
             println!("\n{}\n", fencing_advice());

@@ -55,6 +55,8 @@ pub struct Outcome {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[error("failed to end the standby of the first node: {0}; run this command again")]
+    Standby(cluster_client::cib::CibError),
     #[error("the member runs release {0}, which forms no ring with {RELEASE}")]
     Release(String),
     #[error(
@@ -259,6 +261,7 @@ fn finish(
     }
     drop(session);
     let status = runner::start_node(host, &settings.name)?;
+    crate::init::release_first_node(host, status.cib()).map_err(Error::Standby)?;
     journal.commit()?;
     Ok(Outcome {
         node: Node::new(&settings, true),

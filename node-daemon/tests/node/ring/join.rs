@@ -54,7 +54,7 @@ impl Hosts {
     fn run(&self, n: u32, line: &str) -> Result<String, String> {
         let mut command = self.machine.command(PROGRAM);
         command.args(line.split_whitespace());
-        match line.starts_with("node ") {
+        match line.starts_with("node ") || line.starts_with("export ") {
             true => command.env("UNDERSTUDY_STATE_DIRECTORY", self.path(n, "state")),
             false => command.arg("--state").arg(self.path(n, "state")),
         };
@@ -339,4 +339,28 @@ fn hosts_with_a_preshared_token_may_start_before_init_and_repeat() {
     cluster_lab::wait_until("n3 has stopped", || hosts.run(3, "ring stats").is_err());
     assert_eq!(provision(3), false);
     assert_fails(hosts.join(3, 9, &format!("{token} --if-needed")), "already has the files");
+}
+
+#[test]
+#[ignore = "waits for real nodes to join"]
+fn a_rebuilt_host_founds_no_cluster_that_runs_anything() {
+    let hosts = &Hosts::new(7);
+    let token = hosts.run(9, &format!("token --generate --port {PORT}")).unwrap();
+    let init =
+        || hosts.set_up(1, &format!("init --name lab --port {PORT} --token {token} --if-needed"));
+    let cluster =
+        cluster_client::Cluster::at(cluster_client::Place::Directory(hosts.path(1, "state")));
+    let is_in_standby = || cluster.status().unwrap().cib().to_xml().contains(r#"name="standby""#);
+    init().unwrap();
+    assert!(is_in_standby());
+    assert!(!hosts.run(1, "export -L").unwrap().contains("standby"));
+    hosts.join(2, 1, &token).unwrap();
+    assert!(!is_in_standby());
+
+    hosts.run(1, "ring shut-down").unwrap();
+    cluster_lab::wait_until("n1 has stopped", || hosts.run(1, "ring stats").is_err());
+    ["etc", "state"].into_iter().for_each(|name| {
+        fs::rename(hosts.path(1, name), hosts.path(2, &format!("old-{name}"))).unwrap()
+    });
+    assert_fails(init(), "node replace n1");
 }
