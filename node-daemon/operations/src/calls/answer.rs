@@ -15,6 +15,7 @@ pub(super) fn answer(here: &Here, name: &str, json: &str) -> Reply {
         entry::<crate::arbiter::Probe>(),
         entry::<crate::ring::files::Read>(),
         entry::<crate::ring::files::KeyId>(),
+        entry::<crate::ring::Recipient>(),
         entry::<crate::ring::files::Stage>(),
         entry::<crate::ring::files::Discard>(),
         entry::<crate::ring::files::Retire>(),

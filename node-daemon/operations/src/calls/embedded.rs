@@ -12,11 +12,12 @@ use crate::ring::files::{Discard, KeyId, Read, Retire, Stage};
 use crate::watchdog::inspect::Inspect;
 
 /// These only read and write the node's files, or connect to a socket.
-const AS_IN_THE_DAEMON: [&str; 11] = [
+const AS_IN_THE_DAEMON: [&str; 12] = [
     Version::NAME,
     Read::NAME,
     KeyId::NAME,
     Discard::NAME,
+    crate::ring::Recipient::NAME,
     crate::arbiter::Probe::NAME,
     crate::token::Locate::NAME,
     crate::token::Revoke::NAME,

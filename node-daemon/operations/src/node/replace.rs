@@ -40,7 +40,7 @@ pub fn replace(
             return Err(Cause::Claimed { resource, node: node.name }.into());
         }
         ring.skipped.push(node.id);
-        let (request, lockout) = match ring.key_id(None)? {
+        let (request, lockout) = match ring.key_id()? {
             Some(_) => {
                 (Request::RotateKey, "the ring gets a new key, which locks the old host out")
             }

@@ -5,13 +5,16 @@ use std::fmt;
 use std::path::PathBuf;
 
 use cluster_configuration::edit::{Document, Edit};
+use cpg::security::{Cipher, Key};
 
 use super::{Applied, CALL_TIMEOUT, Cause, Change, Error, Ring, Staged};
 use crate::calls;
 use crate::token;
 
-/// Ten keys in a row have the id of the present one with a probability of 255^-10.
+/// Ten keys in a row have the id of the present one with a probability of 85^-10.
 const KEY_ATTEMPTS: usize = 10;
+/// A key has an id for each.
+const CIPHERS: [Cipher; 3] = [Cipher::Aes256Gcm, Cipher::Aes128Gcm, Cipher::ChaCha20Poly1305];
 
 #[derive(Debug)]
 pub enum Request {
@@ -150,10 +153,11 @@ fn new_link(
 
 /// Datagrams name their key by a one-byte id, which must differ from that of the present key.
 fn new_key(ring: &Ring) -> Result<Vec<u8>, Cause> {
-    let present = ring.key_id(None)?;
+    let present = ring.key_id()?;
     for _ in 0..KEY_ATTEMPTS {
         let key = crate::keygen::generate().map_err(Cause::NoKey)?.to_vec();
-        if present.is_none() || ring.key_id(Some(key.clone()))? != present {
+        let id = |cipher| Key::new(&key, cipher).ok().map(|key| key.id());
+        if present.is_none() || CIPHERS.into_iter().all(|cipher| id(cipher) != present) {
             return Ok(key);
         }
     }

@@ -12,7 +12,7 @@ use cpg::configuration::Crypto;
 use cpg::security::Key;
 use serde::{Deserialize, Serialize};
 
-use super::Change;
+use super::{Change, sealing};
 use crate::calls::{Call, Here};
 use crate::setup::files::{FileError, at, unless_missing};
 
@@ -64,7 +64,7 @@ pub(crate) fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
 }
 
 /// Answers with the node's `corosync.conf`.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Read;
 
 impl Call for Read {
@@ -77,8 +77,9 @@ impl Call for Read {
     }
 }
 
-/// Answers with the id of this key or else of the node's, and with `None` if encryption is off. Only for the local node.
-#[derive(Serialize, Deserialize)]
+/// Answers with the id of the node's key, and with `None` if encryption is off. Only for the local node. The command of
+/// 0.5.0 also asks for the id of a new key.
+#[derive(Clone, Serialize, Deserialize)]
 pub struct KeyId(pub Option<Vec<u8>>);
 
 impl Call for KeyId {
@@ -103,6 +104,9 @@ pub struct Stage {
     pub id: u64,
     pub version: u64,
     pub(super) change: Change,
+    /// In place of the change's key, which only a node of 0.5.0 sends or needs.
+    #[serde(default)]
+    pub(super) sealed_key: Option<Vec<u8>>,
 }
 
 impl Call for Stage {
@@ -123,7 +127,7 @@ impl Call for Stage {
         if let Edit::SetDevice(Device { tls_file: Some(path), .. }) = &mut edit {
             *path = directory.join(&*path);
         }
-        if let Some(key) = key {
+        if let Some(key) = self.sealed_key.map(|it| sealing::open(&it, here)).transpose()?.or(key) {
             files.push((key_file(here)?, key));
         }
         let (base, old) = read(here)?;
@@ -143,7 +147,7 @@ fn key_file(here: &Here) -> Result<PathBuf, Error> {
 }
 
 /// Removes staged files, unless the node has voted for them and awaits the decision.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Discard {
     pub id: u64,
 }

@@ -7,6 +7,7 @@
 mod change;
 pub mod files;
 pub mod removal;
+mod sealing;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::change::{Difference, Event, Options, Outcome, Request, change};
 use self::files::{Discard, KeyId, Read, Stage};
+pub(crate) use self::sealing::Recipient;
 use crate::calls::{self, Call, CallError};
 
 /// A call reads or writes a few small files.
@@ -185,10 +187,18 @@ impl Ring {
     }
 
     /// Asks every node, so that the error names all that fail.
-    fn ask<C: Call>(&self, nodes: &[u32], call: &C) -> Result<Vec<C::Answer>, Cause> {
+    fn ask<C: Call + Clone>(&self, nodes: &[u32], call: &C) -> Result<Vec<C::Answer>, Cause> {
+        self.ask_each(nodes, |_| Ok(call.clone()))
+    }
+
+    fn ask_each<C: Call>(
+        &self,
+        nodes: &[u32],
+        mut call: impl FnMut(&str) -> Result<C, CallError>,
+    ) -> Result<Vec<C::Answer>, Cause> {
         let (mut answers, mut errors) = (Vec::new(), Vec::new());
         for name in nodes.iter().map(|id| self.name(*id)) {
-            match calls::ask(&self.state, &name, call, CALL_TIMEOUT) {
+            match call(&name).and_then(|call| calls::ask(&self.state, &name, &call, CALL_TIMEOUT)) {
                 Ok(answer) => answers.push(answer),
                 Err(error) => errors.push((name, error)),
             }
@@ -201,13 +211,13 @@ impl Ring {
         self.ask(nodes, &Read)?.iter().map(parse).collect()
     }
 
-    /// The id of this key or else of the local node's; `None` if its file turns encryption off.
-    pub fn key_id(&self, key: Option<Vec<u8>>) -> Result<Option<u8>, Cause> {
-        Ok(self.ask(&[self.report.node], &KeyId(key))?.pop().flatten())
+    /// The id of the local node's key; `None` if its file turns encryption off.
+    pub fn key_id(&self) -> Result<Option<u8>, Cause> {
+        Ok(self.ask(&[self.report.node], &KeyId(None))?.pop().flatten())
     }
 
     fn check_encrypted(&self) -> Result<(), Error> {
-        if self.key_id(None)?.is_none() {
+        if self.key_id()?.is_none() {
             return Err(Cause::NotEncrypted.into());
         }
         // A trial without secrets proves that the file is the one in effect.
@@ -232,10 +242,30 @@ impl Ring {
         // Versions that differ beforehand become equal.
         let highest = self.read(&nodes)?.iter().map(Document::version).max().unwrap_or(0);
         let (id, version) = (fastrand::u64(..), highest.saturating_add(1));
-        let mut staged =
-            Staged { ring: self, id, nodes, configuration: String::new(), is_discardable: true };
-        let call = Stage { id, version, change: change.clone() };
-        let mut texts = staged.nodes.iter().zip(staged.ring.ask(&staged.nodes, &call)?);
+        let mut staged = Staged {
+            ring: self,
+            id,
+            nodes,
+            configuration: String::new(),
+            is_discardable: true,
+            warnings: Vec::new(),
+        };
+        let texts = staged.ring.ask_each(&staged.nodes, |name| {
+            let mut call = Stage { id, version, change: change.clone(), sealed_key: None };
+            let Some(key) = &change.key else { return Ok(call) };
+            match calls::ask(&staged.ring.state, name, &Recipient, CALL_TIMEOUT) {
+                Ok(recipient) => {
+                    let sealed = sealing::seal(key, &recipient).map_err(|error| CallError::Failed(error.to_string()))?;
+                    (call.change.key, call.sealed_key) = (None, Some(sealed));
+                }
+                Err(CallError::OlderRelease) => staged.warnings.push(format!(
+                    "node {name} runs 0.5.0, so only the old key protects the new one; rotate it again after the upgrade"
+                )),
+                Err(error) => return Err(error),
+            }
+            Ok(call)
+        })?;
+        let mut texts = staged.nodes.iter().zip(texts);
         let own = texts.find(|(id, _)| **id == staged.ring.report.node);
         staged.configuration = own.map(|(_, text)| text).unwrap_or_default();
         Ok(staged)
@@ -249,6 +279,7 @@ pub(crate) struct Staged {
     nodes: Vec<u32>,
     configuration: String,
     is_discardable: bool,
+    warnings: Vec<String>,
 }
 
 impl Staged {
@@ -288,7 +319,12 @@ impl Staged {
             None if !answer.errors.is_empty() => Err(Error::Incomplete(answer.errors)),
             None => Ok(Applied {
                 configuration: self.configuration().to_owned(),
-                warnings: answer.notices.into_iter().chain(self.watchdog_warning()).collect(),
+                warnings: answer
+                    .notices
+                    .into_iter()
+                    .chain(self.warnings.clone())
+                    .chain(self.watchdog_warning())
+                    .collect(),
             }),
         }
     }
