@@ -49,7 +49,7 @@ pub enum CibError {
     Senseless,
 }
 
-fn refusal(code: i32, reason: Option<&str>, output: Option<&Document>) -> String {
+pub(crate) fn refusal(code: i32, reason: Option<&str>, output: Option<&Document>) -> String {
     let meaning = match crate::error::meaning(code).1 {
         Some(text) => text.to_owned(),
         None if (-133..0).contains(&code) => std::io::Error::from_raw_os_error(-code).to_string(),

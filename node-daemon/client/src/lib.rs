@@ -12,7 +12,6 @@
 
 pub mod attributes;
 pub mod cib;
-#[cfg(feature = "control")]
 #[doc(hidden)]
 pub mod control;
 pub mod controller;
@@ -34,6 +33,8 @@ mod fence;
 mod history;
 mod replica;
 mod status;
+#[doc(hidden)]
+pub mod store;
 mod wait;
 mod watch;
 

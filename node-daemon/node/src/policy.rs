@@ -40,7 +40,7 @@ pub(crate) fn operate(
 ) -> Result<(), Error> {
     let options = pipeline::Options {
         place: node.settings.ipc.clone(),
-        environment: Environment::of(cluster_policy::live::votes_of_node(&node.settings.state)),
+        environment: Environment::of(cluster_client::store::votes_of_node(&node.settings.state)),
         dry_run: false,
         timeout,
         confirm: &|| true,

@@ -14,9 +14,6 @@ mod export;
 pub mod history;
 #[doc(hidden)]
 pub mod installed;
-#[cfg(target_os = "linux")]
-#[doc(hidden)]
-pub mod live;
 mod masks;
 mod outcome;
 mod plan;
@@ -59,6 +56,4 @@ pub use {
 };
 
 // Crates whose types appear in public signatures.
-#[cfg(target_os = "linux")]
-pub use cluster_client;
 pub use {cib_model, policy_engine};

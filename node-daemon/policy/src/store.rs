@@ -15,11 +15,6 @@ use crate::{Activity, Error};
 const COMMIT_ATTEMPTS: usize = 50;
 
 /// Why a [`Store`] has failed.
-#[cfg(target_os = "linux")]
-pub use cluster_client::cib::CibError as StoreError;
-
-/// Why a [`Store`] has failed. On Linux this is the client's `CibError`, which has these variants too.
-#[cfg(not(target_os = "linux"))]
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
@@ -36,6 +31,9 @@ pub enum StoreError {
     /// The answer is malformed.
     #[error("malformed answer from the CIB manager")]
     Senseless,
+    /// The CIB manager is unreachable, or does not answer.
+    #[error(transparent)]
+    Connection(Box<dyn std::error::Error + Send + Sync>),
 }
 
 /// Read and write access to the CIB to which a policy is applied.

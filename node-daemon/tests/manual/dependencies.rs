@@ -9,7 +9,7 @@ use serde_json::Value;
 const ALLOWED: &str = "
     benches: cib-model incident ipc lab member cpg lrm policy-engine
     census: cib-model policy-engine
-    client: cib-model census control incident ipc policy-engine
+    client: cib-model census control incident infrastructure input ipc policy policy-engine quorum
     configuration: cib-model control files ipc mailbox cpg lrm quorum
     control: incident tenure cpg quorum
     controller: cib-model census fence-config incident mailbox tenure lrm policy-engine quorum
@@ -29,7 +29,7 @@ const ALLOWED: &str = "
     operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
     page: cib-model drill health incident infrastructure policy policy-engine
     policy-engine: cib-model
-    policy: cib-model census client incident infrastructure input policy-engine
+    policy: cib-model census incident infrastructure input policy-engine
     postgresql: files
     services: ipc cpg quorum
     subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum

@@ -125,7 +125,7 @@ fn serve(arguments: &Arguments) -> Result<(), Error> {
             let (given, state) = (arguments.votes.given()?, arguments.state.to_path_buf());
             let environment = move || {
                 Environment::of(
-                    given.clone().or_else(|| cluster_policy::live::votes_of_node(&state)),
+                    given.clone().or_else(|| cluster_client::store::votes_of_node(&state)),
                 )
             };
             thread::spawn(move || follow_cluster(&shown, watch, &environment));

@@ -51,7 +51,7 @@ impl Common {
         };
         let options = Options {
             place: Place::from_environment(),
-            environment: Environment::of(cluster_policy::live::votes_of_node(&local_state())),
+            environment: Environment::of(cluster_client::store::votes_of_node(&local_state())),
             dry_run: self.dry_run,
             timeout: self.timeout,
             confirm: &confirm,

@@ -9,7 +9,7 @@ use cluster_client::edit::Edit;
 use cluster_client::{ClientError, Place};
 use cluster_ipc::parts::MessageError;
 use cluster_policy::installed::{Answers, Questions};
-use cluster_policy::{Ring, Store};
+use cluster_policy::{Ring, Store, StoreError};
 use understudy_policy::cib_file::{FileCib, REMOTE_VARIABLES, plain_file, variable};
 use understudy_policy::host::Connection;
 
@@ -238,14 +238,14 @@ impl Store for Source {
         (user.map(|user| user.name), node)
     }
 
-    fn query(&mut self) -> Result<Document, CibError> {
+    fn query(&mut self) -> Result<Document, StoreError> {
         match self {
-            Source::Live(cib) => cib.query(),
+            Source::Live(cib) => Store::query(&mut **cib),
             Source::File(file) => file.query(),
         }
     }
 
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+    fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
         match self {
             Source::Live(cib) => Store::patch(&mut **cib, patch),
             Source::File(file) => file.patch(patch),

@@ -79,7 +79,7 @@ pub fn drill(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Repor
     if let Some(Err(cause)) = hosts.get(local) {
         return Err(Error::NoAnswer(cause.0.clone()));
     }
-    let votes = cluster_policy::live::votes_of_report(&ring);
+    let votes = cluster_client::store::votes_of_report(&ring);
     let start = Start { cib: &cib, now, node: local, skipped: options.skip, votes: votes.as_ref() };
     let drill = Drill::new(&start, hosts).map_err(Error::Scenarios)?;
     let (answers, latest) = (asker.answers(&drill), live_cib()?);

@@ -17,6 +17,7 @@ use cib_model::{Document, schema};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::control::{self, Control, Failure, RingReport};
 use cluster_client::fencer::Fencer;
+use cluster_client::store::ring_addresses;
 use cluster_client::{ClientError, Place, now};
 use cluster_configuration::directories::local_state;
 use cluster_configuration::{drift, program};
@@ -25,7 +26,6 @@ use cluster_health::{
 };
 use cluster_incident::report::NearMiss;
 use cluster_incident::{analysis, files, format};
-use cluster_policy::live::ring_addresses;
 use policy_engine::lint::Agents;
 
 pub use self::boot::disabled_nodes;
@@ -116,7 +116,7 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.host = host::of_report(&report);
     facts.membership = membership(&report)
         .map_or_else(|| Probe::Failed("Messaging reports no votes.".to_owned()), Probe::Known);
-    facts.environment.votes = cluster_policy::live::votes_of_report(&report);
+    facts.environment.votes = cluster_client::store::votes_of_report(&report);
     facts.environment.watchdog = processes::is_always_fed().then_some(false);
     facts.ring_addresses = ring_addresses(&report);
     facts.drift = drift(&options.configuration(), &report);

@@ -47,8 +47,7 @@ fn a_status_has_nodes_resources_and_failures() {
 
     #[cfg(target_os = "linux")]
     {
-        let status =
-            cluster_policy::cluster_client::Status::from_cib(prediction.then().cib().clone());
+        let status = cluster_client::Status::from_cib(prediction.then().cib().clone());
         let status = to_value(status.unwrap()).unwrap();
         assert_eq!(status["resources"][1]["role"], "started");
         assert_eq!(status["failures"][0]["interval_ms"], 10_000);

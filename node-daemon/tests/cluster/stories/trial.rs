@@ -7,7 +7,6 @@ use cib_model::configuration::trial::{self, Outcome, Trial};
 use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
 use cluster_census::failures;
-use cluster_client::cib::CibError;
 use cluster_mailbox::{CibUpdate, Scope, SharedDocument};
 use cluster_policy::{Applied, Context, Policy, Store, plan};
 
@@ -22,11 +21,11 @@ const WEB: &str =
 struct Snapshot(Document);
 
 impl Store for Snapshot {
-    fn query(&mut self) -> Result<Document, CibError> {
+    fn query(&mut self) -> Result<Document, cluster_policy::StoreError> {
         Ok(self.0.clone())
     }
 
-    fn patch(&mut self, patch: Document) -> Result<(), CibError> {
+    fn patch(&mut self, patch: Document) -> Result<(), cluster_policy::StoreError> {
         self.0 = Patch::read(patch.root()).unwrap().applied(&self.0).unwrap();
         Ok(())
     }

@@ -8,17 +8,16 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::operation::Operation;
-use cluster_client::Cleanup;
-use cluster_client::cib::{Call, Cib};
-use cluster_client::control::{Control, RingReport, retry_while_busy};
 use cluster_infrastructure::{Voter, Votes};
 use cluster_input::votes::node_list;
+use cluster_policy::installed::{Answers, Presence, Questions};
+use cluster_policy::{Ring, Store, StoreError};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::installed::{Answers, Presence, Questions};
-use crate::store::Ring;
-use crate::{Store, StoreError};
+use crate::Cleanup;
+use crate::cib::{Call, Cib, CibError, refusal};
+use crate::control::{Control, RingReport, retry_while_busy};
 
 /// The call that inspects resources for `drill`. For a bystander it only looks for the agent.
 const INSPECT: &str = "drill-resources-2";
@@ -28,17 +27,31 @@ const BATCH: usize = 8;
 const WORKERS: usize = 6;
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
+impl From<CibError> for StoreError {
+    fn from(error: CibError) -> StoreError {
+        match error {
+            CibError::Refused { code, reason, output } => {
+                let reason = Some(refusal(code, reason.as_deref(), output.as_deref()));
+                StoreError::Refused { code, reason, output }
+            }
+            CibError::Senseless => StoreError::Senseless,
+            CibError::Connection(error) => StoreError::Connection(error.into()),
+        }
+    }
+}
+
 impl Store for Cib {
     fn is_live(&self) -> bool {
         true
     }
 
     fn query(&mut self) -> Result<Document, StoreError> {
-        Cib::query(self)
+        Ok(Cib::query(self)?)
     }
 
     fn patch(&mut self, patch: Document) -> Result<(), StoreError> {
-        self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() }).map(drop)
+        self.call(Operation::ApplyPatch, &Call { data: Some(patch), ..Call::default() })?;
+        Ok(())
     }
 
     fn author(&self) -> (Option<String>, Option<String>) {
