@@ -135,7 +135,7 @@ impl<H: Host> Manager<H> {
         for (client, subscriber) in &mut self.subscribers {
             let wanted = match subscriber.interest {
                 Interest::Nothing => false,
-                Interest::Options => configuration && changed.touches_options(),
+                Interest::Options => configuration,
                 Interest::Configuration => {
                     if configuration && !std::mem::replace(&mut subscriber.outdated, true) {
                         self.outputs.push_back(Output::Outdated(*client));

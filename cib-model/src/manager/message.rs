@@ -61,7 +61,7 @@ pub enum CibOperation {
 pub enum Interest {
     /// No notifications; cancels the subscription.
     Nothing,
-    /// Changes to cluster options and alerts.
+    /// Changes to the configuration; see [`CibChanged::touches_options`].
     Options,
     /// One [`Output::Outdated`](super::Output::Outdated) when the configuration changes after the client's last
     /// request. No further notification is sent until the client's next request.

@@ -117,6 +117,13 @@ impl<'d> Settings<'d> {
         all.filter(is_enabled).map(|op| identity(&op)).collect()
     }
 
+    /// Whether a primitive or its template defines any `monitor`. A disabled one states that the user wants none.
+    #[doc(hidden)]
+    pub fn defines_monitor(&self, resource: &str) -> bool {
+        let mut all = self.resource(resource).into_iter().flat_map(|found| self.definitions(found));
+        all.any(|op| identity(&op).0 == "monitor")
+    }
+
     /// The meta attributes of an operation, such as `timeout`, with those of `op_defaults`.
     pub fn operation(&self, resource: &str, name: &str, interval: Duration) -> Values<'d> {
         let Some(resource) = self.resource(resource) else { return Values::default() };

@@ -79,7 +79,7 @@ fn operations() -> Page {
         "An operation is an action of a [resource](resources.md)'s agent. In a [policy file](policy-format.md), its \
          options are\nunder `monitor` or `op.ACTION`, and defaults for all resources under `[op-defaults]`. A resource \
          is monitored if it has\na `monitor` operation with an interval. With [self-healing](../how-to/failures.md), one \
-         that has no `monitor` at all is monitored every 20 s,\nunless it is a fence device. To have no monitor, give it \
+         that has no `monitor` at all is monitored every 20 s,\nunless it is a fence device; only its failures are recorded, as `asyncmon`. To have no monitor, give it \
          one with `enabled = false`.",
     );
     tables(&mut page, &options::operation());

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, NodeId};
+use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, HiddenValues, NodeId};
+use lrm::outcome::OcfExit;
 
 use super::definitions::Attempt;
 
@@ -29,6 +30,10 @@ pub(crate) struct Known {
     pub agent: AgentName,
     pub attempt: Option<Attempt>,
     pub last_working: Option<Definition>,
+    /// Those of the last action that may have left the resource running, with its meta attributes.
+    pub last_parameters: Option<HiddenValues>,
+    /// The result that the default monitor expects, while that runs.
+    pub default_monitor: Option<OcfExit>,
     pub last: Option<Entry>,
     pub last_failure: Option<Entry>,
     pub recurring: BTreeMap<(String, u32), Entry>,
@@ -53,6 +58,8 @@ impl Known {
             agent,
             attempt: None,
             last_working: None,
+            last_parameters: None,
+            default_monitor: None,
             last: None,
             last_failure: None,
             recurring: BTreeMap::new(),
@@ -118,7 +125,7 @@ impl Known {
     }
 }
 
-fn get<'e>(entry: &'e Entry, name: &str) -> Option<&'e str> {
+pub(super) fn get<'e>(entry: &'e Entry, name: &str) -> Option<&'e str> {
     entry.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
 }
 

@@ -4,6 +4,7 @@
 mod abandoned;
 mod acknowledge;
 mod connection;
+mod default_monitors;
 mod definitions;
 pub(crate) mod history;
 mod orders;
@@ -24,6 +25,7 @@ use history::Places;
 pub(crate) struct Resources {
     places: Places,
     abandoned: abandoned::Abandoned,
+    default_monitors: default_monitors::DefaultMonitors,
     pub definitions: Definitions,
 }
 

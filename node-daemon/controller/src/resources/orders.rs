@@ -6,7 +6,7 @@ use cluster_mailbox::{
 };
 
 use super::history::Known;
-use super::{Resources, acknowledge, delete_record};
+use super::{Resources, acknowledge, default_monitors, delete_record};
 use crate::attributes;
 use crate::context::Context;
 use crate::state::State;
@@ -189,10 +189,14 @@ impl Resources {
         known.timeout_ms =
             queued_ms.saturating_add(timeout).saturating_add(operation.start_delay_ms);
         let once = interval == 0;
+        if once && task != Task::Notify {
+            known.last_parameters = (task != Task::Stop).then(|| operation.parameters.clone());
+        }
         let mut cancels = Vec::new();
         let hands_over = task == Task::MigrateTo && agent.is_connection();
         if once && !matches!(task, Task::Monitor | Task::Notify) && !hands_over {
             cancels.extend(known.active.iter().cloned());
+            cancels.extend(known.default_monitor.take().map(|_| default_monitors::key()));
             known.active.clear();
         } else if !once && known.active.contains(&(name.to_owned(), interval)) {
             cancels.push((name.to_owned(), interval));

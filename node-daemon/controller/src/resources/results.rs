@@ -6,8 +6,10 @@ use cluster_mailbox::{
 use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};
 
 use super::acknowledge::acknowledgement;
-use super::history::{CANCELLED, DONE, Entry, INVALID, Known, TIMEOUT, history_document, id_of};
-use super::{Resources, acknowledge, delete_record};
+use super::history::{
+    CANCELLED, DONE, Entry, INVALID, Known, TIMEOUT, get, history_document, id_of,
+};
+use super::{Resources, acknowledge, default_monitors, delete_record};
 use crate::alerts;
 use crate::context::Context;
 use crate::status::{delete_all, modify_status};
@@ -24,6 +26,16 @@ impl Resources {
             return;
         }
         match event {
+            ExecutorEvent::Accepted(accepted) if default_monitors::is_accepted(&accepted) => {}
+            ExecutorEvent::Ended(end) if default_monitors::is_result(&end) => {
+                if self.has_default_monitor_failed(place, &end) {
+                    // The scheduler would clear the failure of a monitor that is not configured.
+                    let detail =
+                        end.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+                    let reason = format!("default monitor: {}{detail}", result_text(&end));
+                    self.fail_resource(cx, place, &end.resource, end.agent, &reason);
+                }
+            }
             ExecutorEvent::Accepted(accepted) => {
                 let Acceptance { resource, agent, entry, is_recorded } = &accepted;
                 if *is_recorded {
@@ -31,7 +43,11 @@ impl Resources {
                 }
                 self.places.begun(place, accepted);
             }
-            ExecutorEvent::Ended(end) => self.operation_ended(cx, place, *end),
+            ExecutorEvent::Ended(end) => {
+                let resource = end.resource.clone();
+                self.operation_ended(cx, place, *end);
+                self.review_default_monitor(cx, place, &resource);
+            }
             ExecutorEvent::NotCancelled { resource, action, interval_ms } => {
                 self.forget_recurring(cx, place, &resource, &action, interval_ms);
             }
@@ -61,13 +77,28 @@ impl Resources {
             let key = key_of(end);
             let known = self.places.of(&ExecutorPlace::Here).entry(end.resource.clone());
             let known = known.or_insert_with(|| Known::new(end.agent.clone()));
+            if default_monitors::is_result(end) {
+                known.default_monitor = OcfExit::from_code(lrm::history::expected_exit(&end.key));
+                known.last_failure = end
+                    .entries
+                    .iter()
+                    .find(|it| is_failure(it))
+                    .cloned()
+                    .or(known.last_failure.take());
+                continue;
+            }
             if end.interval_ms > 0 {
                 known.active.insert(key.clone());
             }
             self.remember(&ExecutorPlace::Here, end, &key);
         }
         for (place, accepted) in under_way {
-            self.places.begun(&place, accepted);
+            if !default_monitors::is_accepted(&accepted) {
+                self.places.begun(&place, accepted);
+            } else if let Some(known) = self.places.known(&place, &accepted.resource) {
+                let key = get(&accepted.entry, "transition-key").unwrap_or_default();
+                known.default_monitor = OcfExit::from_code(lrm::history::expected_exit(key));
+            }
         }
         // Listed without operations, so that the DC notices those that are no longer configured.
         for (resource, started) in self.definitions.at(&ExecutorPlace::Here) {
@@ -268,6 +299,13 @@ impl Resources {
     }
 }
 
+fn result_text(end: &OperationEnd) -> &'static str {
+    match ExecStatus::from_code(end.status) {
+        Some(ExecStatus::Done) | None => exit_status_text(end.exit),
+        Some(status) => status.text(),
+    }
+}
+
 /// Logs a result that is not the expected one, on the node that ran the operation.
 fn log_result(node: &str, end: &OperationEnd, expected: i32) {
     let exit = OcfExit::from_code(end.exit).map(OcfExit::healthy);
@@ -280,10 +318,7 @@ fn log_result(node: &str, end: &OperationEnd, expected: i32) {
         Some(OcfExit::Ok | OcfExit::Promoted | OcfExit::NotRunning | OcfExit::NotInstalled)
     );
     let level = if is_probe && is_finding { log::Level::Info } else { log::Level::Error };
-    let result = match ExecStatus::from_code(end.status) {
-        Some(ExecStatus::Done) | None => exit_status_text(end.exit),
-        Some(status) => status.text(),
-    };
+    let result = result_text(end);
     log::log!(
         level,
         resource = &*end.resource, node, operation = &*end.action;

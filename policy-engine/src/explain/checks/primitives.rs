@@ -334,10 +334,11 @@ impl<'c, 'd> Primitive<'c, 'd> {
     }
 
     /// Fence devices are left out: they are used whether or not they are monitored. So is a resource whose only monitors
-    /// are disabled.
+    /// are disabled, or that gets the default monitor of self-healing.
     fn unmonitored(&self) -> Option<Finding> {
         let mut all = self.operations().iter().filter(|op| op.name == "monitor").peekable();
-        if all.peek().is_some() && all.all(|op| !op.enabled) {
+        if (all.peek().is_some() || self.cluster.options.self_healing) && all.all(|op| !op.enabled)
+        {
             return None;
         }
         let monitors = self.operations().iter();

@@ -6,7 +6,6 @@
 //! ```text
 //! <generated>
 //!   <resources> connections of guest nodes, in order of discovery </resources>
-//!   <operations> the default monitors, the second for the promoted role </operations>
 //!   <expansion of="N"> a primitive with its template worked in </expansion>
 //!   <bundle of="N"> the inner clone, then one <replica> each with its parts </bundle>
 //! </generated>
@@ -29,12 +28,6 @@ pub fn generate(document: &Document) -> Document {
     let root = out.root_id();
     let appended = out.append_element(root, "resources");
     let Some(resources) = Sections::find(document).resources else { return out };
-    let monitors = out.append_element(root, "operations");
-    append_operation(&mut out, monitors, "default-monitor", "20s", "monitor", None);
-    let promoted = append(&mut out, monitors, "op", "default-monitor-promoted");
-    for (name, value) in [("interval", "19s"), ("name", "monitor"), ("role", "Promoted")] {
-        out.set_attribute(promoted, name, value);
-    }
     template::expand_all(&mut out, resources);
     let mut known = HashSet::new();
     for element in resources.children() {

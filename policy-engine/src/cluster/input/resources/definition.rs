@@ -18,19 +18,11 @@ pub(super) fn of<'d>(
         return Ok(*known);
     }
     let (element, template) = expanded(cluster, configured)?;
-    let mut operations: Vec<_> =
-        Primitive(element).operations().next().map_or_else(Vec::new, |operations| {
-            let operations =
-                cluster.lookups.references.resolve(*operations).map_or(operations, Operations);
-            operations.ops().map(operation).collect()
-        });
-    if cluster.options.self_healing && lacks_monitor(element, &operations) {
-        let is_promotable = parent.is_some_and(|it| cluster.resource(it).flags.promotable);
-        let defaults =
-            cluster.generated.root().children_named("operations").flat_map(Element::children);
-        operations
-            .extend(defaults.take(1 + usize::from(is_promotable)).map(|op| operation(Op(op))));
-    }
+    let operations = Primitive(element).operations().next().map_or_else(Vec::new, |operations| {
+        let operations =
+            cluster.lookups.references.resolve(*operations).map_or(operations, Operations);
+        operations.ops().map(operation).collect()
+    });
     let plain_parameters = cluster.plain_parameters(element, parent);
     let id = DefinitionId::from(cluster.definitions.len());
     for op in &operations {
@@ -40,13 +32,6 @@ pub(super) fn of<'d>(
     cluster.definitions.push(Definition { element, template, operations, plain_parameters });
     cluster.lookups.definitions.insert(key, id);
     Ok(id)
-}
-
-/// A monitor that is disabled or has no interval states that the user wants none. A fence device works unmonitored.
-fn lacks_monitor(element: Element<'_>, operations: &[OperationDefinition<'_>]) -> bool {
-    element.name() == "primitive"
-        && element.attribute("class") != Some("stonith")
-        && operations.iter().all(|op| op.name != "monitor")
 }
 
 fn operation(op: Op<'_>) -> OperationDefinition<'_> {
