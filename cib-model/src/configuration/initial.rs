@@ -33,7 +33,9 @@ fn id(name: &str, value: &str) -> String {
 
 pub(crate) fn is_initial_default(pair: Element<'_>) -> bool {
     let setting = pair.attribute("name").zip(pair.attribute("value"));
-    setting.is_some_and(|(name, value)| pair.xml_id() == Some(&id(name, value)))
+    // However self-healing was turned on, a policy that does not mention it leaves it on.
+    setting == Some((self_healing::OPTION, "true"))
+        || setting.is_some_and(|(name, value)| pair.xml_id() == Some(&id(name, value)))
 }
 
 fn find<'d>(cib: &'d Document, section: &str, name: &str) -> Option<Element<'d>> {
