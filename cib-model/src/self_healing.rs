@@ -38,6 +38,8 @@ pub enum Kind {
     Announced,
     /// The `subject`, which is `resources` or `nodes`, that `text` lists have been unmanaged since their last probes.
     Unmanaged,
+    /// A client asks the DC to probe all that is unmanaged. The DC removes the record when it has.
+    ProbeRequest,
     /// One change has removed the primitives that `subject` lists, which were active, and added those in `text`.
     Replaced,
     /// The primitive `subject` stops after those in `text`, by a former ordering of removed resources.
@@ -84,6 +86,7 @@ impl Kind {
             Kind::LinkBan => "understudy_link_ban",
             Kind::Announced => "understudy_announced",
             Kind::Unmanaged => "understudy_unmanaged",
+            Kind::ProbeRequest => "understudy_probe_request",
             Kind::Replaced => "understudy_replaced",
             Kind::StopsAfter => "understudy_stops_after",
             Kind::DeadLink => "understudy_dead_link",

@@ -308,7 +308,7 @@ impl Cluster {
         history.request(&mut self.connect_controller()?, "lrm_fail")
     }
 
-    fn open(&self) -> Result<(Cib, Status)> {
+    pub(crate) fn open(&self) -> Result<(Cib, Status)> {
         let mut cib = self.connect_cib()?;
         let status = Status::from_cib(cib.query()?)?;
         Ok((cib, status))

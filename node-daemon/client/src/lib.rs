@@ -31,6 +31,7 @@ pub mod edit;
 mod error;
 mod fence;
 mod history;
+mod maintenance;
 mod replica;
 mod status;
 #[doc(hidden)]

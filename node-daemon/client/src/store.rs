@@ -66,6 +66,13 @@ impl Store for Cib {
         self.node.0.cleanup(request).map(drop).map_err(|error| error.to_string())
     }
 
+    fn objection_to_managing(&self, after: &Document, timeout: Duration) -> Option<String> {
+        self.node
+            .0
+            .objection_to_managing(after, timeout)
+            .unwrap_or_else(|error| Some(error.to_string()))
+    }
+
     fn ring(&self) -> Option<Ring> {
         let report = Control::at(&self.node.1).status().ok()?;
         Some(Ring { votes: votes_of_report(&report), addresses: ring_addresses(&report) })

@@ -93,6 +93,10 @@ impl Request<'_> {
         refuse_needless_fencing(pipeline, &after)?;
         if pipeline.options.dry_run {
             pipeline.note("a dry run does not probe, so it assumes that nothing was started or stopped by hand");
+        } else if let Some(reason) =
+            pipeline.cluster.objection_to_managing(&after, pipeline.options.timeout)?
+        {
+            return Err(harmful(reason));
         }
         pipeline.change(&change, &goal, |status| {
             let subject = self.name.unwrap_or("The cluster");

@@ -66,6 +66,12 @@ pub trait Store {
         Err("this connection does not support it".to_owned())
     }
 
+    /// Why the cluster could not safely manage what `after` takes out of maintenance.
+    #[doc(hidden)]
+    fn objection_to_managing(&self, _after: &Document, _timeout: Duration) -> Option<String> {
+        None
+    }
+
     /// `None` if no node can be asked.
     #[doc(hidden)]
     fn ring(&self) -> Option<Ring> {

@@ -224,6 +224,14 @@ impl Store for Source {
         }
     }
 
+    fn objection_to_managing(
+        &self,
+        after: &Document,
+        timeout: std::time::Duration,
+    ) -> Option<String> {
+        if let Source::Live(cib) = self { cib.objection_to_managing(after, timeout) } else { None }
+    }
+
     fn ring(&self) -> Option<Ring> {
         if let Source::Live(cib) = self { cib.ring() } else { None }
     }

@@ -43,7 +43,9 @@ pub(super) struct Reprobes {
 impl Reprobes {
     /// Takes note of a CIB or its `configuration`.
     pub fn observe(&mut self, cx: &Context, cib: &Document) {
-        let unmanaged = Unmanaged::at(cib, cx.date());
+        let is_requested = Kind::ProbeRequest.read(cib).next().is_some();
+        let unmanaged =
+            if is_requested { Unmanaged::default() } else { Unmanaged::at(cib, cx.date()) };
         if !unmanaged.without(&self.unmanaged).is_empty() {
             self.require(unmanaged.clone());
         }
@@ -68,11 +70,11 @@ impl Reprobes {
         self.unprobed.add(Unmanaged::recorded(cib));
         let mut due = self.unprobed_places(cx, cib);
         if due.is_empty() {
-            *self = Reprobes {
-                unprobed: self.unmanaged.clone(),
-                unmanaged: self.unmanaged.clone(),
-                ..Reprobes::default()
-            };
+            let is_requested = Kind::ProbeRequest.read(cib).next().is_some();
+            let unmanaged =
+                if is_requested { Unmanaged::at(cib, cx.date()) } else { self.unmanaged.clone() };
+            *self = Reprobes { unprobed: unmanaged.clone(), unmanaged, ..Reprobes::default() };
+            publish(cx, cib, Kind::ProbeRequest, &BTreeSet::new());
         }
         publish(cx, cib, Kind::Unmanaged, &self.unprobed.records());
         for work in in_flight.iter().filter(|work| is_probe(&work.action)) {
@@ -181,8 +183,10 @@ fn is_exempt(history: History<'_>, settings: &Settings<'_>) -> bool {
         let operation = || settings.operation(history.id, name, Duration::from_millis(interval));
         entry.xml_id().is_some_and(|id| id.ends_with("_last_failure_0"))
             && (name, interval) != ("monitor", 0)
-            && !history.may_be_active()
-            && operation().get("on-fail").is_some_and(|policy| policy.eq_ignore_ascii_case("stop"))
+            && match operation().get("on-fail").map(str::to_ascii_lowercase).as_deref() {
+                Some("stop") => !history.may_be_active(),
+                policy => matches!(policy, Some("block" | "standby")),
+            }
     };
     history.is_pending()
         || history.has_failed_stop()

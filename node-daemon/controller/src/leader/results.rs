@@ -128,6 +128,9 @@ impl Leader {
                 let reason = format!("Configuration change {by}: {}", describe(change));
                 return self.restart_transition(cx, &reason);
             }
+            if creates(change, cib_model::self_healing::Kind::ProbeRequest.tag()) {
+                return self.restart_transition(cx, "Probes requested");
+            }
             if path.contains("/tickets") || creates(change, "tickets") {
                 return self.restart_transition(cx, "Ticket attribute change");
             }

@@ -177,3 +177,21 @@ fn a_slow_probe_after_maintenance_delays_no_failover_of_another_service() {
         scene.finish();
     });
 }
+
+#[test]
+fn the_end_of_maintenance_does_not_end_the_effect_of_on_fail() {
+    each_seed(|seed| {
+        for policy in ["stop", "block", "standby"] {
+            let mut scene = Bed::three().on_fail("d-monitor", policy).settled(seed);
+            scene.reality().dies(id(2), "d");
+            scene.run(15.0);
+            scene.settle();
+            scene.mark();
+            for is_on in ["true", "false"] {
+                scene.set_option("maintenance-mode", is_on);
+                scene.settle();
+            }
+            assert_eq!(scene.changes(), [""; 0], "{policy}");
+        }
+    });
+}

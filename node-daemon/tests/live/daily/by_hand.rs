@@ -67,6 +67,11 @@ fn a_missing_resource_may_be_on_a_node_that_nobody_watches() {
     cluster.command("node fence node2 --off --yes", "reached");
     cluster.does("maintenance off");
     cluster.does("maintenance off app");
+
+    cluster.does("maintenance on app");
+    cluster.by_hand("stop", "app", "node1");
+    cluster.refuses("maintenance off app", "cannot be probed on node2");
+    assert_eq!(cluster.does("maintenance off app"), ["start app node1"]);
 }
 
 #[test]
