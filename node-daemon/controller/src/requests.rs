@@ -98,6 +98,7 @@ impl Clients {
                 }
                 resources.definitions.cleaned_up(cx, &cx.place_of(node), resource);
                 resources.delete_resource(cx, &cx.place_of(node), resource);
+                resources.list_unstopped(cx);
                 self.refresh.request(cx);
                 done(cx, from, token, Ok(()));
             }

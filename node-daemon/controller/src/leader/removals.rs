@@ -11,6 +11,7 @@ use policy_engine::transition::{ActionKind, GraphAction, Transition};
 use super::healing::publish;
 use super::histories::{History, histories};
 use super::passes::precautions::{let_wait, with_followers};
+use super::passes::redefined::subject;
 use super::passes::without;
 use super::run::{base, fence_target, is_probe, task};
 use crate::context::Context;
@@ -34,7 +35,7 @@ pub(super) struct Remnants {
     replacements: Vec<(Ids, Ids)>,
     /// For a resource, those that stop before it.
     stops_after: BTreeMap<String, Ids>,
-    /// The removed resources whose stop has failed.
+    /// The removed resources whose stop has failed, or that wait for a probe after the cleanup of that failure.
     failed: Ids,
 }
 
@@ -64,8 +65,10 @@ impl Removals {
         if !has_changed && Kind::Replaced.read(cib).next().is_none() {
             return Remnants::default();
         }
-        let active =
-            Vec::from_iter(histories(cib).filter(|it| it.is_service() && it.may_be_active()));
+        let active = Vec::from_iter(
+            histories(cib)
+                .filter(|it| it.is_service() && (it.may_be_active() || it.element.is_empty())),
+        );
         let bases = |is_meant: &dyn Fn(History<'_>) -> bool| -> Ids {
             active.iter().filter(|it| is_meant(**it)).map(|it| it.base().to_owned()).collect()
         };
@@ -76,22 +79,28 @@ impl Removals {
                 .map(|it| (ids(&it.subject), ids(&it.text)))
                 .collect(),
             stops_after: Kind::StopsAfter.read(cib).map(|it| (it.subject, ids(&it.text))).collect(),
-            failed: &removed & &bases(&|history| history.has_failed_stop()),
+            failed: &removed
+                & &bases(&|history| history.has_failed_stop() || history.element.is_empty()),
         };
         if has_changed {
             let configured = policy_engine::followers(cib, cx.date());
             let recorded = Ids::from_iter(remnants.replacements.iter().flat_map(|it| it.0.clone()));
             let (latest, former) = (&removed - &recorded, self.configured.take().map(|it| it.1));
+            // A new DC does not know the former configuration. To it, every resource is new that it has not seen run.
+            let known = former
+                .as_ref()
+                .map_or_else(|| has_run(cib), |former| former.keys().cloned().collect());
+            let present = Ids::from_iter(configured.keys().cloned());
+            let added = &present - &known;
+            // A resource that still waits may have been renamed again.
+            for (_, new) in
+                remnants.replacements.iter_mut().filter(|(_, new)| !new.is_subset(&present))
+            {
+                *new = &(&*new & &present) | &added;
+            }
             if !latest.is_empty() {
-                // A new DC does not know the former configuration. To it, every resource is new that it has not seen run.
-                let known = match &former {
-                    Some(former) => former.keys().cloned().collect(),
-                    None => has_run(cib),
-                };
                 remnants.add_order(&former.unwrap_or_default(), &latest, &bases(&|_| true));
-                remnants
-                    .replacements
-                    .push((latest, &configured.keys().cloned().collect() - &known));
+                remnants.replacements.push((latest, added));
             }
             self.configured = Some((digest.to_owned(), configured));
         }
@@ -155,6 +164,30 @@ impl Remnants {
         unfinished.flat_map(|(_, new)| new.iter().cloned()).collect()
     }
 
+    /// The stops, with their followers, of resources that restart in place after one that waits. Those that a removed
+    /// resource's stop or a shutdown needs are not among them, nor those of clones, which have been notified by then.
+    fn premature_stops(&self, transition: &Transition, omitted: &BTreeSet<u32>) -> BTreeSet<u32> {
+        let actions = || transition.synapses().iter().map(|step| &step.action);
+        let starts =
+            actions().filter(|it| task(it) == Task::Start && omitted.contains(&it.head.id));
+        let mut restarted = BTreeSet::from_iter(starts.filter_map(subject));
+        restarted.retain(|(_, id)| self.stops_after.values().all(|earlier| !earlier.contains(id)));
+        let is_premature = |action: &GraphAction| {
+            is_stop(action)
+                && action.attributes.get("CRM_meta_clone").is_none()
+                && subject(action).is_some_and(|it| restarted.contains(&it))
+        };
+        let stops = with_followers(transition, |step| is_premature(&step.action));
+        let is_needed = |action: &GraphAction| {
+            is_stop(action) && !is_premature(action) || task(action) == Task::ShutDown
+        };
+        if actions().any(|it| stops.contains(&it.head.id) && is_needed(it)) {
+            BTreeSet::new()
+        } else {
+            stops
+        }
+    }
+
     /// Adds the former orderings, and leaves out the probes and starts of the resources that wait. Also returns whether
     /// another transition must follow.
     pub fn apply(&self, mut transition: Transition) -> (Transition, bool) {
@@ -162,13 +195,14 @@ impl Remnants {
             return (transition, false);
         }
         let waiting = self.waiting(&transition);
-        let omitted = with_followers(&transition, |step| {
+        let mut omitted = with_followers(&transition, |step| {
             let activates = match task(&step.action) {
                 Task::Monitor => !is_probe(&step.action),
                 task => matches!(task, Task::Start | Task::Promote | Task::MigrateTo),
             };
             activates && is_of(&step.action, &waiting)
         });
+        omitted.extend(self.premature_stops(&transition, &omitted));
         // A probe could take the service of the removed resource for that of the new one.
         let probes = transition.synapses().iter().map(|step| &step.action);
         let probes = BTreeSet::from_iter(

@@ -274,6 +274,27 @@ impl Resources {
             kept => format!("{state}//lrm_resource[not({})]", kept.join(" or ")),
         };
         cx.change_history(delete_all(expression));
+        self.list_unstopped(cx);
+    }
+
+    /// After a cleanup, lists the resources whose stop has failed without operations. The DC then probes one that is no
+    /// longer configured, instead of taking it for stopped.
+    pub fn list_unstopped(&mut self, cx: &mut Context) {
+        for (resource, started) in self.definitions.at(&ExecutorPlace::Here) {
+            if started.has_failed_stop
+                && self.places.known(&ExecutorPlace::Here, &resource).is_none()
+            {
+                super::results::record(
+                    cx,
+                    &ExecutorPlace::Here,
+                    &resource,
+                    &started.agent,
+                    &[],
+                    None,
+                );
+                self.places.of(&ExecutorPlace::Here).insert(resource, Known::new(started.agent));
+            }
+        }
     }
 
     fn forget(&mut self, cx: &mut Context, place: &ExecutorPlace, resource: String) {

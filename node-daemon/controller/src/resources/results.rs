@@ -332,7 +332,7 @@ fn log_result(node: &str, end: &OperationEnd, expected: i32) {
     );
 }
 
-fn record(
+pub(super) fn record(
     cx: &mut Context,
     place: &ExecutorPlace,
     resource: &str,

@@ -24,8 +24,11 @@ fn start(bed: &Bed, seed: u64) -> Scene {
 }
 
 fn rename(scene: &mut Scene, bed: &Bed) {
-    let cib = Document::parse(&bed.clone().resource(&group("new", ["disk2", "app2", "ip2"])).xml())
-        .unwrap();
+    replace(scene, &bed.clone().resource(&group("new", ["disk2", "app2", "ip2"])));
+}
+
+fn replace(scene: &mut Scene, bed: &Bed) {
+    let cib = Document::parse(&bed.xml()).unwrap();
     let resources = cib.root().child("configuration").unwrap().child("resources").unwrap();
     let (scope, content) =
         (Scope::Section("resources".into()), Document::from_subtree(resources).into());
@@ -143,5 +146,44 @@ fn the_old_and_the_new_ids_never_run_together_whatever_fails_meanwhile() {
                 runs("ip2") && world.now > at
             });
         }
+    });
+}
+
+#[test]
+fn neither_another_rename_nor_a_cleanup_ends_the_wait_for_a_failed_stop() {
+    each_seed(|seed| {
+        let bed = Bed::three().option("stonith-enabled", "false");
+        let mut scene = start(&bed, seed);
+        let node = scene.place("disk");
+        scene.world.fault(Fault::Break(node, "disk".into(), "stop".into()));
+        rename(&mut scene, &bed);
+        scene.run(15.0);
+        replace(&mut scene, &bed.clone().resource(&group("third", ["disk3", "app3", "ip3"])));
+        scene.run(5.0);
+        scene.world.fault(Fault::CleanUp(node, "disk".into()));
+        scene.run(15.0);
+        assert_eq!((scene.places("disk"), scene.places("disk3")), (vec![node], vec![]));
+        scene.reality().broken.clear();
+        scene.world.fault(Fault::CleanUp(node, "disk".into()));
+        scene.run(15.0);
+        assert_eq!((scene.places("disk"), scene.places("ip3").len()), (vec![], 1));
+    });
+}
+
+#[test]
+fn a_member_behind_a_new_one_keeps_running_while_that_waits() {
+    each_seed(|seed| {
+        let bed = Bed::three().meta("resource-stickiness", "100");
+        let mut scene = start(&bed.clone().resource(&group("kept", ["m1", "m2", "m3"])), seed);
+        let longer = group("kept", ["m1", "m2", "m3"]).replace(
+            "<primitive id='m2'",
+            "<primitive id='new' class='ocf' provider='virtual' type='Dummy'/><primitive id='m2'",
+        );
+        replace(&mut scene, &bed.resource(&longer));
+        scene.run(8.0);
+        assert_eq!((scene.places("new").len(), scene.places("m3").len()), (0, 1));
+        scene.run(5.0);
+        scene.finish();
+        assert_eq!((scene.places("new").len(), scene.places("m3").len()), (1, 1));
     });
 }
