@@ -63,6 +63,20 @@ impl<'d> History<'d> {
         TransitionKey::parse(self.last()?.attribute("transition-key")?)
     }
 
+    /// The entries of recurring operations that the last operation has ended.
+    pub fn ended_monitors(self) -> impl Iterator<Item = Element<'d>> {
+        let call = |entry: Element<'_>| entry.attribute("call-id")?.parse::<u32>().ok();
+        let last = self
+            .last()
+            .filter(|last| last.attribute("operation") != Some("monitor"))
+            .and_then(call);
+        self.element.children().filter(move |entry| {
+            entry.attribute("interval") != Some("0")
+                && entry.xml_id().is_some_and(|id| !id.ends_with("_last_failure_0"))
+                && call(*entry).zip(last).is_some_and(|(own, last)| own < last)
+        })
+    }
+
     pub fn is_pending(self) -> bool {
         self.last().is_some_and(|entry| entry.attribute("op-status") == Some("-1"))
     }

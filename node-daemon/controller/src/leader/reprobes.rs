@@ -19,7 +19,8 @@ use super::independence::Unfinished;
 use super::passes::redefined::subject;
 use super::passes::without;
 use super::run::{base, is_probe, node};
-use crate::context::Context;
+use crate::context::{Call, Context};
+use crate::status::delete_all;
 
 /// The name of a node, and the id of a resource.
 type Place = (String, String);
@@ -83,8 +84,22 @@ impl Reprobes {
         if due.is_empty() {
             return None;
         }
-        let erased = histories(cib).filter(|history| due.contains_key(&history.place()));
-        for history in Vec::from_iter(erased.map(|history| history.element.id())) {
+        let erased =
+            Vec::from_iter(histories(cib).filter(|history| due.contains_key(&history.place())));
+        // A probe's entry replaces that of the start or stop, by which the scheduler knows that these have ended.
+        let ended = Vec::from_iter(erased.iter().flat_map(|history| {
+            history.ended_monitors().map(|entry| {
+                let [id, call] = ["id", "call-id"].map(|name| entry.attribute(name).unwrap_or_default());
+                delete_all(format!(
+                    "/cib/status/node_state[@uname='{}']/lrm/lrm_resources/lrm_resource[@id='{}']/lrm_rsc_op[@id='{id}' and @call-id='{call}']",
+                    history.node, history.id
+                ))
+            })
+        }));
+        if !ended.is_empty() {
+            cx.write(ended, Call::Write { what: "removal of ended monitors" });
+        }
+        for history in Vec::from_iter(erased.iter().map(|history| history.element.id())) {
             cib.remove(history);
         }
         enter_maintenance_mode(cib);

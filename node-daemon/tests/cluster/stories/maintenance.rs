@@ -195,3 +195,26 @@ fn the_end_of_maintenance_does_not_end_the_effect_of_on_fail() {
         }
     });
 }
+
+#[test]
+fn the_probes_do_not_revive_the_monitor_of_a_former_role() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().meta("resource-stickiness", "100").settled(seed);
+        let former = scene.promoted()[0];
+        for is_on in [true, false] {
+            scene.world.fault(Fault::Standby(former, is_on));
+            scene.run(3.0);
+            scene.settle();
+        }
+        scene.mark();
+        for is_on in ["true", "false"] {
+            scene.set_option("maintenance-mode", is_on);
+            scene.settle();
+        }
+        assert_eq!(scene.changes(), [""; 0]);
+        let monitors =
+            format!("//node_state[@id='{former}']//lrm_resource[@id='s']/*[@interval!='0']");
+        assert_eq!(scene.select(&monitors, "rc-code").len(), 1);
+        scene.finish();
+    });
+}
