@@ -12,4 +12,5 @@ compile_error!("the daemon needs glibc; musl is not supported");
 pub mod logging;
 mod memory;
 pub mod remote;
+mod signals;
 pub mod supervisor;

@@ -24,11 +24,11 @@ use cluster_transport::clock::Clock;
 use cluster_transport::make_private;
 use cpg::configuration::Facility;
 use lrm::driver::DriverConfig;
-use signal_hook::consts::{SIGINT, SIGTERM};
 
 use self::node::driver::{Driver, Settings};
 use crate::logging::{self, Given};
 use crate::memory::{self, Hold};
+use crate::signals::{StopSignals, survive_diagnostic_signals};
 
 /// The link name under which the program is this daemon; older configurations have underscores.
 pub const LINK_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];
@@ -56,6 +56,7 @@ pub fn main_as_daemon(args: &[OsString]) -> ExitCode {
 
 /// Runs the remote node until it is shut down.
 pub fn run(arguments: &RemoteArguments) -> ExitCode {
+    survive_diagnostic_signals();
     if first_process::is_first() {
         return first_process::run().unwrap_or_else(|error| {
             eprintln!("pacemaker-remoted: {error}");
@@ -121,12 +122,9 @@ fn serve(arguments: &RemoteArguments) -> io::Result<()> {
     };
     let driver = Driver::new(local, settings)?;
     let waker = driver.stopper()?;
-    let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGINT])?;
-    std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        for _ in signals.forever() {
-            if let Err(error) = waker.wake() {
-                log::error!("remote: failed to wake the event loop for shutdown: {error}");
-            }
+    StopSignals::catch()?.forward(move || {
+        if let Err(error) = waker.wake() {
+            log::error!("remote: failed to wake the event loop for shutdown: {error}");
         }
     })?;
     driver.run()

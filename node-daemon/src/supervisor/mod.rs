@@ -13,9 +13,9 @@ pub use arguments::{PlaceArguments, RunArguments, RunCommand, SubsystemArguments
 pub use cluster_node::supervisor::{DISCONNECTED, FATAL, ORDER, PANIC};
 
 use std::ffi::CString;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::{io, thread};
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
@@ -29,25 +29,13 @@ use cluster_node::supervisor::{
     take_down,
 };
 use cluster_operations::check::{self, Environment};
-use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::iterator::Signals;
 
 use crate::logging;
 use crate::memory::{self, Hold};
+use crate::signals::{StopSignals, survive_diagnostic_signals};
 
 /// The variable that passes [`NodeSettings::resolved_names`] to the subsystems, so that their restart needs no DNS.
 const ADDRESSES: &str = "UNDERSTUDY_RESOLVED_NAMES";
-
-/// Tells of SIGTERM and SIGINT, for as long as the process lives.
-fn watch_signals(mut told: impl FnMut() + Send + 'static) -> io::Result<()> {
-    let mut signals = Signals::new([SIGTERM, SIGINT])?;
-    thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        for _ in signals.forever() {
-            told();
-        }
-    })?;
-    Ok(())
-}
 
 /// Tells the service manager, if there is one, how things are.
 fn notify(state: &str) {
@@ -63,6 +51,7 @@ pub fn run(arguments: &RunArguments) -> ExitCode {
 
 /// The same with all options of the command line.
 pub fn run_command(command: &RunCommand) -> ExitCode {
+    survive_diagnostic_signals();
     take_name();
     let arguments = &command.arguments;
     let is_all = arguments.single_process || arguments.messaging_only;
@@ -165,9 +154,10 @@ fn run_node(mut node: NodeSettings, arguments: &RunArguments) -> io::Result<u8> 
 /// Runs all subsystems in this process. If one fails, the process exits and the service manager restarts it.
 fn run_threads(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
     let _instance = threads::claim(&node.state)?;
+    let signals = StopSignals::catch()?;
     let threads = Threads::start(node, sbd)?;
     let news = threads.news();
-    watch_signals(move || {
+    signals.forward(move || {
         log::info!("Node was shut down by a signal");
         send_news(&news, News::Stop);
     })?;
@@ -185,6 +175,7 @@ pub fn run_subsystem(arguments: &SubsystemArguments) -> ExitCode {
         eprintln!("node-daemon: unknown subsystem '{}'", arguments.room);
         return ExitCode::from(64);
     };
+    survive_diagnostic_signals();
     take_name();
     let places = arguments.places.places();
     let is_first = room == Room::Messaging;

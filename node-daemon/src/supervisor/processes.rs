@@ -28,10 +28,11 @@ use super::threads::start_ring;
 use super::watchdog::{self, Guard};
 use super::{
     DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, boot_mark, failed_start, notify,
-    patience, send_news, stop_envelope, watch_signals,
+    patience, send_news, stop_envelope,
 };
 use super::{pulse, sbd};
 use crate::logging;
+use crate::signals::StopSignals;
 
 /// How long a subsystem may take to begin.
 const BEGIN: Duration = Duration::from_secs(10);
@@ -65,7 +66,7 @@ pub(super) fn run_one(
     let (incoming, outbox) = Connection::open(&node.state, room)?.split()?;
     let inside = EventLoop::new()?.listening(incoming)?;
     let (id, own) = (node.id, inside.mailbox());
-    watch_signals(move || {
+    StopSignals::catch()?.forward(move || {
         own.put(Mail::Envelope(Box::new(stop_envelope(id, room))));
     })?;
     let ending = rooms::run(room, node, clock, &*outbox, inside)?;
@@ -88,9 +89,9 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
             log::error!("messaging: failed to notify the supervisor: {error}");
         }
     };
-    let mailboxes = start_ring(node, clock, &sender, Box::new(tell))?;
     let for_signals = sender.clone();
-    watch_signals(move || send_news(&for_signals, News::Stop))?;
+    StopSignals::catch()?.forward(move || send_news(&for_signals, News::Stop))?;
+    let mailboxes = start_ring(node, clock, &sender, Box::new(tell))?;
     loop {
         match receiver.recv() {
             Ok(News::Stop) => stop_messaging(node, &mailboxes),
@@ -160,7 +161,7 @@ fn start(
     taken_over: bool,
 ) -> io::Result<Guard> {
     let for_signals = sender.clone();
-    watch_signals(move || send_news(&for_signals, News::Stop))?;
+    StopSignals::catch()?.forward(move || send_news(&for_signals, News::Stop))?;
     if !taken_over {
         start_servers(node, family, receiver)?;
         sbd.map_or(Ok(()), |sbd| sbd::await_ping(sbd, node, receiver))?;

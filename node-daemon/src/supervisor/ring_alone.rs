@@ -18,8 +18,9 @@ use cluster_transport::{Mail, Mailboxes};
 use rustix::process::{Signal, kill_process};
 
 use super::instance::{self, Instance};
-use super::{PANIC, boot_mark, family, notify, status, stop_envelope, watch_signals};
+use super::{PANIC, boot_mark, family, notify, status, stop_envelope};
 use crate::logging;
+use crate::signals::StopSignals;
 
 /// How often to check whether the supervisor has exited.
 const POLL: Duration = Duration::from_millis(20);
@@ -57,6 +58,7 @@ fn outlast(mut other: UnixStream) {
 }
 
 fn serve(node: &NodeSettings) -> io::Result<u8> {
+    let signals = StopSignals::catch()?;
     let ring = RingLoop::start(node, Clock::start()).map_err(io::Error::other)?;
     let ring = ring.with_checks(cluster_operations::check::RELOAD);
     if !ring.serves_programs() {
@@ -73,7 +75,7 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
     })?;
     // A second request finds nobody waiting.
     let stop = move || stop.send(()).unwrap_or_default();
-    watch_signals(stop.clone())?;
+    signals.forward(stop.clone())?;
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
     notify("READY=1");

@@ -123,3 +123,15 @@ fn all_processes_of_a_node_follow_a_reload_of_the_log_and_open_rotated_files_ane
     assert_eq!(node.wait(), 0, "it stopped in order");
     assert!(read(&after).contains("Node was shut down by a signal"));
 }
+
+#[test]
+fn signals_for_diagnostics_are_harmless_and_the_earliest_stop_is_clean() {
+    let bed = Bed::new();
+    bed.configure(1, 1, 1, "");
+    let node = bed.start(1);
+    bed.until_logged(1, "membership");
+    for signal in [Signal::HUP, Signal::USR1, Signal::USR2, Signal::TRAP, Signal::TERM] {
+        node.signal(signal);
+    }
+    assert_eq!(node.wait(), 0);
+}
