@@ -47,6 +47,9 @@ pub enum ServiceOutput {
     Proxy(ClientId, ProxyMessage),
     /// Check that the cluster's `fencing-watchdog-timeout`, if set, is compatible with this host's watchdog.
     CheckWatchdog(Option<String>),
+    /// The units that the cluster manages on this host.
+    #[doc(hidden)]
+    Units(crate::systemd::ManagedUnits),
 }
 
 #[derive(Debug)]
@@ -278,6 +281,10 @@ impl Service {
             }
             Command::ListRecurring(id) => list_recurring(executor, id),
             Command::Poke => Reply::plain(0, executor.next_call()),
+            Command::Units(units) => {
+                self.outputs.push_back(ServiceOutput::Units(units));
+                Reply::plain(0, executor.next_call())
+            }
             Command::CheckWatchdog(timeout) => {
                 executor.next_call();
                 self.outputs.push_back(ServiceOutput::CheckWatchdog(timeout));

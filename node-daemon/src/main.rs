@@ -64,6 +64,8 @@ enum Command {
     Ring(ring::Arguments),
     /// List which node may run which resource, or force the release of a claim
     Claims(claims::Arguments),
+    /// Start a managed systemd unit on this host while the cluster is down
+    ForceStart(cluster_tools::force_start::Arguments),
     /// Run a command on one drained node after the other, such as an upgrade and a reboot
     Roll(cluster_tools::roll::Arguments),
     /// Explain the last incident of a node or resource: cause, timeline and outage
@@ -209,6 +211,7 @@ fn main() -> ExitCode {
             Command::DemoAgent(arguments) => demo::agent(&arguments),
             Command::Ring(arguments) => ring::run(&arguments),
             Command::Claims(arguments) => claims::run(&arguments),
+            Command::ForceStart(arguments) => cluster_tools::force_start::run(&arguments),
             Command::Roll(arguments) => cluster_tools::roll::run(&arguments),
             Command::Why(arguments) => why::run(&arguments),
             Command::Report { mut options } => {

@@ -20,10 +20,23 @@ pub(super) const STACK: usize = 512 * 1024;
 
 pub(super) type FollowUps = BTreeMap<RunId, FollowUp>;
 
+/// What happens after a follow-up, unless that has an outcome of its own.
+pub(super) enum Sequel {
+    Report(RunEnd),
+    #[cfg(feature = "dbus")]
+    StartUnit(crate::executor::Invocation),
+}
+
+impl From<RunEnd> for Sequel {
+    fn from(end: RunEnd) -> Sequel {
+        Sequel::Report(end)
+    }
+}
+
 pub(super) struct FollowUp {
-    end: RunEnd,
+    sequel: Sequel,
     began: Instant,
-    /// The outcome that replaces `end`, if any does.
+    /// The outcome that replaces the sequel, if any does.
     correction: Receiver<Option<Outcome>>,
     /// The thread stops waiting when this is dropped.
     _wanted: Arc<()>,
@@ -40,8 +53,11 @@ pub(super) struct Allowance {
 }
 
 impl Allowance {
+    /// Zero once the run has ended.
     pub(super) fn left(&self) -> Duration {
-        self.time.saturating_sub(self.began.elapsed())
+        self.wanted
+            .upgrade()
+            .map_or(Duration::ZERO, |_| self.time.saturating_sub(self.began.elapsed()))
     }
 
     /// The outcome for a resource that runs in this role, if it is unhealthy. That is never "not running".
@@ -99,7 +115,7 @@ impl Driver {
     pub(super) fn follow_up(
         &mut self,
         run: RunId,
-        end: RunEnd,
+        sequel: impl Into<Sequel>,
         correct: impl FnOnce(Allowance) -> Option<Outcome> + Send + 'static,
     ) {
         let deadline = self.executor.request_of(run).and_then(|(_, deadline)| deadline);
@@ -121,18 +137,29 @@ impl Driver {
             }),
         );
         match thread {
-            Ok(_) => {
-                drop(self.follow_ups.insert(
-                    run,
-                    FollowUp { end, began: Instant::now(), correction, _wanted: wanted },
-                ))
-            }
+            Ok(_) => drop(self.follow_ups.insert(
+                run,
+                FollowUp {
+                    sequel: sequel.into(),
+                    began: Instant::now(),
+                    correction,
+                    _wanted: wanted,
+                },
+            )),
             Err(error) => {
                 log::warn!(
                     "failed to start a thread: {error}; reporting the agent's result unchecked"
                 );
-                self.tell_core(Input::Ended { run, end });
+                self.resume(run, sequel.into());
             }
+        }
+    }
+
+    fn resume(&mut self, run: RunId, sequel: Sequel) {
+        match sequel {
+            Sequel::Report(end) => self.tell_core(Input::Ended { run, end }),
+            #[cfg(feature = "dbus")]
+            Sequel::StartUnit(invocation) => self.call_systemd(&invocation),
         }
     }
 
@@ -144,8 +171,8 @@ impl Driver {
             }
         });
         for (run, correction) in Vec::from_iter(completed) {
-            if let Some(FollowUp { end, .. }) = self.follow_ups.remove(&run) {
-                self.tell_core(Input::Ended { run, end: correction.map_or(end, RunEnd::Answered) });
+            if let Some(FollowUp { sequel, .. }) = self.follow_ups.remove(&run) {
+                self.resume(run, correction.map_or(sequel, |it| RunEnd::Answered(it).into()));
             }
         }
     }
@@ -153,12 +180,11 @@ impl Driver {
     /// Cancels the start of a resource, if it only waits for a health check or for systemd. The service is not touched.
     #[doc(hidden)]
     pub fn cancel_wait(&mut self, resource: &str) {
-        let has_failed =
-            |end: &RunEnd| matches!(end, RunEnd::Answered(outcome) if !outcome.is_ok());
+        let has_failed = |it: &Sequel| matches!(it, Sequel::Report(RunEnd::Answered(outcome)) if !outcome.is_ok());
         let waiting = self
             .follow_ups
             .iter()
-            .filter(|(_, pending)| !has_failed(&pending.end))
+            .filter(|(_, pending)| !has_failed(&pending.sequel))
             .map(|(run, _)| run);
         #[cfg(feature = "dbus")]
         let waiting = waiting.chain(self.units.keys());

@@ -17,6 +17,8 @@ mod process;
 mod secrets;
 mod stat;
 mod survivors;
+#[cfg(feature = "dbus")]
+mod units;
 mod watch;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -40,6 +42,9 @@ pub use bus::diagnosis::unit_timeouts;
 pub use bus::{SystemdConfig, describe_unit, list_units};
 pub use discovery::{AgentPaths, NoAgents};
 pub use journal::Orphan;
+#[cfg(feature = "dbus")]
+#[doc(hidden)]
+pub use units::gate as unit_gate;
 #[doc(hidden)]
 pub use watch::links::LinkMonitor;
 
@@ -148,6 +153,8 @@ pub struct Driver {
     systemd: bus::Systemd,
     #[cfg(feature = "dbus")]
     units: BTreeMap<RunId, Invocation>,
+    #[cfg(feature = "dbus")]
+    host_units: units::Units,
     fencer: Box<dyn Fencer>,
     /// The OCF provider whose operations the caller runs, and those that it has not taken yet.
     own_provider: Option<String>,
@@ -201,6 +208,8 @@ impl Driver {
             systemd: bus::Systemd::new(config.systemd.clone(), waker.clone()),
             #[cfg(feature = "dbus")]
             units: BTreeMap::new(),
+            #[cfg(feature = "dbus")]
+            host_units: units::Units::default(),
             fencer: Box::new(NoFencer),
             own_provider: None,
             own_runs: VecDeque::new(),
@@ -481,7 +490,13 @@ impl Driver {
 
     fn perform(&mut self, output: Output) {
         match output {
-            Output::Event(event) => self.events.push_back(event),
+            Output::Event(event) => {
+                #[cfg(feature = "dbus")]
+                if let crate::executor::EventKind::Completed(result) = &event.kind {
+                    self.unit_run_completed(result);
+                }
+                self.events.push_back(event);
+            }
             Output::Start(invocation) => self.start(invocation),
             Output::Signal { run, signal, scope } => {
                 self.processes.signal(run, signal, scope);
@@ -522,6 +537,8 @@ impl Driver {
 
     fn start(&mut self, mut invocation: Invocation) {
         let run = invocation.run;
+        #[cfg(feature = "dbus")]
+        self.unit_run_begins(run, &invocation.task);
         if let Task::Resource { key, .. } = &invocation.task
             && key.action.is("stop")
         {
@@ -562,11 +579,9 @@ impl Driver {
                 let end = lsb_metadata(agent, path);
                 self.tell_core(Input::Ended { run, end });
             }
-            (Task::Resource { key, agent, .. }, Standard::Systemd, _) => {
-                self.start_unit(&invocation, key.action.as_str(), agent.kind(), false);
-            }
-            (Task::Resource { key, agent, .. }, Standard::Service, None) => {
-                self.start_unit(&invocation, key.action.as_str(), agent.kind(), true);
+            (Task::Resource { agent, .. }, Standard::Systemd, _)
+            | (Task::Resource { agent, .. }, Standard::Service, None) => {
+                self.start_unit(&invocation, agent);
             }
             (_, Standard::Service, Some(path)) => self.spawn(&invocation, Standard::Lsb, path),
             (Task::Resource { agent, .. }, Standard::Lsb, None) => {
@@ -623,9 +638,24 @@ impl Driver {
     }
 
     #[cfg(feature = "dbus")]
-    fn start_unit(&mut self, invocation: &Invocation, action: &str, kind: &str, script: bool) {
+    fn start_unit(&mut self, invocation: &Invocation, agent: &AgentSpec) {
         let run = invocation.run;
         self.tell_core(Input::Started { run, what: Started::Service });
+        let start = self.executor.request_of(run).filter(|(request, _)| request.action.is("start"));
+        match start.and_then(|(request, _)| self.unit_steps(request, agent.kind())) {
+            Some(steps) if !steps.is_single => {
+                let sequel = follow_up::Sequel::StartUnit(invocation.clone());
+                self.follow_up(run, sequel, move |allowed| steps.before_start(&allowed));
+            }
+            _ => self.call_systemd(invocation),
+        }
+    }
+
+    #[cfg(feature = "dbus")]
+    fn call_systemd(&mut self, invocation: &Invocation) {
+        let Task::Resource { key, agent, .. } = &invocation.task else { return };
+        let (run, action, kind) = (invocation.run, key.action.as_str(), agent.kind());
+        let script = *agent.standard() == Standard::Service;
         let request = self.executor.request_of(run).map(|(request, _)| request);
         let verifies = self.executor.self_healing
             && request.is_some_and(|request| action == "start" || request.expects_running());
@@ -671,14 +701,17 @@ impl Driver {
                 self.unit_ended(&invocation, end);
             }
         }
+        if std::mem::take(&mut self.systemd.has_reloaded) {
+            self.unit_files_changed();
+        }
         self.with_core(|_, _| ());
     }
 
     #[cfg(not(feature = "dbus"))]
-    fn start_unit(&mut self, invocation: &Invocation, _: &str, kind: &str, script: bool) {
+    fn start_unit(&mut self, invocation: &Invocation, agent: &AgentSpec) {
         let run = invocation.run;
-        if script {
-            let path = self.config.paths.init_script(kind);
+        if *agent.standard() == Standard::Service {
+            let path = self.config.paths.init_script(agent.kind());
             return self.spawn(invocation, Standard::Lsb, path);
         }
         // As for a missing agent. After any other failed probe, the stop would fail and get the node fenced.
@@ -689,6 +722,10 @@ impl Driver {
 
     #[cfg(not(feature = "dbus"))]
     fn turn_systemd(&mut self) {}
+
+    #[cfg(not(feature = "dbus"))]
+    #[doc(hidden)]
+    pub fn set_managed_units(&mut self, _: crate::systemd::ManagedUnits) {}
 }
 
 fn make_agent_directory(directory: &std::path::Path) {

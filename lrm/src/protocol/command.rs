@@ -13,7 +13,9 @@ use super::{ProtocolError, ProxyMessage};
 use crate::agent::AgentSpec;
 use crate::executor::Alert;
 use crate::operation::{Action, Interval, Request, Resource, ResourceId};
+use crate::systemd::ManagedUnits;
 
+const UNITS: &str = "understudy_units";
 /// Cancel recurring operations when the client that asked for them leaves.
 const DROP_RECURRING: u32 = 1;
 /// Tell results to the asking client alone.
@@ -99,6 +101,9 @@ pub enum Command {
     ListRecurring(Option<ResourceId>),
     /// A liveness check. It is answered with a reply and a notification.
     Poke,
+    /// Tell a remote node which units the cluster manages. Other executors take it for a [`Poke`](Self::Poke).
+    #[doc(hidden)]
+    Units(ManagedUnits),
     /// Check that the cluster's `fencing-watchdog-timeout` is compatible with this node's watchdog. If it is not, the
     /// executor exits.
     CheckWatchdog(Option<String>),
@@ -118,7 +123,7 @@ impl Command {
             Self::Execute(_) => "lrmd_rsc_exec",
             Self::Cancel { .. } => "lrmd_rsc_cancel",
             Self::ListRecurring(_) => "lrmd_get_recurring",
-            Self::Poke => "lrmd_rsc_poke",
+            Self::Poke | Self::Units(_) => "lrmd_rsc_poke",
             Self::CheckWatchdog(_) => "lrmd_check",
             Self::Alert(_) => "lrmd_alert_exec",
         }
@@ -168,6 +173,10 @@ impl Command {
                 text.begin("lrmd_op");
                 return text.optional("lrmd_watchdog", timeout.as_ref());
             }
+            Self::Units(units) => {
+                text.begin("lrmd_rsc");
+                return text.attribute(UNITS, units);
+            }
             Self::Alert(alert) => {
                 text.begin("lrmd_alert");
                 text.attribute("lrmd_alert_id", &alert.id);
@@ -199,7 +208,11 @@ impl Command {
                 text.attribute("lrmd_rsc_start_delay", request.start_delay.as_millis());
                 text.parameters(request.parameters.iter().map(|(name, value)| (name, Some(value))));
             }
-            Self::Hello(_) | Self::Poke | Self::CheckWatchdog(_) | Self::Alert(_) => {}
+            Self::Hello(_)
+            | Self::Poke
+            | Self::Units(_)
+            | Self::CheckWatchdog(_)
+            | Self::Alert(_) => {}
         }
     }
 
@@ -240,7 +253,9 @@ impl Command {
                 }
             }
             "lrmd_get_recurring" => Self::ListRecurring(resource().ok()),
-            "lrmd_rsc_poke" => Self::Poke,
+            "lrmd_rsc_poke" => payload
+                .and_then(|it| it.attribute(UNITS))
+                .map_or(Self::Poke, |units| Self::Units(ManagedUnits::parse(units))),
             "lrmd_check" => Self::CheckWatchdog(
                 payload.and_then(|op| op.attribute("lrmd_watchdog")).map(Into::into),
             ),

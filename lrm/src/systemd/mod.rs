@@ -2,6 +2,7 @@
 //! the driver owns the bus connection.
 
 mod action;
+mod managed;
 mod state;
 mod unit;
 #[cfg(feature = "dbus")]
@@ -10,8 +11,10 @@ mod watch;
 pub use action::{Call, Progress, Reply, Step, UnitAction};
 #[cfg(feature = "dbus")]
 pub(crate) use action::{SERVICE_PROPERTIES, not_found, state_outcome};
-pub use unit::{
-    UnitName, override_directory, override_text, override_text_for, service_of, unit_agents,
-};
+#[doc(hidden)]
+pub use managed::{Access, ManagedUnits};
+#[cfg(feature = "dbus")]
+pub(crate) use state::Active;
+pub use unit::{UnitName, unit_agents};
 #[cfg(feature = "dbus")]
 pub(crate) use watch::{UnitState, WatchedUnits};

@@ -2,7 +2,7 @@
 
 /// What an active state means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Active {
+pub(crate) enum Active {
     Yes,
     No,
     Changing,
@@ -10,7 +10,7 @@ pub(super) enum Active {
 
 impl Active {
     /// Of `inactive`, `failed`, `maintenance` (its files are being removed) and what later versions may add, none runs.
-    pub(super) fn of(state: &str) -> Active {
+    pub(crate) fn of(state: &str) -> Active {
         match state {
             "active" | "reloading" | "refreshing" => Active::Yes,
             "activating" | "deactivating" => Active::Changing,

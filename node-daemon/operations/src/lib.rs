@@ -11,6 +11,7 @@
 // Daily work.
 pub mod agent;
 pub mod cibsecret;
+pub mod force_start;
 pub mod maintenance;
 pub mod node;
 pub mod pipeline;

@@ -109,7 +109,7 @@ fn serve(arguments: &RemoteArguments) -> io::Result<()> {
         alert_user: alert_user(),
         ..DriverConfig::default()
     };
-    let local = RealExecutor::new(config, clock.began())?;
+    let local = RealExecutor::new(config, clock.began())?.with_unit_gate(place == Place::Namespace);
     let start_state = arguments.start_state.clone().filter(|state| state != "default");
     let settings = Settings {
         key,

@@ -324,6 +324,7 @@ impl<E: LocalExecutor> RemoteNode<E> {
                     self.providers.push(provider);
                 }
                 ServiceOutput::Proxy(provider, message) => self.hear_cluster(provider, message),
+                ServiceOutput::Units(units) => self.local.set_managed_units(units),
                 ServiceOutput::CheckWatchdog(timeout) => {
                     self.outputs.extend(timeout.map(Output::Unfit));
                 }

@@ -55,7 +55,6 @@ const FAULTS: &str = "\
     n3 | echo other >$f | /var/lib/pacemaker/lrm/secrets/db/monitor_password | db -> n3 +WOULD FAIL.*checksum
     n1 | sed -i /^job:/d $f | /etc/passwd | job -> n1 +WOULD FAIL.*User job
     n3 | echo /share/san/data /srv/data none bind >>$f | /etc/fstab | AT RISK +n3: files .*fstab
-    n2 | systemctl enable job | systemctl disable job | AT RISK +n2: job is also started at boot
 
     n2 | rm $f | /usr/sbin/nginx | web -> n2 +WOULD FAIL.*binary
     n2 | rm $f | /usr/lib/ocf/resource.d/heartbeat/IPaddr2 | ip -> n2 +WOULD FAIL.*not installed
@@ -65,7 +64,8 @@ const FAULTS: &str = "\
     n2 | echo } >>$f | /etc/corosync/corosync.conf | AT RISK +n2: the node would not start
 
     n3 | rm $f | /usr/sbin/nginx | web -> n2 +AT RISK +n3.*binary
-    n1 | systemctl start job | systemctl stop job | AT RISK +n1: job is running outside
+    n1 | cd /run/understudy/start-*; mkdir -p job.service/x; systemctl start job \
+       | systemctl stop job; rm -r /run/understudy/start-*/job.service | AT RISK +n1: job is running outside
     n2 | sed -i '1a [ $1 != validate-all ] || { grep ^0: /proc/self/cgroup; exit 1; }' $f \
        | /usr/lib/ocf/resource.d/heartbeat/anything | worker -> n2 +WOULD FAIL.*/understudy.service
     n2 | systemctl disable understudy | systemctl enable understudy | AT RISK +n2: understudy.service is disabled

@@ -44,14 +44,16 @@ fn either_name_enables_starts_and_stops_the_node_and_both_report_it() {
         node.until_online("n1");
         assert_eq!(ask(&node, "is-active"), ["active"; 4].join(" "));
         assert!(node.sh("understudy status").stdout.contains("n1 does not start at boot"));
-        node.run(&format!("systemctl enable {manager}; systemctl restart {messaging}"));
+        node.run(&format!("systemctl enable {messaging} {manager}; systemctl restart {messaging}"));
         assert_eq!(ask(&node, "is-enabled"), ["enabled"; 4].join(" "));
         node.until_online("n1");
         assert!(!node.sh("understudy status").stdout.contains("at boot"));
         node.run(&format!("systemctl stop {manager}; ! pidof pacemakerd"));
         assert_eq!(ask(&node, "is-active"), "active active inactive inactive");
+        node.run(&format!("systemctl disable {manager}"));
+        assert_eq!(ask(&node, "is-enabled"), "enabled enabled disabled disabled");
         node.run(&format!(
-            "systemctl disable {manager}; systemctl stop {messaging}; ! pidof corosync"
+            "systemctl disable {messaging}; systemctl stop {messaging}; ! pidof corosync"
         ));
         node.until("! systemctl is-active guard");
         assert_eq!(
@@ -116,4 +118,25 @@ fn the_settings_and_orderings_of_both_names_apply_to_the_node_once() {
     let order =
         node.run("systemctl stop ours theirs pacemaker; xargs </run/order; ! pidof pacemakerd");
     assert_eq!(order.trim(), "guard node ours theirs hook");
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_mask_or_a_drop_in_that_refuses_keeps_the_node_out() {
+    let (_lab, node) = node();
+    let stays_out = "systemctl start understudy || true; test -z \"$(pidof pacemakerd)\"
+                     systemctl stop understudy understudy-messaging; systemctl reset-failed";
+    for name in ["corosync", "pacemaker"] {
+        node.run(&format!("systemctl mask {name}"));
+        node.run(stays_out);
+        node.run("systemctl enable understudy; systemctl start multi-user.target; sleep 3");
+        node.run("! pidof pacemakerd");
+        node.run(&format!("systemctl stop corosync; systemctl unmask {name}"));
+    }
+    node.run("mkdir /etc/systemd/system/corosync.service.d");
+    for guard in ["[Service]\nExecStartPre=/bin/false", "[Unit]\nConditionPathExists=/none"] {
+        node.write("/etc/systemd/system/corosync.service.d/guard.conf", guard);
+        node.run("systemctl daemon-reload");
+        node.run(stays_out);
+    }
 }

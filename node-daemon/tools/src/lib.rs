@@ -57,6 +57,8 @@ pub mod demo;
 pub mod drill;
 mod exit;
 #[doc(hidden)]
+pub mod force_start;
+#[doc(hidden)]
 #[allow(missing_debug_implementations, reason = "internal")]
 pub mod host;
 #[doc(hidden)]

@@ -185,6 +185,12 @@ pub trait Situation<'d> {
         {
             return false;
         }
+        self.is_discoverable(id, node)
+    }
+
+    /// Whether `resource-discovery` lets the cluster probe for a primitive on a node.
+    fn is_discoverable(&self, id: ResourceId, node: NodeId) -> bool {
+        let (cluster, r, n) = (self.cluster(), self.resource(id), self.node(node));
         let mode = self.table(id).get(node).map(|entry| entry.probe);
         if r.flags.exclusive_discovery || self.resource(cluster.top(id)).flags.exclusive_discovery {
             return mode == Some(ProbeMode::Exclusive);

@@ -1,4 +1,4 @@
-//! Asks systemd for the details of a unit: why it has failed, whether its processes are gone, and its timeouts.
+//! Asks systemd for the details of a unit: why it has failed, and its timeouts.
 
 use std::collections::HashMap;
 use std::sync::mpsc::channel;
@@ -51,7 +51,6 @@ fn connect(config: &SystemdConfig, timeout: Duration) -> zbus::Result<Connection
 /// A unit's properties at one moment. All methods block.
 struct Unit {
     name: UnitName,
-    connection: Connection,
     properties: HashMap<String, OwnedValue>,
 }
 
@@ -73,7 +72,7 @@ impl Unit {
             "GetAll",
             &("",),
         )?;
-        Ok(Unit { name, properties: all.body().deserialize()?, connection })
+        Ok(Unit { name, properties: all.body().deserialize()? })
     }
 
     fn text(&self, property: &str) -> &str {
@@ -123,30 +122,6 @@ impl Unit {
             && self.age("StateChangeTimestampMonotonic")? < limit)
             .then(|| format!("{} is {state}", self.name))
     }
-
-    /// systemd completes a stop even if it could not, or was not allowed to, kill the unit's processes.
-    fn survivors(&self) -> zbus::Result<usize> {
-        let kills_all = matches!(self.text("KillMode"), "control-group" | "mixed");
-        // The other modes leave helpers running on purpose.
-        let main = self.properties.get("ExecMainPID").and_then(|pid| u32::try_from(pid).ok());
-        let main = main.filter(|pid| *pid > 0 && !kills_all);
-        let may_survive = self.text("KillMode") == "none" && main.is_some()
-            || self.text("ActiveState") == "failed"
-                && (kills_all || self.text("Result") == "timeout");
-        if !may_survive || self.text("ControlGroup").is_empty() {
-            return Ok(0);
-        }
-        let unit = (self.name.as_str(),);
-        let reply = self.connection.call_method(
-            Some(SYSTEMD),
-            MANAGER_PATH,
-            Some(MANAGER),
-            "GetUnitProcesses",
-            &unit,
-        )?;
-        let processes = reply.body().deserialize::<Vec<(String, u32, String)>>()?;
-        Ok(processes.iter().filter(|(_, pid, _)| main.is_none_or(|main| main == *pid)).count())
-    }
 }
 
 /// How long systemd allows for the `start` and the `stop` of a unit; `None` stands for no limit. A start that waits for
@@ -180,6 +155,7 @@ impl Driver {
         let Some((request, _)) = self.executor.request_of(run) else {
             return self.run_ended(run, end);
         };
+        let steps = self.unit_steps(request, kind);
         let (config, kind) = (self.config.systemd.clone(), kind.to_owned());
         let read = move |timeout| Unit::read(&config, &kind, timeout);
         let has_failed = match outcome.exit {
@@ -202,14 +178,18 @@ impl Driver {
                 let reason = read(BRIEFLY).ok()?.change(limit)?;
                 Some(Outcome::new(OcfExit::Degraded, ExecStatus::Done, reason))
             });
-        } else if !outcome.is_ok() && outcome.exit != OcfExit::Degraded {
-            self.run_ended(run, end);
-        } else if request.action.is("stop") && request.parameters.get(UNIT_TIMEOUT).is_some() {
-            self.follow_up(run, end, move |_| {
-                let reason = verify_stop(|| read(AT_LENGTH)?.survivors())?;
-                Some(Outcome::new(OcfExit::Error, ExecStatus::Error, reason))
-            });
-        } else if let Some(check) = check {
+        } else if request.action.is("stop") && outcome.is_ok() {
+            let Some(steps) = steps else { return self.run_ended(run, end) };
+            self.follow_up(run, end, move |allowed| Some(steps.stop(&allowed)));
+        } else if outcome.exit == OcfExit::NotRunning && !request.expects_running() {
+            let Some(steps) = steps else { return self.run_ended(run, end) };
+            self.follow_up(run, end, move |allowed| steps.not_running(&allowed));
+        } else if outcome.is_ok() || outcome.exit == OcfExit::Degraded {
+            let is_start = request.action.is("start");
+            let steps = steps.filter(|it| !it.is_single && (is_start || request.expects_running()));
+            if steps.is_none() && check.is_none() {
+                return self.run_ended(run, end);
+            }
             let service = move || {
                 read(BRIEFLY).map_or_else(
                     |_| ServiceRun::default(),
@@ -219,29 +199,16 @@ impl Driver {
                     },
                 )
             };
-            self.follow_up(run, end, move |allowed| allowed.check(&check, OcfExit::Ok, service));
+            self.follow_up(run, end, move |allowed| {
+                match steps.and_then(|steps| steps.running(is_start, &allowed)) {
+                    Some(fault) if fault.exit != OcfExit::Degraded => Some(fault),
+                    fault => {
+                        check.and_then(|it| allowed.check(&it, OcfExit::Ok, service)).or(fault)
+                    }
+                }
+            });
         } else {
             self.run_ended(run, end);
         }
-    }
-}
-
-/// Why the stop has failed, if it has. That causes fencing, so a process that is about to exit gets some more time.
-fn verify_stop(survivors: impl Fn() -> zbus::Result<usize>) -> Option<String> {
-    let started = std::time::Instant::now();
-    loop {
-        let reason = match survivors() {
-            Ok(0) => return None,
-            Ok(count) => {
-                format!("the unit's stop has left processes running ({count})")
-            }
-            Err(error) => {
-                format!("failed to verify that the unit's processes have exited: {error}")
-            }
-        };
-        if started.elapsed() >= AT_LENGTH {
-            return Some(reason);
-        }
-        std::thread::sleep(BRIEFLY);
     }
 }

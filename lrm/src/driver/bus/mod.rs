@@ -9,9 +9,7 @@ mod window;
 mod without_bus;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -25,11 +23,12 @@ use zbus::zvariant::{OwnedObjectPath, OwnedValue};
 
 use self::watch::Notice;
 use self::window::Window;
+use super::units::overrides;
 use crate::executor::RunId;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, StartError};
 use crate::systemd::{
     Call, Progress, Reply, SERVICE_PROPERTIES, Step, UnitAction, UnitName, WatchedUnits,
-    override_directory, override_text_for, service_of, unit_agents,
+    unit_agents,
 };
 use crate::watch::{WatchId, Watcher};
 
@@ -46,10 +45,6 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// A monitor or stop waits at most this long for a reply before it uses `systemctl`.
 pub(super) const BUS_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pacemaker's name for the override file, so that either stack removes the other's.
-const OVERRIDE: &str = "50-pacemaker.conf";
-/// A link to that file. systemd applies drop-ins in the order of their names, and this one follows `override.conf`.
-const LAST_OVERRIDE: &str = "~understudy.conf";
 
 /// Settings for running systemd units as resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +57,7 @@ pub struct SystemdConfig {
 
 impl Default for SystemdConfig {
     fn default() -> Self {
-        Self { address: None, run_directory: "/run/systemd/system".into() }
+        Self { address: None, run_directory: overrides::RUN_DIRECTORY.into() }
     }
 }
 
@@ -119,6 +114,8 @@ pub(super) struct Systemd {
     /// The calls of inspections, by serial number.
     queries: BTreeMap<u32, WatchId>,
     supervised: BTreeMap<RunId, Supervision>,
+    /// Set by each `daemon-reload`.
+    pub(super) has_reloaded: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -144,6 +141,7 @@ impl Systemd {
             watched,
             queries,
             supervised,
+            has_reloaded: false,
         }
     }
 
@@ -336,7 +334,8 @@ impl Systemd {
                 }
             },
             Step::WriteOverride(name) => {
-                let written = self.write_override(name).map_err(|error| {
+                let written = overrides::write(&self.config.run_directory, name.as_str());
+                let written = written.map_err(|error| {
                     match StartError::exit_of_errno(error.raw_os_error().unwrap_or(0)) {
                         OcfExit::InsufficientPrivileges => OcfExit::InsufficientPrivileges,
                         _ => OcfExit::Error,
@@ -345,7 +344,7 @@ impl Systemd {
                 Some(self.actions.get_mut(&run)?.override_written(written))
             }
             Step::RemoveOverride(name) => {
-                let existed = self.remove_override(name);
+                let existed = overrides::remove(&self.config.run_directory, name.as_str());
                 Some(self.actions.get_mut(&run)?.override_removed(existed))
             }
         }
@@ -367,37 +366,14 @@ impl Systemd {
         }
     }
 
-    fn write_override(&self, unit: &UnitName) -> io::Result<()> {
-        let directory = override_directory(&self.config.run_directory, unit);
-        fs::DirBuilder::new().recursive(true).mode(0o755).create(&directory)?;
-        let mut options = fs::OpenOptions::new();
-        let mut file = options
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o644)
-            .open(directory.join(OVERRIDE))?;
-        let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let text = override_text_for(unit, service_of(&cgroups));
-        io::Write::write_all(&mut file, text.as_bytes())?;
-        match std::os::unix::fs::symlink(OVERRIDE, directory.join(LAST_OVERRIDE)) {
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-            result => result,
+    /// Removes the override of a unit outside a stop job.
+    pub(super) fn end_override(&mut self, unit: &UnitName) -> bool {
+        let existed = overrides::remove(&self.config.run_directory, unit.as_str());
+        if existed {
+            // Without a connection, the next reload has to do.
+            let _ = self.send(message(&Call::Reload));
         }
-    }
-
-    fn remove_override(&self, unit: &UnitName) -> bool {
-        let directory = override_directory(&self.config.run_directory, unit);
-        // Without its target, the link has no effect.
-        let _ = fs::remove_file(directory.join(LAST_OVERRIDE));
-        match fs::remove_file(directory.join(OVERRIDE)) {
-            Ok(()) => true,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-            Err(error) => {
-                log::warn!("failed to remove the systemd override file of {unit}: {error}");
-                false
-            }
-        }
+        existed
     }
 
     fn connect(&mut self) -> io::Result<()> {

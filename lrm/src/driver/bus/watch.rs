@@ -12,7 +12,7 @@ use crate::watch::{Finding, WatchId, Watcher};
 
 type Properties = BTreeMap<String, OwnedValue>;
 
-/// A message that concerns only watched units.
+/// A message that concerns no action.
 #[derive(Debug)]
 pub(super) enum Notice {
     /// The reply to `GetAll`.
@@ -21,6 +21,8 @@ pub(super) enum Notice {
     Down(String),
     /// systemd is back on the bus after `daemon-reexec`, and signals may have been lost.
     Reexecuted,
+    /// A `daemon-reload` begins or ends.
+    Reloading,
 }
 
 /// The signals about jobs, unit states and systemd's own connection.
@@ -45,6 +47,7 @@ pub(super) fn notice(message: &Message) -> Option<Notice> {
             let object = header.path()?.to_string();
             unit_state(&changed)?.is_down().then_some(Notice::Down(object))
         }
+        "Reloading" => Some(Notice::Reloading),
         _ => None,
     }
 }
@@ -111,7 +114,9 @@ impl Systemd {
             Notice::Down(object) => {
                 self.watched.concerned_by(&object).for_each(|id| watcher.changed(id));
             }
+            Notice::Reloading => self.has_reloaded = true,
             Notice::Reexecuted => {
+                self.has_reloaded = true;
                 if let Err(error) = self.send(subscribe()) {
                     log::warn!("failed to subscribe to systemd's signals again: {error}");
                 }

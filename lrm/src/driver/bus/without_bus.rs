@@ -3,12 +3,11 @@
 //! A unit keeps running without the bus, so its state must be asked for, and never assumed.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::driver::Driver;
-use crate::driver::follow_up::Allowance;
 use crate::driver::health_check::ServiceRun;
+use crate::driver::units::systemctl::{self, Unit};
 use crate::executor::{RunEnd, RunId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 use crate::systemd::{UnitName, state_outcome};
@@ -16,38 +15,17 @@ use crate::systemd::{UnitName, state_outcome};
 /// Without both, the host has no units.
 const SOCKETS: [&str; 2] = ["/run/systemd/private", "/run/dbus/system_bus_socket"];
 
-fn systemctl(arguments: &[&str], unit: &UnitName, limit: Duration) -> Option<String> {
-    let mut command = Command::new("timeout");
-    // A limit of zero would mean none.
-    let seconds = limit.as_secs_f32().clamp(0.1, 1e6).to_string();
-    command.args(["--signal=KILL", &seconds, "systemctl", "--no-ask-password"]).args(arguments);
-    let output = command.args(["--", unit.as_str()]).stdin(Stdio::null()).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-}
-
-fn property(name: &str, unit: &UnitName, limit: Duration) -> Option<String> {
-    systemctl(&["show", "--value", "--property", name], unit, limit)
+fn has_systemd() -> bool {
+    SOCKETS.iter().any(|socket| Path::new(socket).exists())
 }
 
 /// The result of a monitor; `None` if systemd does not answer.
 fn state(unit: &UnitName, limit: Duration) -> Option<Outcome> {
-    match SOCKETS.iter().any(|socket| Path::new(socket).exists()) {
-        true => property("ActiveState", unit, limit).filter(|state| !state.is_empty()),
-        false => Some("inactive".to_owned()),
-    }
-    .map(state_outcome)
-}
-
-fn is_stopped(unit: &UnitName, allowed: &Allowance) -> Option<bool> {
-    // It fails for an unknown unit, so only the state counts.
-    systemctl(&["stop"], unit, allowed.left());
-    let state = state(unit, allowed.left())?;
-    // A failed unit keeps its control group while processes are left in it.
-    Some(
-        state.exit == OcfExit::NotRunning
-            && (state.reason.as_deref() == Some("inactive")
-                || property("ControlGroup", unit, allowed.left())?.is_empty()),
-    )
+    let state = match has_systemd() {
+        true => Unit::show(&[unit.as_str()], limit)?.pop()?.get("ActiveState").to_owned(),
+        false => "inactive".to_owned(),
+    };
+    (!state.is_empty()).then(|| state_outcome(state))
 }
 
 impl Driver {
@@ -70,24 +48,34 @@ impl Driver {
             return self.unit_answered(run, kind, outcome);
         };
         let end = RunEnd::Answered(outcome);
+        let steps = self.unit_steps(request, kind).filter(|_| has_systemd());
         if request.action.is("stop") {
-            self.systemd.remove_override(&unit);
+            let had_override = self.systemd.end_override(&unit);
             self.follow_up(run, end, move |allowed| {
-                is_stopped(&unit, &allowed)?.then_some(Outcome::OK)
+                if had_override {
+                    // During a shutdown, its ordering would hold the stop back.
+                    systemctl::run(&["daemon-reload"], &[], allowed.left() / 2);
+                }
+                Some(steps.map_or(Outcome::OK, |steps| steps.stop(&allowed)))
             });
         } else if request.action.asks_status() {
             let (expects_running, self_healing) =
                 (request.expects_running(), self.executor.self_healing);
-            self.follow_up(run, end, move |allowed| match state(&unit, allowed.left() / 2) {
-                Some(state) if !expects_running || !state.is_ok() => Some(state),
-                None if !expects_running || !self_healing => None,
-                _ => check
-                    .and_then(|check| allowed.check(&check, OcfExit::Ok, ServiceRun::default))
-                    .or(Some(Outcome::new(
-                        OcfExit::Degraded,
-                        ExecStatus::Done,
-                        "systemd does not answer over D-Bus",
-                    ))),
+            // With self-healing, a health check stands in for a silent systemd, and needs time too.
+            let shares = if expects_running && self_healing && check.is_some() { 2 } else { 1 };
+            self.follow_up(run, end, move |allowed| {
+                let parts = match state(&unit, allowed.left() / shares) {
+                    Some(state) if state.exit == OcfExit::NotRunning && !expects_running => {
+                        return steps.and_then(|steps| steps.not_running(&allowed)).or(Some(state));
+                    }
+                    Some(state) if !expects_running || !state.is_ok() => return Some(state),
+                    None if !expects_running || !self_healing => return None,
+                    state => steps.filter(|steps| state.is_some() && !steps.is_single),
+                };
+                let reason = "systemd does not answer over D-Bus";
+                (parts.and_then(|steps| steps.running(false, &allowed)))
+                    .or_else(|| allowed.check(&check?, OcfExit::Ok, ServiceRun::default))
+                    .or(Some(Outcome::new(OcfExit::Degraded, ExecStatus::Done, reason)))
             });
         } else {
             let reason = "this host cannot run units, because systemd cannot be reached over D-Bus";

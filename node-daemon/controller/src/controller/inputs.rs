@@ -25,9 +25,7 @@ impl Controller {
             Body::ToController(message) => self.message(from, message),
             Body::ControllerPeer(message) => self.peer_message(from.node, *message),
             Body::CibChanged(changed) => {
-                if changed.touches_options()
-                    || self.cx.self_healing && changed.patch.touches_configuration()
-                {
+                if changed.touches_options() || changed.patch.touches_configuration() {
                     self.cx.ask_options();
                 }
                 self.as_leader(|leader, cx| leader.cib_changed(cx, &changed));
@@ -306,6 +304,7 @@ impl Controller {
             starting.configured = true;
             self.begin();
         }
+        self.configure_units(configuration);
         self.resources.configure_default_monitors(&mut self.cx, configuration);
         if self.role.state().may_act() {
             self.resources.probe_abandoned(&mut self.cx, configuration);

@@ -4,6 +4,7 @@ mod election;
 mod inputs;
 mod leaving;
 mod members;
+mod units;
 
 use std::time::Duration;
 
@@ -55,6 +56,8 @@ pub struct Controller {
     panics_without_quorum: bool,
     /// The last configuration had `fencing-watchdog-timeout`.
     has_watchdog_option: bool,
+    /// As last sent to the executor.
+    units: Option<units::Units>,
     /// It leaves without having been led out.
     gives_up: bool,
     /// The token with which messaging will confirm that this node's tenure is closed.
@@ -83,6 +86,7 @@ impl Controller {
             early_offer: None,
             panics_without_quorum: false,
             has_watchdog_option: false,
+            units: None,
             gives_up: false,
             closing: None,
             starts_in_standby: None,

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
+use lrm::systemd::ManagedUnits;
 use serde::ser::Error;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -149,6 +150,7 @@ enum Wire {
     StuckAgents(BTreeMap<String, String>),
     DiskFailing(bool),
     SelfHealing(bool),
+    Units(ManagedUnits, BTreeMap<String, ManagedUnits>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -262,6 +264,7 @@ impl ToExecutor {
             Self::Execute { .. }
             | Self::RemoteWatchdogs(_)
             | Self::CancelWait(_)
+            | Self::Units { .. }
             | Self::SelfHealing(_) => sender == Room::Controller,
             Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
         }
@@ -316,6 +319,7 @@ impl Wire {
                 }
                 ToExecutor::CancelWait(resource) => Wire::CancelLocalWait(resource),
                 ToExecutor::SelfHealing(is_on) => Wire::SelfHealing(is_on),
+                ToExecutor::Units { here, remote } => Wire::Units(here, remote),
                 ToExecutor::RemoteWatchdogs(nodes) => Wire::RemoteWatchdogs(nodes),
                 ToExecutor::Progress(stamp) => Wire::Gate(Gate::Progress(stamp)),
                 ToExecutor::Decided { key, refusal } => Wire::Gate(Gate::Decided { key, refusal }),
@@ -383,6 +387,7 @@ impl Wire {
             Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
             Wire::StuckAgents(agents) => ToController::StuckAgents(agents).into(),
             Wire::DiskFailing(is_failing) => ToController::DiskFailing(is_failing).into(),
+            Wire::Units(here, remote) => ToExecutor::Units { here, remote }.into(),
             Wire::SelfHealing(is_on) => ToExecutor::SelfHealing(is_on).into(),
             Wire::Lease(state, _) => ToFencer::Lease(state).into(),
             Wire::FeederStarted => ToFencer::FeederStarted.into(),

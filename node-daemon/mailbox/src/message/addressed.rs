@@ -10,6 +10,7 @@ use cib_model::configuration::watchdog::Setting;
 use cluster_incident::event::Event;
 use cluster_incident::exchange;
 use cluster_tenure::{Refusal, Stamp, Summary};
+use lrm::systemd::ManagedUnits;
 use serde::{Deserialize, Serialize};
 
 use super::tenure::{TenureRequest, Terms};
@@ -145,6 +146,9 @@ pub enum ToExecutor {
     CancelWait(String),
     /// The value of the option. Sent when the controller starts, and on each change.
     SelfHealing(bool),
+    /// The systemd units of the configured resources, for this node and by remote node. Sent when the controller
+    /// starts, and on each change.
+    Units { here: ManagedUnits, remote: BTreeMap<String, ManagedUnits> },
 }
 
 #[derive(Debug, Clone)]

@@ -170,6 +170,7 @@ pub(crate) fn run_with(
                 ..DriverConfig::default()
             };
             let local = RealExecutor::new(config, clock.began())?;
+            let local = local.with_unit_gate(node.ipc == Place::Namespace);
             let local =
                 local.with_boot_mark(BootMark::of(&directories::runtime(&node.state, &node.ipc)));
             // Programs that spoke with an executor before this one are to connect anew.

@@ -117,6 +117,9 @@ pub fn install(
             run_coexistence("remove")?;
             stop_and_disable(&units)?;
         }
+        if changes_units && !options.dry_run {
+            crate::bus::remove_drop_ins(!changes_node)?;
+        }
     } else if items.iter().any(|item| item.part == Part::Names) {
         let keep_stack = options.keep_stack || options.only.is_none();
         let taken = names::take(keep_stack, options.dry_run, on_event)?;

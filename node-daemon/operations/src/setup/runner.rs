@@ -67,7 +67,7 @@ pub(crate) fn enable(host: &Host, report: &mut dyn FnMut(Event)) -> Result<(), E
         report(Event::NoSystemd);
         return Ok(());
     }
-    systemd::run(&["enable", UNIT]).map_err(Error::Systemd)
+    systemd::run(&["enable", MESSAGING_UNIT, UNIT]).map_err(Error::Systemd)
 }
 
 pub(crate) fn place(host: &Host) -> Place {

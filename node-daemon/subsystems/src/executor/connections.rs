@@ -16,6 +16,7 @@ use lrm::executor::{
 use lrm::operation::{Action, Interval, Parameters, Request, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 use lrm::protocol::{ProxyMessage, REMOTE_PORT};
+use lrm::systemd::ManagedUnits;
 use mio::Registry;
 
 use super::CONTROLLER;
@@ -92,6 +93,8 @@ pub(super) struct Connections {
     told: VecDeque<Told>,
     /// The nodes that need a watchdog, each with `fencing-watchdog-timeout`.
     watchdogs: BTreeMap<String, String>,
+    /// By remote node; empty for one that is not listed.
+    units: BTreeMap<String, ManagedUnits>,
 }
 
 fn queue() -> Executor {
@@ -113,6 +116,7 @@ impl Connections {
             table: BTreeMap::new(),
             told: VecDeque::new(),
             watchdogs: BTreeMap::new(),
+            units: BTreeMap::new(),
         }
     }
 
@@ -123,6 +127,19 @@ impl Connections {
             }
         }
         self.watchdogs = nodes;
+    }
+
+    pub fn set_managed_units(&mut self, now: Now, units: BTreeMap<String, ManagedUnits>) {
+        let former = std::mem::replace(&mut self.units, units);
+        let changed = self.table.keys().filter(|node| former.get(*node) != self.units.get(*node));
+        for node in Vec::from_iter(changed.filter(|node| self.is_open(node)).cloned()) {
+            self.send_units(now, &node);
+        }
+    }
+
+    fn send_units(&mut self, now: Now, node: &str) {
+        let units = self.units.get(node).cloned().unwrap_or_default();
+        self.links.order(now, node, LinkOrder::Units(units));
     }
 
     /// Closes all connections to Pacemaker Remote nodes and drops their state.
@@ -373,6 +390,7 @@ impl Connections {
                 if let Some(timeout) = self.watchdogs.get(&node) {
                     self.links.check_watchdog(now, &node, timeout);
                 }
+                self.send_units(now, &node);
                 let uptime_s = uptime.map(|uptime| uptime.as_secs());
                 let news = RemoteNews::Connected { moved, uptime_s, start_state };
                 self.told.push_back(Told::News(node, news));

@@ -86,6 +86,7 @@ impl Conversation {
         match order {
             LinkOrder::Open { .. } | LinkOrder::Close => {}
             LinkOrder::Poke => self.say(Command::Poke, Asked::Nothing),
+            LinkOrder::Units(units) => self.say(Command::Units(units), Asked::Nothing),
             LinkOrder::Execute { agent, request } => self.execute(agent, request, false),
             LinkOrder::Cancel { resource, action, interval } => {
                 let about = Asked::Cancel(resource.clone(), action.clone(), interval);

@@ -28,6 +28,8 @@ pub enum LinkOrder {
     Close,
     /// Check that the remote executor responds. Answered with [`LinkEvent::Answered`] if it does.
     Poke,
+    /// Tell the node which units the cluster manages. It may be answered like a [`LinkOrder::Poke`].
+    Units(lrm::systemd::ManagedUnits),
     /// Run an operation, registering the resource if necessary. Its result, or the failure to start it, is reported as
     /// [`LinkEvent::Completed`].
     Execute {

@@ -16,6 +16,7 @@ use lrm::executor::{
 };
 use lrm::operation::{Action, CallId, ClientId, Interval, Request, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
+use lrm::systemd::ManagedUnits;
 
 use crate::fencer::BootMark;
 
@@ -50,6 +51,12 @@ pub trait LocalExecutor {
     #[doc(hidden)]
     fn cancel_wait(&mut self, now: Now, resource: &str) {
         let _ = (now, resource);
+    }
+
+    /// Takes the units of the configured resources, to keep systemd from starting them without a claim.
+    #[doc(hidden)]
+    fn set_managed_units(&mut self, units: ManagedUnits) {
+        let _ = units;
     }
 
     /// Requests an agent's metadata.
@@ -149,6 +156,7 @@ pub struct RealExecutor {
     no_alert_user: bool,
     /// Set when a service is started.
     mark: Option<BootMark>,
+    gates_units: bool,
     /// Each agent's file at the last request for its metadata.
     described: BTreeMap<AgentSpec, FileVersion>,
     /// Started with the first address resource.
@@ -180,6 +188,7 @@ impl RealExecutor {
             began,
             no_alert_user,
             mark: None,
+            gates_units: false,
             described: BTreeMap::new(),
             links: None,
             named_links: BTreeSet::new(),
@@ -192,6 +201,12 @@ impl RealExecutor {
     #[must_use]
     pub fn with_boot_mark(self, mark: BootMark) -> RealExecutor {
         RealExecutor { mark: Some(mark), ..self }
+    }
+
+    /// Whether this executor keeps the start gate of the host's systemd units. Nodes that share a host must not.
+    #[must_use]
+    pub fn with_unit_gate(self, gates_units: bool) -> RealExecutor {
+        RealExecutor { gates_units, ..self }
     }
 
     /// Leaves the operations of `ocf:rust` agents to the caller, who takes them from [`RealExecutor::driver_mut`].
@@ -259,6 +274,12 @@ impl LocalExecutor for RealExecutor {
 
     fn cancel_wait(&mut self, _: Now, resource: &str) {
         self.driver.cancel_wait(resource);
+    }
+
+    fn set_managed_units(&mut self, units: ManagedUnits) {
+        if self.gates_units {
+            self.driver.set_managed_units(units);
+        }
     }
 
     fn metadata(

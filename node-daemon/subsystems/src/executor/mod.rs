@@ -172,6 +172,10 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 self.admit(now, Asked { place, request, terms }, out);
             }
             ToExecutor::RemoteWatchdogs(nodes) => self.connections.require_watchdogs(now, nodes),
+            ToExecutor::Units { here, remote } => {
+                self.local.set_managed_units(here);
+                self.connections.set_managed_units(now, remote);
+            }
             ToExecutor::CancelWait(resource) => self.local.cancel_wait(now, &resource),
             ToExecutor::SelfHealing(is_on) => {
                 self.local.speak(now, &mut |core, _| core.set_self_healing(is_on));

@@ -107,6 +107,7 @@ impl Programs {
                 // The node's own watchdog is the fencer's to check, and nobody connects programs of a
                 // cluster node with the cluster.
                 ServiceOutput::CheckWatchdog(_)
+                | ServiceOutput::Units(_)
                 | ServiceOutput::Provider(_)
                 | ServiceOutput::Proxy(..) => {}
             }

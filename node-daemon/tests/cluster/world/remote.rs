@@ -240,6 +240,7 @@ impl World {
                 host.executor.unregister(now, &resource);
             }
             LinkOrder::LetGo => host.let_go = true,
+            LinkOrder::Units(_) => {}
             // Machines here run no programs that would speak with the cluster.
             LinkOrder::Program(_) => {}
         }

@@ -167,6 +167,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("List the claims", "claims list"),
             ("Release a claim, after checking that web is stopped on node1", "claims release web node1 --force"),
         ]),
+        "force-start" => (USUAL, &[], &[("Start nginx here, after checking that no other node runs it", "force-start nginx")]),
         "roll" => (&[
             ("0", "The roll has finished; with --status also if it is in progress."),
             ("1", "It was refused, has stopped or was aborted, or the cluster cannot be reached."),

@@ -19,7 +19,7 @@ pub const TASKS: [(&str, &[&str]); 7] = [
             "self-healing",
         ],
     ),
-    ("Troubleshooting", &["why", "history", "check", "claims", "report", "page"]),
+    ("Troubleshooting", &["why", "history", "check", "claims", "force-start", "report", "page"]),
     ("Testing failover", &["drill", "survey", "simulate", "alert", "demo"]),
     (
         "Building a cluster",

@@ -212,8 +212,11 @@ impl Inspector<'_> {
         };
         let mut links =
             (2..=5).flat_map(|level| fs::read_dir(format!("/etc/rc{level}.d"))).flatten().flatten();
-        answer.started_at_boot =
-            links.find(is_start_link).map(|link| link.path().display().to_string());
+        let is_gated = crate::bus::is_gated(&format!("{}.service", agent.spec.kind()));
+        answer.started_at_boot = links
+            .find(is_start_link)
+            .filter(|_| !is_gated)
+            .map(|link| link.path().display().to_string());
         if agent.question.role == Role::Bystander {
             return;
         }

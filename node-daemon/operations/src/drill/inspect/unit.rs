@@ -88,11 +88,12 @@ impl Unit {
         Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
-    /// Its files, without comments and without the drop-in that the executor adds while it runs.
+    /// Its files, without comments and without the drop-ins that the cluster adds.
     fn text(&self) -> String {
-        let drop_ins = self.get("DropInPaths").split_whitespace().filter(|path| {
-            !path.ends_with("/50-pacemaker.conf") && !path.ends_with("/~understudy.conf")
-        });
+        let drop_ins = self
+            .get("DropInPaths")
+            .split_whitespace()
+            .filter(|path| !path.ends_with("/50-pacemaker.conf") && !path.contains("/~understudy"));
         let files: Vec<String> =
             [self.get("FragmentPath")].into_iter().chain(drop_ins).map(read_text).collect();
         let lines = files.iter().flat_map(|file| file.lines()).map(str::trim);
@@ -146,7 +147,8 @@ pub(super) fn inspect(
     let mut answer = ResourceAnswer {
         fingerprint: Some(terms.fingerprint(&text)),
         is_running: unit.is_active(),
-        started_at_boot: unit.is_enabled().then(|| name.as_str().to_owned()),
+        started_at_boot: (unit.is_enabled() && !crate::bus::is_gated(name.as_str()))
+            .then(|| name.as_str().to_owned()),
         makes_directories: true,
         ..ResourceAnswer::default()
     };
