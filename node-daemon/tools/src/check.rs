@@ -137,8 +137,12 @@ fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettin
     let mut findings = check::check(&node, &Environment::of_unit());
     // `run` finds out by opening them.
     check::check_log_files(&node, &mut findings);
-    let of_host =
-        [check::agent_warnings(&node), check::service_warnings(&node), install::package_warnings()];
+    let of_host = [
+        check::agent_warnings(&node),
+        check::service_warnings(&node),
+        install::package_warnings(),
+        check::replaced_units(Path::new("/")),
+    ];
     of_host.into_iter().flatten().for_each(|warning| findings.warning(warning));
     if findings.errors().is_empty() {
         return Some((node, findings));

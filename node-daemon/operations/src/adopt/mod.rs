@@ -243,6 +243,13 @@ fn check_all(hosts: &[Host], stack: &Stack, on_event: &mut dyn FnMut(Event)) -> 
         }
         host.run(stack.check)
     })?;
+    let lines =
+        hosts.iter().zip(&outputs).flat_map(|(host, text)| text.lines().map(move |it| (host, it)));
+    let replaced = lines.filter(|(_, line)| line.contains(crate::check::REPLACES));
+    let replaced = Vec::from_iter(replaced.map(|(host, line)| format!("{}: {line}", host.name)));
+    if !replaced.is_empty() {
+        return Err(Error::Refused(replaced));
+    }
     let mut warnings: Vec<(&str, Vec<String>)> = Vec::new();
     for (host, output) in hosts.iter().zip(&outputs) {
         for warning in output.lines() {

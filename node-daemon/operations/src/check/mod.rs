@@ -12,6 +12,7 @@ mod ports;
 mod quorum;
 mod remote_key;
 mod services;
+mod unit_files;
 pub mod variables;
 mod watchdog;
 
@@ -23,6 +24,7 @@ pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;
 pub(crate) use ports::socket;
 pub use services::service_warnings;
+pub use unit_files::{REPLACES, replaced_units};
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::findings::ReloadChecks;
