@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ impl LinkMonitor {
                     table.acknowledge().for_each(drop);
                     if let Ok(mut all) = addresses() {
                         let sysfs = Path::new("/sys/class/net");
-                        let cut_off = bridges_without_uplink(&all, sysfs);
+                        let cut_off = links_without_uplink(&all, sysfs);
                         all.iter_mut()
                             .for_each(|entry| entry.is_up &= !cut_off.contains(&entry.link));
                         let dead = dead_links(&all, &mut when_up);
@@ -106,8 +106,15 @@ fn contains(outer: &str, inner: &str) -> bool {
     })
 }
 
-/// The bridges whose ports to other hosts are all down. The ports of their guests keep their carrier up.
-fn bridges_without_uplink(all: &[Assigned], sysfs: &Path) -> BTreeSet<String> {
+/// The links that are up only because a guest keeps the carrier of a bridge up: that bridge, and the links above it.
+fn links_without_uplink(all: &[Assigned], sysfs: &Path) -> BTreeSet<String> {
+    let used = all.iter().filter(|entry| entry.is_up && network(entry).is_some());
+    let used = BTreeSet::from_iter(used.map(|entry| entry.link.clone()));
+    used.into_iter().filter(|link| is_cut_off(link, all, sysfs)).collect()
+}
+
+/// The kernel allows no loop among stacked links.
+fn is_cut_off(link: &str, all: &[Assigned], sysfs: &Path) -> bool {
     // A guest's tap or veth has neither a device nor a type, unlike a NIC, bond, VLAN or tunnel. In a container, the NIC
     // is a veth with a NIC's name.
     let is_uplink = |port: &String| {
@@ -116,18 +123,19 @@ fn bridges_without_uplink(all: &[Assigned], sysfs: &Path) -> BTreeSet<String> {
             || kind.contains("DEVTYPE=")
             || port.starts_with("eth")
     };
-    let is_up = |port: &String| all.iter().any(|entry| entry.link == *port && entry.is_up);
-    let is_cut_off = |bridge: &String| {
-        let ports = sysfs.join(bridge).join("brif").read_dir().into_iter().flatten().flatten();
-        let ports = ports.filter_map(|port| port.file_name().into_string().ok());
-        let uplinks = Vec::from_iter(ports.filter(is_uplink));
-        !uplinks.is_empty() && !uplinks.iter().any(is_up)
+    let names = |directory: PathBuf| {
+        let entries = directory.read_dir().into_iter().flatten().flatten();
+        entries.filter_map(|entry| entry.file_name().into_string().ok())
     };
-    let used = all.iter().filter(|entry| entry.is_up && network(entry).is_some());
-    BTreeSet::from_iter(used.map(|entry| entry.link.clone()))
-        .into_iter()
-        .filter(is_cut_off)
-        .collect()
+    let ports = sysfs.join(link).join("brif");
+    let lower: Vec<String> = match ports.exists() {
+        true => names(ports).filter(is_uplink).collect(),
+        false => names(sysfs.join(link))
+            .filter_map(|it| Some(it.strip_prefix("lower_")?.to_owned()))
+            .collect(),
+    };
+    let is_up = |port: &str| all.iter().any(|entry| entry.link == port && entry.is_up);
+    !lower.is_empty() && lower.iter().all(|port| !is_up(port) || is_cut_off(port, all, sysfs))
 }
 
 /// `when_up` remembers the networks that each link had when it last worked, because a network manager removes them
@@ -188,19 +196,28 @@ mod tests {
     }
 
     #[test]
-    fn a_guest_does_not_keep_a_bridge_alive() {
+    fn a_guest_keeps_neither_a_bridge_nor_the_links_above_it_alive() {
         let sysfs = tempfile::tempdir().unwrap();
-        for path in ["br0/brif/eno1", "br0/brif/vnet0", "eno1/device", "own/brif/vnet1"] {
+        for path in [
+            "br0/brif/eno1",
+            "br0/brif/vnet0",
+            "eno1/device",
+            "own/brif/vnet1",
+            "br0.20/lower_br0",
+            "svc/lower_br0.20",
+        ] {
             std::fs::create_dir_all(sysfs.path().join(path)).unwrap();
         }
-        for (has_cable, expected) in [(true, "{}"), (false, r#"{"br0"}"#)] {
+        for (has_cable, expected) in [(true, "{}"), (false, r#"{"br0", "svc"}"#)] {
             let all = [
                 entry("br0", "192.0.2.1", "255.255.255.0", true),
                 entry("own", "198.51.100.1", "255.255.255.0", true),
                 entry("eno1", "", "", has_cable),
                 entry("vnet0", "", "", true),
+                entry("br0.20", "", "", true),
+                entry("svc", "203.0.113.1", "255.255.255.0", true),
             ];
-            assert_eq!(format!("{:?}", bridges_without_uplink(&all, sysfs.path())), expected);
+            assert_eq!(format!("{:?}", links_without_uplink(&all, sysfs.path())), expected);
         }
     }
 
