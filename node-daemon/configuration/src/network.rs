@@ -1,5 +1,7 @@
 //! The node and its host's network: names and addresses that come late, and the settings of the running ring.
 
+use std::fs;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use cpg::configuration::ConfigurationError;
@@ -14,6 +16,7 @@ use crate::{NodeSettings, SettingsError};
 /// Less than the 90 s that systemd allows a start.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+const PROMOTE_SECONDARIES: &str = "/proc/sys/net/ipv4/conf/all/promote_secondaries";
 
 impl NodeSettings {
     /// As [`NodeSettings::read`], but waits up to a minute for what a booting host may lack: name resolution, and the
@@ -40,6 +43,29 @@ impl NodeSettings {
         }
     }
 
+    /// Prepares the host for the removal of an IPv4 address that `new` no longer uses. By default, Linux deletes the
+    /// other addresses of a subnet with its first one, including the new address and floating ones.
+    ///
+    /// # Errors
+    /// With advice, if the setting is off and cannot be changed.
+    pub fn protect_addresses(&self, new: &NodeSettings) -> Result<(), String> {
+        let own = |node: &NodeSettings| {
+            let entries = node.cluster().nodes.iter().filter(|it| node.id == it.id.into());
+            Vec::from_iter(entries.flat_map(|it| it.addresses.values().copied()))
+        };
+        let is_dropped = |it: &IpAddr| it.is_ipv4() && !it.is_loopback() && !own(new).contains(it);
+        let Some(old) = own(self).into_iter().find(is_dropped) else { return Ok(()) };
+        if fs::read(PROMOTE_SECONDARIES).is_ok_and(|value| value.starts_with(b"1")) {
+            return Ok(());
+        }
+        fs::write(PROMOTE_SECONDARIES, "1").map_err(|error| {
+            format!(
+                "failed to set net.ipv4.conf.all.promote_secondaries to 1: {error}. Set it before you remove {old}, \
+                 or the other addresses of its subnet are removed too"
+            )
+        })
+    }
+
     /// Applies the settings that [`NodeSettings::driver`] has no place for; after the start and after each reload.
     pub fn configure_endpoint(&self, endpoint: &mut Endpoint) {
         let given = ["totem.netmtu", "totem.knet_mtu"].map(|key| self.map.number(key));
@@ -57,7 +83,7 @@ fn may_pass(error: &SettingsError, places: &Places, is_service: bool) -> bool {
     }
     let is_offline = || {
         local_host().addresses.iter().all(|address| match address {
-            std::net::IpAddr::V6(v6) if v6.is_unicast_link_local() => true,
+            IpAddr::V6(v6) if v6.is_unicast_link_local() => true,
             _ => address.is_loopback(),
         })
     };

@@ -120,6 +120,7 @@ fn validate(
     change: Option<Change>,
     checks: Option<ReloadChecks>,
 ) -> Result<Validated, String> {
+    let is_trial = change.as_ref().is_some_and(|change| change.trial);
     let (candidate, mut warnings, vote) = match change {
         None => {
             let read = running.node.reread().map_err(text)?;
@@ -140,6 +141,9 @@ fn validate(
     };
     check_log(&candidate)?;
     warnings.extend(candidate.loaded.probe_new_server(running));
+    if !is_trial {
+        warnings.extend(running.node.protect_addresses(&candidate.loaded.node).err());
+    }
     Ok(Validated { candidate, warnings, vote })
 }
 
