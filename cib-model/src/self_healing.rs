@@ -55,6 +55,13 @@ pub enum Kind {
     StuckAgent,
     /// `node` cannot write the CIB to its disk.
     DiskFailure,
+    /// On `node`, the health check with the digest `subject` has `passed`, or is `failing` without ever having passed.
+    HealthCheck,
+}
+
+/// Identifies a health check in a record of [`Kind::HealthCheck`].
+pub fn health_check_digest(primitive: &str, check: &str, timeout_ms: i64) -> String {
+    crate::digest::md5_hex(format!("{primitive} {timeout_ms} {check}"))
 }
 
 /// A child of `status`. The fields that its [`Kind`] does not mention are empty.
@@ -94,6 +101,7 @@ impl Kind {
             Kind::AlertTest => "understudy_alert_test",
             Kind::StuckAgent => "understudy_stuck_agent",
             Kind::DiskFailure => "understudy_disk_failure",
+            Kind::HealthCheck => "understudy_health_check",
         }
     }
 

@@ -53,6 +53,7 @@ mod status;
 mod requests;
 mod resources;
 
+mod health_checks;
 mod joiner;
 mod leader;
 mod role;

@@ -1,5 +1,5 @@
 //! The records that a node keeps about itself in the CIB: its dead links, stuck agents and failing disk, and the results
-//! of its alerts.
+//! of its alerts and health checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,11 +8,18 @@ use cluster_incident::event::agent_text;
 use cluster_mailbox::{CibOperation, Delivery};
 
 use crate::context::Context;
+use crate::health_checks::HealthChecks;
 use crate::options::alerts::Alert;
 use crate::status::{delete_all, modify_status};
 
-const KINDS: [Kind; 5] =
-    [Kind::DeadLink, Kind::StuckAgent, Kind::DiskFailure, Kind::AlertFailure, Kind::AlertTest];
+const KINDS: [Kind; 6] = [
+    Kind::DeadLink,
+    Kind::StuckAgent,
+    Kind::DiskFailure,
+    Kind::AlertFailure,
+    Kind::AlertTest,
+    Kind::HealthCheck,
+];
 
 /// An alert's id, and one of its recipients.
 type Receiver = (String, String);
@@ -22,6 +29,7 @@ pub(crate) struct Reports {
     dead_links: BTreeMap<String, String>,
     stuck_agents: BTreeMap<String, String>,
     is_disk_failing: bool,
+    pub health_checks: HealthChecks,
     /// The receivers whose last delivery has failed, with the time of the first such failure and its reason.
     failures: BTreeMap<Receiver, (i64, String)>,
     /// The id of the latest test, and the receivers whose results are missing.
@@ -91,7 +99,7 @@ pub fn delivered(cx: &mut Context, Delivery { alert, variables, error, .. }: Del
     write(cx);
 }
 
-fn write(cx: &mut Context) {
+pub fn write(cx: &mut Context) {
     let (Reports { dead_links, stuck_agents, failures, test, .. }, node) = (&cx.reports, &cx.name);
     let agents = stuck_agents
         .iter()
@@ -108,7 +116,9 @@ fn write(cx: &mut Context) {
         (Kind::AlertTest, Record::new(&cx.options.alerts.len().to_string(), node, None, id))
     });
     let disk = cx.reports.is_disk_failing.then_some(disk);
-    let current = Vec::from_iter(links.chain(agents).chain(disk).chain(failures).chain(tests));
+    let checks = cx.reports.health_checks.records(node).map(|it| (Kind::HealthCheck, it));
+    let current =
+        Vec::from_iter(links.chain(agents).chain(disk).chain(failures).chain(tests).chain(checks));
     // Unchanged records cause no patch.
     let removals = KINDS.map(|kind| {
         let own = current.iter().filter(|(other, _)| *other == kind);

@@ -222,8 +222,8 @@ pub fn other_meta() -> Vec<Described> {
             "Run the recurring monitor as soon as the resource's process, unit, address or mount disappears. A path \
              names the pid file of the process to watch"),
         option("health-check", Kind::Text, "",
-            "A port, tcp://HOST:PORT or http://HOST:PORT/PATH that must answer after the start and at each \
-             recurring monitor"),
+            "A port, tcp://HOST:PORT or http[s]://HOST:PORT/PATH that must answer, or command:LINE that must succeed, \
+             after the start and at each recurring monitor"),
         option("health-check-startup", Kind::Timeout, "60s",
             "How long a start waits for the health check to pass. It is added to the start's timeout. The default grows after failed starts"),
         option("health-check-timeout", Kind::Timeout, "5s",

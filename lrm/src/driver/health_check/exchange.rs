@@ -16,6 +16,7 @@ const DRAIN: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub(super) struct Exchange {
     stream: TcpStream,
+    tls: Option<Box<rustls::ClientConnection>>,
     /// The addresses to try if this connection fails, and the error of an earlier one. `None` once it is established.
     connecting: Option<(std::vec::IntoIter<SocketAddr>, Option<io::Error>)>,
     /// What is left to send of the request; `None` if a connection suffices.
@@ -27,7 +28,7 @@ pub(super) struct Exchange {
 pub(super) fn is_local(error: &io::Error) -> bool {
     use ErrorKind::{
         BrokenPipe, ConnectionAborted, ConnectionRefused, ConnectionReset, HostUnreachable,
-        InvalidData, NotConnected, TimedOut,
+        InvalidData, NotConnected, TimedOut, UnexpectedEof,
     };
     !matches!(
         error.kind(),
@@ -39,6 +40,7 @@ pub(super) fn is_local(error: &io::Error) -> bool {
             | InvalidData
             | NotConnected
             | TimedOut
+            | UnexpectedEof
     )
 }
 
@@ -74,7 +76,15 @@ impl Exchange {
             )
             .into_bytes()
         });
-        Ok(Exchange { stream, connecting: Some((addresses, error)), unsent, received: Vec::new() })
+        let tls =
+            target.has_tls.then(|| super::tls::client(&target.host)).transpose()?.map(Box::new);
+        Ok(Exchange {
+            stream,
+            tls,
+            connecting: Some((addresses, error)),
+            unsent,
+            received: Vec::new(),
+        })
     }
 
     /// True if the service has given a healthy answer, and false if it has given none by the deadline.
@@ -93,8 +103,11 @@ impl Exchange {
     /// Waits for the socket. Returns false if the deadline has passed.
     fn sleep(&self, deadline: Instant) -> bool {
         let left = deadline.saturating_duration_since(Instant::now());
-        let is_reading =
-            self.connecting.is_none() && self.unsent.as_ref().is_some_and(Vec::is_empty);
+        let is_reading = self.connecting.is_none()
+            && match &self.tls {
+                Some(tls) => !tls.wants_write(),
+                None => self.unsent.as_ref().is_some_and(Vec::is_empty),
+            };
         let interest = if is_reading { PollFlags::IN } else { PollFlags::OUT };
         // The caller tries again after an interruption.
         let _ = poll(&mut [PollFd::new(&self.stream, interest)], left.try_into().ok().as_ref());
@@ -113,12 +126,18 @@ impl Exchange {
         }
         let Some(unsent) = &mut self.unsent else { return Ok(()) };
         while !unsent.is_empty() {
-            let count = self.stream.write(unsent)?;
+            let count = match &mut self.tls {
+                Some(tls) => tls.writer().write(unsent)?,
+                None => self.stream.write(unsent)?,
+            };
             unsent.drain(..count);
         }
         let mut buffer = [0; 4096];
         let status = loop {
-            let count = self.stream.read(&mut buffer)?;
+            let count = match &mut self.tls {
+                Some(tls) => rustls::Stream::new(&mut **tls, &mut self.stream).read(&mut buffer)?,
+                None => self.stream.read(&mut buffer)?,
+            };
             self.received.extend(&buffer[..count]);
             match final_status(&self.received)? {
                 Some(status) => break status,

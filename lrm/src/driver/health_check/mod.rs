@@ -1,8 +1,10 @@
-//! Checks that a service answers over TCP or HTTP, and decides whether a restart could help if it does not.
+//! Checks that a service answers over TCP or HTTP, or that a command succeeds, and decides whether a restart could help if it does not.
 
+mod command;
 mod exchange;
 #[cfg(test)]
 mod tests;
+mod tls;
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -10,12 +12,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use cib_text::health_check::{FORMS, Target};
+use cib_text::health_check::{Check, FORMS, Target};
 use cluster_types::threads::inherit;
 
+use self::command::CommandRun;
 use self::exchange::{Exchange, is_local};
 use super::process::os_text;
 use crate::executor::threshold::HEALTH_CHECK;
+use crate::history::NEVER_PASSED;
 use crate::operation::Request;
 
 /// The pause between two checks of a service that is starting.
@@ -27,7 +31,8 @@ const MAX_UNANSWERED: usize = 24;
 
 #[derive(Debug)]
 pub(super) struct HealthCheck {
-    target: Target,
+    check: Check,
+    record: Record,
     timeout: Duration,
     /// False if the user has set the timeout.
     accepts_late_answers: bool,
@@ -37,14 +42,38 @@ pub(super) struct HealthCheck {
     history: Arc<Mutex<History>>,
 }
 
+/// What the cluster knew about the check when the operation was scheduled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Record {
+    Passed,
+    /// It has never passed, although the service had its time to come up.
+    Failing,
+    Untried,
+}
+
+#[derive(Debug)]
+enum Attempt {
+    Exchange(Exchange),
+    Command(CommandRun),
+}
+
+impl Attempt {
+    fn wait(&mut self, deadline: Instant) -> io::Result<bool> {
+        match self {
+            Attempt::Exchange(exchange) => exchange.wait(deadline),
+            Attempt::Command(run) => run.wait(deadline),
+        }
+    }
+}
+
 /// What the checks of a resource have found since its last stop.
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// The target and timeout of the check that has passed, or that the cluster's start had. No other can fail.
-    proven: Option<(Target, Duration)>,
+    /// The check that has passed, with its timeout.
+    proven: Option<(Check, Duration)>,
     passed_at: Option<Instant>,
-    /// The connections of the checks in a row that got no answer in time.
-    unanswered: Vec<Exchange>,
+    /// The checks in a row that got no answer in time.
+    unanswered: Vec<Attempt>,
     /// A lookup of this target that has outlasted its check.
     lookup: Option<(Target, Receiver<io::Result<Vec<SocketAddr>>>)>,
 }
@@ -83,7 +112,7 @@ impl HealthCheck {
             .parameters
             .get(HEALTH_CHECK)
             .filter(|_| is_start || request.is_recurring_monitor())?;
-        let Some(target) = Target::parse(text) else {
+        let Some(check) = Check::parse(text) else {
             log::warn!("ignoring the health-check of {}: it must be {FORMS}", request.resource);
             return None;
         };
@@ -92,7 +121,12 @@ impl HealthCheck {
             Some(Duration::from_millis(millis.into()))
         };
         Some(HealthCheck {
-            target,
+            check,
+            record: match request.parameters.get("CRM_meta_health_check_record") {
+                Some("passed") => Record::Passed,
+                Some("failing") => Record::Failing,
+                _ => Record::Untried,
+            },
             timeout: time("CRM_meta_health_check_timeout")?,
             accepts_late_answers: request.parameters.get("CRM_meta_health_check_late").is_some(),
             startup: time("CRM_meta_health_check_startup").unwrap_or_default(),
@@ -110,11 +144,8 @@ impl HealthCheck {
     ) -> Health {
         let started = Instant::now();
         let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
-        let identity = Some((self.target.clone(), self.timeout));
-        if self.is_start {
-            history.proven.clone_from(&identity);
-        }
-        let text = |cause: &str| format!("health check of {}: {cause}", self.target);
+        let identity = Some((self.check.clone(), self.timeout));
+        let text = |cause: &str| format!("{}: {cause}", self.check);
         let (cause, run) = loop {
             let health = match self.ask(&mut history, limit.saturating_sub(started.elapsed())) {
                 Answer::Timely => Health::Healthy,
@@ -128,6 +159,7 @@ impl HealthCheck {
                 Answer::Wrong(cause) => {
                     let (run, startup) = (service(), self.startup.saturating_sub(used).min(limit));
                     if !self.is_start
+                        || self.record == Record::Failing
                         || run.error.is_some()
                         || started.elapsed() + 2 * PAUSE >= startup
                     {
@@ -143,11 +175,11 @@ impl HealthCheck {
         let is_coming_up = |age: Duration| {
             age < self.startup && history.passed_at.is_none_or(|at| at.elapsed() > age)
         };
-        if self.is_start {
-            Health::Failed(run.error.unwrap_or(cause))
-        } else if history.proven != identity {
-            Health::Degraded(format!("{cause} (it has never passed, so the service keeps running)"))
-        } else if run.age.is_some_and(is_coming_up) {
+        if let Some(error) = run.error.filter(|_| self.is_start) {
+            Health::Failed(error)
+        } else if self.record != Record::Passed && history.proven != identity {
+            Health::Degraded(format!("{cause} ({NEVER_PASSED}, so the service keeps running)"))
+        } else if !self.is_start && run.age.is_some_and(is_coming_up) {
             let seconds = self.startup.as_secs();
             Health::Degraded(format!("{cause} (the unit was restarted, and has {seconds} s)"))
         } else {
@@ -158,29 +190,32 @@ impl HealthCheck {
     fn ask(&self, history: &mut History, limit: Duration) -> Answer {
         let started = Instant::now();
         let lookup_timeout = LOOKUP_TIMEOUT.min(limit.saturating_sub(self.timeout).max(limit / 2));
-        let addresses = match self.addresses(history, lookup_timeout) {
-            Ok(addresses) => addresses,
-            Err(error) => return Answer::NotAsked(os_text(&error)),
+        let attempt = match &self.check {
+            Check::Command(line) => CommandRun::start(line).map(Attempt::Command),
+            Check::Connect(target) => match addresses(target, history, lookup_timeout) {
+                Ok(addresses) => Exchange::open(target, addresses).map(Attempt::Exchange),
+                Err(error) => return Answer::NotAsked(os_text(&error)),
+            },
         };
         let timeout = self.timeout.min(limit.saturating_sub(started.elapsed()));
-        let unanswered = Exchange::open(&self.target, addresses).and_then(|mut exchange| {
-            Ok((!exchange.wait(Instant::now() + timeout)?).then_some(exchange))
+        let unanswered = attempt.and_then(|mut attempt| {
+            Ok((!attempt.wait(Instant::now() + timeout)?).then_some(attempt))
         });
         let mut earlier = std::mem::take(&mut history.unanswered);
-        let exchange = match unanswered {
-            Ok(Some(exchange)) => exchange,
+        let attempt = match unanswered {
+            Ok(Some(attempt)) => attempt,
             Ok(None) => return Answer::Timely,
             Err(error) if is_local(&error) => return Answer::NotAsked(os_text(&error)),
             Err(error) => return Answer::Wrong(os_text(&error)),
         };
         let mut has_answered = false;
         if self.accepts_late_answers {
-            earlier.retain_mut(|exchange| {
-                let result = exchange.wait(Instant::now());
+            earlier.retain_mut(|attempt| {
+                let result = attempt.wait(Instant::now());
                 has_answered |= matches!(result, Ok(true));
                 matches!(result, Ok(false))
             });
-            earlier.push(exchange);
+            earlier.push(attempt);
             earlier.truncate(MAX_UNANSWERED);
             history.unanswered = earlier;
         }
@@ -189,32 +224,36 @@ impl HealthCheck {
             false => Answer::Wrong(format!("no answer within {:.1} s", timeout.as_secs_f32())),
         }
     }
+}
 
-    /// A lookup cannot be interrupted, so it has a thread. A resource has at most one for its target.
-    fn addresses(&self, history: &mut History, timeout: Duration) -> io::Result<Vec<SocketAddr>> {
-        let Target { host, port, .. } = &self.target;
-        let at = |address: IpAddr| SocketAddr::new(address, *port);
-        if let Ok(address) = host.trim_matches(['[', ']']).parse() {
-            return Ok(vec![at(address)]);
-        } else if host == "localhost" {
-            return Ok(vec![at(Ipv4Addr::LOCALHOST.into()), at(Ipv6Addr::LOCALHOST.into())]);
-        }
-        let lookup = match history.lookup.take().filter(|(target, _)| *target == self.target) {
-            Some((_, lookup)) => lookup,
-            None => {
-                let (name, (sender, lookup)) = (self.target.to_string(), channel());
-                let thread = std::thread::Builder::new().name("lookup".into());
-                thread.stack_size(super::follow_up::STACK).spawn(inherit(move || {
-                    let _ = sender.send(name.to_socket_addrs().map(Iterator::collect));
-                }))?;
-                lookup
-            }
-        };
-        lookup.recv_timeout(timeout).unwrap_or_else(|error| {
-            if error == RecvTimeoutError::Timeout {
-                history.lookup = Some((self.target.clone(), lookup));
-            }
-            Err(io::Error::new(ErrorKind::TimedOut, "the lookup of its name takes too long"))
-        })
+/// A lookup cannot be interrupted, so it has a thread. A resource has at most one for its target.
+fn addresses(
+    target: &Target,
+    history: &mut History,
+    timeout: Duration,
+) -> io::Result<Vec<SocketAddr>> {
+    let Target { host, port, .. } = target;
+    let at = |address: IpAddr| SocketAddr::new(address, *port);
+    if let Ok(address) = host.trim_matches(['[', ']']).parse() {
+        return Ok(vec![at(address)]);
+    } else if host == "localhost" {
+        return Ok(vec![at(Ipv4Addr::LOCALHOST.into()), at(Ipv6Addr::LOCALHOST.into())]);
     }
+    let lookup = match history.lookup.take().filter(|(former, _)| former == target) {
+        Some((_, lookup)) => lookup,
+        None => {
+            let (name, (sender, lookup)) = (target.to_string(), channel());
+            let thread = std::thread::Builder::new().name("lookup".into());
+            thread.stack_size(super::follow_up::STACK).spawn(inherit(move || {
+                let _ = sender.send(name.to_socket_addrs().map(Iterator::collect));
+            }))?;
+            lookup
+        }
+    };
+    lookup.recv_timeout(timeout).unwrap_or_else(|error| {
+        if error == RecvTimeoutError::Timeout {
+            history.lookup = Some((target.clone(), lookup));
+        }
+        Err(io::Error::new(ErrorKind::TimedOut, "the lookup of its name takes too long"))
+    })
 }

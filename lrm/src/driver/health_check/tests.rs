@@ -9,10 +9,15 @@ const LONG: Duration = Duration::from_secs(60);
 /// A monitor's check of a service that has passed it.
 fn proven(listener: &TcpListener, timeout: Duration) -> HealthCheck {
     let address = listener.local_addr().unwrap();
-    let target = Target::parse(&format!("http://{address}/up?token=secret")).unwrap();
-    let history = History { proven: Some((target.clone(), timeout)), ..History::default() };
+    proven_check(&format!("http://{address}/up?token=secret"), timeout)
+}
+
+fn proven_check(text: &str, timeout: Duration) -> HealthCheck {
+    let check = Check::parse(text).unwrap();
+    let history = History { proven: Some((check.clone(), timeout)), ..History::default() };
     HealthCheck {
-        target,
+        check,
+        record: Record::Untried,
         timeout,
         accepts_late_answers: true,
         startup: LONG,
@@ -34,7 +39,7 @@ fn answer(listener: &TcpListener, response: &str) {
 /// The result without the target.
 fn run(check: &HealthCheck, age: Option<Duration>) -> String {
     let health = check.run(Duration::MAX, Duration::ZERO, || ServiceRun { error: None, age });
-    format!("{health:?}").replace(&format!("health check of {}: ", check.target), "")
+    format!("{health:?}").replace(&format!("{}: ", check.check), "")
 }
 
 fn run_with(check: &HealthCheck, listener: &TcpListener, response: &str, age: u64) -> String {
@@ -95,11 +100,38 @@ fn only_a_run_that_began_after_the_last_success_gets_time_to_come_up() {
 fn a_lookup_that_hangs_is_no_failure_and_is_not_repeated() {
     let listener = listener();
     let target = Target::parse("http://shop.invalid/").unwrap();
-    let check = HealthCheck { target: target.clone(), ..proven(&listener, LONG) };
+    let check = HealthCheck { check: Check::Connect(target.clone()), ..proven(&listener, LONG) };
     let (sender, lookup) = channel();
     check.history.lock().unwrap().lookup = Some((target, lookup));
     let health = check.run(Duration::from_millis(20), Duration::ZERO, ServiceRun::default);
     assert!(matches!(&health, Health::Degraded(text) if text.contains("lookup")), "{health:?}");
     sender.send(Ok(vec![listener.local_addr().unwrap()])).unwrap();
     assert_eq!(run_with(&check, &listener, OK, 99), "Healthy");
+}
+
+#[test]
+fn only_a_check_that_has_passed_in_the_cluster_fails_a_start() {
+    let short = Duration::from_millis(1);
+    for (record, startup, expected) in [
+        (Record::Passed, short, "Failed"),
+        (Record::Untried, short, "never passed"),
+        (Record::Failing, Duration::MAX, "never passed"),
+    ] {
+        let (check, history) = (proven_check("command:false", LONG), Arc::default());
+        let result = run(&HealthCheck { record, startup, is_start: true, history, ..check }, None);
+        assert!(result.contains(expected), "{record:?}: {result}");
+    }
+}
+
+#[test]
+fn a_command_has_the_rules_of_a_request_and_no_privileges() {
+    for (line, expected) in [
+        ("test $(id -u) != 0 && head -c 1000000 /dev/zero", "Healthy"),
+        ("echo secret; exit 3", r#"Failed("exit status 3")"#),
+        ("/nonexistent", r#"Degraded("could not be made: the command was not found")"#),
+    ] {
+        assert_eq!(run(&proven_check(&format!("command:{line}"), LONG), None), expected);
+    }
+    let hung = proven_check("command:sleep 1000", Duration::from_millis(100));
+    assert_eq!(run(&hung, None), r#"Failed("no answer within 0.1 s")"#);
 }

@@ -279,6 +279,9 @@ impl Controller {
         let date = self.cx.date();
         let former = std::mem::replace(&mut self.cx.options, Options::read(configuration, date));
         reports::configured(&mut self.cx, &former.alerts);
+        if self.cx.reports.health_checks.configured(configuration) {
+            reports::write(&mut self.cx);
+        }
         let values = cib_model::settings::Settings::at(configuration, date).options();
         let is_on = values.flag(ClusterOption::SelfHealing);
         // The executor may have the value of an earlier controller.

@@ -185,6 +185,20 @@ impl Controller {
         self
     }
 
+    /// Makes the knowledge of which health checks have passed survive a stop of the whole cluster. `save` replaces the
+    /// stored text, and must not block.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_health_checks(
+        mut self,
+        stored: &str,
+        save: impl FnMut(String) + Send + 'static,
+    ) -> Controller {
+        self.cx.reports.health_checks =
+            crate::health_checks::HealthChecks::restored(stored, Box::new(save));
+        self
+    }
+
     /// The controller state, as `crmadmin` and the log show it.
     pub fn state(&self) -> State {
         self.role.state()

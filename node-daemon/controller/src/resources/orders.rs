@@ -176,6 +176,7 @@ impl Resources {
             key: action.transition_key.clone(),
         };
         let attempt = self.definitions.apply(cx, place, &mut operation);
+        cx.reports.health_checks.begun(&operation);
         let agent = &operation.agent;
         let known = self.places.of(place).entry(resource.clone());
         let known = known.or_insert_with(|| Known::new(agent.clone()));

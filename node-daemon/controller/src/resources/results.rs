@@ -25,6 +25,9 @@ impl Resources {
         if self.take_unrecorded(cx, place, &event) {
             return;
         }
+        if matches!(&event, ExecutorEvent::Ended(end) if cx.reports.health_checks.ended(end)) {
+            crate::reports::write(cx);
+        }
         match event {
             ExecutorEvent::Accepted(accepted) if default_monitors::is_accepted(&accepted) => {}
             ExecutorEvent::Ended(end) if default_monitors::is_result(&end) => {

@@ -11,6 +11,7 @@ pub mod definitions;
 pub mod event_loop;
 mod executor;
 mod fence_agents;
+mod health_checks;
 pub mod precedence;
 pub mod rooms;
 mod watchdog_reports;

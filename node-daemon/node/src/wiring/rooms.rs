@@ -141,6 +141,7 @@ pub(crate) fn run_with(
         }
         Room::Controller => {
             let controller = definitions::restore(Controller::new(me, name, seed), node);
+            let controller = super::health_checks::restore(controller, node)?;
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let start_state = variable("PCMK_node_start_state");

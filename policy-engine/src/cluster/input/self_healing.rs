@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cib_model::scalar::parse_timeout_ms;
-use cib_model::self_healing::{Kind, Record, UNIT_LIMIT};
+use cib_model::self_healing::{Kind, Record, UNIT_LIMIT, health_check_digest};
 use cib_model::settings::MetaAttribute;
 use cib_model::{Element, Score};
 
@@ -184,6 +184,12 @@ impl<'d> Cluster<'d> {
         });
         if timeout.is_none() {
             meta.insert("health-check-late".into(), "degraded".into());
+        }
+        let digest = health_check_digest(&resource.base_id, target, timeout.unwrap_or(TIMEOUT.1));
+        let records = Kind::HealthCheck.read(self.document).filter(|it| it.subject == digest);
+        // "passed" sorts after "failing".
+        if let Some(record) = records.map(|it| it.text).max() {
+            meta.insert("health-check-record".into(), record.into());
         }
         // A service may need longer than the starts that have failed were given.
         let startup = startup.unwrap_or_else(|| {

@@ -280,7 +280,7 @@ impl Setting<'_> {
             "would apply to every resource in it; set it on a primitive".to_owned()
         } else if flags.is_some_and(|flags| flags.fence_device || flags.remote_connection) {
             "is not supported for a fence device or a remote connection".to_owned()
-        } else if health_check::Target::parse(self.pair.attribute("value")?).is_none() {
+        } else if health_check::Check::parse(self.pair.attribute("value")?).is_none() {
             format!("must be {}", health_check::FORMS)
         } else if let Some(address) = self.later_address() {
             format!(
