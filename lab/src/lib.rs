@@ -39,6 +39,7 @@ pub mod postgresql;
 pub mod prediction;
 pub mod recipe;
 pub mod scenario;
+pub mod services;
 pub mod soak;
 pub mod sweep;
 

@@ -3,17 +3,20 @@
 use std::path::Path;
 use std::process::Command;
 
+use cluster_lab::services::{self, Service};
 use cluster_lab::{Lab, Machine, Outcome};
 
 use crate::setup::{self, BINARY};
 
 const INSTALL: &str = "DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends";
 
-fn hosts(suite: &str) -> (Lab, [Machine; 2]) {
+/// The hosts can also install the `packages`.
+fn hosts(suite: &str, folder: &str, packages: &str) -> (Lab, [Machine; 2]) {
     let lab = Lab::with_links(1);
     setup::build_package(env!("CARGO_MANIFEST_DIR"), BINARY, lab.folder());
-    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(suite);
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(folder);
     let mut build = Command::new("sh");
+    build.env("DOWNLOAD", packages);
     build.args(["-c", r#"exec "$0" "$1" "$2" "$3"/debian/*.deb"#]);
     build.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/systemd/minimal-debian.sh"));
     Outcome::of(build.arg(suite).arg(&root).arg(lab.folder())).unwrap();
@@ -47,7 +50,7 @@ fn a_unit_returns_after_a_power_cut(hosts: &[Machine; 2]) {
 }
 
 fn init_makes_a_cluster(suite: &str) {
-    let (_lab, hosts) = hosts(suite);
+    let (_lab, hosts) = hosts(suite, suite, "pcs");
     let [n1, n2] = &hosts;
     n1.run(&format!("understudy init --name shop --address {}", n1.address()));
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet").trim()));
@@ -55,7 +58,7 @@ fn init_makes_a_cluster(suite: &str) {
 }
 
 fn pcs_makes_a_cluster(suite: &str) {
-    let (_lab, hosts) = hosts(suite);
+    let (_lab, hosts) = hosts(suite, suite, "pcs");
     let [n1, n2] = &hosts;
     setup::run_on_all(
         &hosts,
@@ -94,4 +97,37 @@ fn debian_12() {
 fn debian_13() {
     init_makes_a_cluster("trixie");
     pcs_makes_a_cluster("trixie");
+}
+
+/// `nfs-server` needs a kernel of its own, and is among the tests on virtual machines.
+#[test]
+#[ignore = "needs root, systemd, mmdebstrap and a Debian mirror"]
+fn debians_services_run_once() {
+    let all = [
+        ("postgresql", "postgresql", "postgres"),
+        ("mariadb", "mariadb-server", "mariadbd"),
+        ("nginx", "nginx", "nginx"),
+        ("haproxy", "haproxy", "haproxy"),
+        ("cron", "cron", "cron"),
+        ("redis-server", "redis-server", "redis-server"),
+        ("uuidd", "uuid-runtime", "uuidd"),
+    ]
+    .map(|(unit, package, process)| Service { unit, package, process });
+    let packages = format!(
+        "procps {} postgresql-15 postgresql-common nginx-common",
+        all.map(|it| it.package).join(" ")
+    );
+    let (lab, hosts) = hosts("bookworm", "services", &packages);
+    let [n1, n2] = &hosts;
+    setup::run_on_all(&hosts, &format!("{INSTALL} {packages}"));
+    n1.run(&format!("understudy init --name shop --address {}", n1.address()));
+    n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet").trim()));
+    n1.run("crm_attribute --name load-threshold --update 9000%");
+    let device = "[resource.fence]\nagent = 'stonith:fence_lab'\nparams.pcmk_host_list = 'n1 n2'";
+    // The server's own package, and a client of the socket, try a start too.
+    let reinstall = format!(
+        "uuidd --time || true; {INSTALL} --reinstall postgresql-15 postgresql-common nginx-common"
+    );
+    services::check(&hosts, &all, device, &reinstall);
+    assert_eq!(lab.fence_device().history(), []);
 }

@@ -9,6 +9,7 @@ mod arbiter;
 mod dpkg;
 mod drill;
 mod fresh;
+mod gate;
 mod names;
 mod nodes;
 mod package;

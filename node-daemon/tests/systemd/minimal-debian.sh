@@ -1,6 +1,6 @@
 #!/bin/bash
 # minimal-debian.sh SUITE ROOT PACKAGE...: builds a Debian with only apt and systemd in ROOT, once. Downloads into it
-# what pcs and these package files depend on, so that a machine can install them without a mirror.
+# the packages in $DOWNLOAD, and what they and these package files depend on, so that a machine can install them without a mirror.
 set -euo pipefail
 suite=$1 root=$2
 shift 2
@@ -13,5 +13,5 @@ if [ ! -d "$root" ]; then
     mv "$root.new" "$root"
 fi
 cp "$@" "$root/tmp/"
-chroot "$root" sh -ec 'apt-get -qq update; apt-get -qq --download-only --no-install-recommends install /tmp/*.deb pcs'
+chroot "$root" sh -ec "apt-get -qq update; apt-get -qq --download-only --no-install-recommends install /tmp/*.deb $DOWNLOAD"
 rm "$root"/tmp/*.deb

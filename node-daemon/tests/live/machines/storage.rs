@@ -1,6 +1,8 @@
 //! The storage guide with the kernel's DRBD, NFS, DLM and GFS2, and without Pacemaker's daemons.
 
 use cluster_lab::recipe::FLOATING_ADDRESS;
+use cluster_lab::run_on_all;
+use cluster_lab::services::{self, Service};
 
 use super::vms::{self, Fault, Writers, bring_back};
 
@@ -35,6 +37,24 @@ fn nfs_moves_away_and_back_without_fencing() {
         client.run("understudy resource move nfs");
         writers.progress(|_| true);
     }
+    assert_eq!(site.lab.fence_device().history(), []);
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn debians_nfs_server_runs_once() {
+    let site = vms::site();
+    let [anna, bert, cleo] = &site.nodes;
+    anna.run("understudy watchdog off --yes; understudy ring remove-node cleo");
+    cleo.cut_power();
+    let nodes = [anna.clone(), bert.clone()];
+    run_on_all(&nodes, "apt install nfs-kernel-server");
+    let server =
+        Service { unit: "nfs-server", package: "nfs-kernel-server", process: "rpc.mountd" };
+    let device =
+        "[resource.fence]\nagent = 'stonith:fence_lab'\nparams.pcmk_host_list = 'anna bert'";
+    // It runs the scripts of a reinstallation, and needs no mirror.
+    services::check(&nodes, &[server], device, "DEBIAN_FRONTEND=noninteractive dpkg-reconfigure");
     assert_eq!(site.lab.fence_device().history(), []);
 }
 
