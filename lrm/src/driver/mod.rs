@@ -402,6 +402,8 @@ impl Driver {
             self.sources.poll_timeout(),
             #[cfg(feature = "dbus")]
             self.systemd.poll_timeout(),
+            #[cfg(feature = "dbus")]
+            self.host_units.poll_timeout(),
         ];
         let at = wakes.into_iter().flatten().min()?;
         Some(at.saturating_sub(self.began.elapsed()))
@@ -701,6 +703,7 @@ impl Driver {
                 self.unit_ended(&invocation, end);
             }
         }
+        self.hasten_slow_stops();
         if std::mem::take(&mut self.systemd.has_reloaded) {
             self.unit_files_changed();
         }

@@ -22,6 +22,21 @@ impl UnitName {
         }
     }
 
+    /// The mount unit of a directory, as `systemd-escape --path --suffix=mount` names it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_mount(directory: &str) -> Self {
+        let parts = Vec::from_iter(directory.split('/').filter(|part| !matches!(*part, "" | ".")));
+        let path = parts.join("/");
+        let escaped = path.bytes().enumerate().map(|(at, byte)| match byte {
+            b'/' => "-".to_owned(),
+            b'.' if at > 0 => ".".to_owned(),
+            _ if byte.is_ascii_alphanumeric() || b":_".contains(&byte) => char::from(byte).into(),
+            _ => format!("\\x{byte:02x}"),
+        });
+        Self(String::from_iter(escaped) + ".mount")
+    }
+
     /// The unit to query to check that the agent type exists. For a template, this is an instance of it.
     #[must_use]
     pub fn for_existence(kind: &str) -> Self {
@@ -91,6 +106,12 @@ mod tests {
             assert_eq!(UnitName::for_action(kind).as_str(), action);
             assert_eq!(UnitName::for_existence(kind).as_str(), existence);
         }
+    }
+
+    #[test]
+    fn directories_name_mount_units() {
+        assert_eq!(UnitName::for_mount("/srv//my-data.d/").as_str(), r"srv-my\x2ddata.d.mount");
+        assert!(!UnitName::for_mount("/").is_valid());
     }
 
     #[test]

@@ -97,7 +97,7 @@ fn parts_workers_and_sockets_go_with_their_unit() {
         "[Unit]\nPartOf=suite.service\nBefore=suite.service\n{SLEEP}ExecStop=/bin/sleep 2\n"
     );
     let runner = "[Unit]\nAfter=pacemaker.service\n[Service]\nKillMode=process\nTimeoutStopSec=1\n\
-                  ExecStart=/bin/sh -c '(trap \"\" TERM; exec sleep 4242) & exec sleep infinity'\n";
+                  ExecStart=/bin/sh -c 'echo \"a\\n\\nb\"; (trap \"\" TERM; exec sleep 4242) & exec sleep infinity'\n";
     let (lab, [n1, n2, _]) = cluster(&[
         ("suite.service", format!("[Unit]\nWants=suite@a.service\n{WRAPPER}")),
         ("suite@.service", part),
@@ -180,5 +180,80 @@ fn a_health_check_fails_a_start_only_once_it_has_passed() {
     n1.run("rm /share/well");
     run_on_all(&[n1.clone(), n2.clone()], "systemctl start understudy");
     n1.until("crm_failcount -q -G -r app -N n2 | grep INFINITY");
+    assert_eq!(lab.fence_device().history(), []);
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn what_surrounds_a_unit_neither_runs_twice_nor_gets_its_node_fenced() {
+    let (lab, [n1, n2, _]) = cluster(&[
+        ("db.service", format!("[Unit]\nRequiresMountsFor=/srv/db-1\n{SLEEP}")),
+        ("side.service", format!("[Unit]\nPartOf=db.service\n{SLEEP}ExecStop=/bin/sleep 30\n")),
+        ("late.service", WRAPPER.into()),
+    ]);
+    run_on_all(
+        &[n1.clone(), n2.clone()],
+        "mkdir -p /srv/db-1; echo 'tmpfs /srv/db-1 tmpfs noauto' >/etc/fstab; systemctl daemon-reload",
+    );
+    load(
+        &n1,
+        &format!(
+            "{FENCE_DEVICE}
+             primitive files Filesystem params device=tmpfs directory=/srv/db-1 fstype=tmpfs
+             primitive db systemd:db op stop timeout=5s interval=0
+             primitive late systemd:late
+             group all files db late
+             location home all 100: n1"
+        ),
+    );
+    n1.until("systemctl is-active late");
+    n2.until("systemctl cat db | grep start-allowed");
+    n2.run("systemctl restart db; ! mountpoint /srv/db-1");
+
+    n2.write("/etc/systemd/system/late.service", format!("[Unit]\nWants=part.service\n{WRAPPER}"));
+    n2.write("/etc/systemd/system/part.service", format!("[Unit]\nPartOf=late.service\n{SLEEP}"));
+    n2.run("systemctl daemon-reload; systemctl start late");
+    n2.until("! systemctl is-active part");
+
+    n1.run("understudy maintenance on");
+    n2.until("test -e /run/understudy/start-*/db.service/unmanaged");
+    n2.run("systemctl stop understudy");
+    n2.run(&is_blocked("db"));
+    n1.run("understudy maintenance off; systemctl start side; understudy resource stop db");
+    assert_eq!(lab.fence_device().history(), []);
+}
+
+#[test]
+#[ignore = "needs root and systemd"]
+fn a_restart_is_no_failure_and_a_shutdown_moves_units_in_any_order() {
+    let part = format!(
+        "[Unit]\nPartOf=suite.service\nBefore=suite.service\n{SLEEP}ExecStop=/bin/sleep 3\n"
+    );
+    let (lab, [n1, n2, _]) = cluster(&[
+        ("late.service", format!("[Unit]\nAfter=multi-user.target\n{SLEEP}")),
+        ("suite.service", format!("[Unit]\nWants=part.service\n{WRAPPER}{AT_BOOT}")),
+        ("part.service", part),
+        ("echo.socket", "[Socket]\nListenStream=7000\nAccept=yes\n".into()),
+        ("echo@.service", "[Service]\nExecStart=/bin/sleep 4343\n".into()),
+    ]);
+    n1.run("systemctl enable suite; understudy self-healing on");
+    load(
+        &n1,
+        &format!(
+            "{FENCE_DEVICE}
+             primitive late systemd:late
+             primitive suite systemd:suite op monitor interval=1s
+             primitive echo systemd:echo.socket
+             group all late suite echo
+             location home all 100: n1"
+        ),
+    );
+    n1.until("bash -c 'echo >/dev/tcp/127.0.0.1/7000'");
+    n1.until("pgrep -f 'slee[p] 4343'");
+    n1.run("understudy resource restart echo; ! pgrep -f 'slee[p] 4343'");
+    n1.run("systemctl restart suite; sleep 2; crm_failcount -q -G -r suite -N n1 | grep -x 0");
+
+    n1.sh("systemctl poweroff");
+    n2.until("systemctl is-active part && systemctl is-active echo.socket");
     assert_eq!(lab.fence_device().history(), []);
 }

@@ -21,7 +21,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             println!(
                 "Started {unit} outside the cluster, which takes it over when this node joins."
             );
-            println!("Start this node before the others: they do not know that {unit} runs here.");
+            println!(
+                "Later, start all nodes at the same time: a node without quorum would stop it."
+            );
             ExitCode::SUCCESS
         }
         Err(error) => {

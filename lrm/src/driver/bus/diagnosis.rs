@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cluster_types::threads::inherit;
 use zbus::blocking::Connection;
-use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue};
+use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue, Structure, Value};
 
 use super::{MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, SystemdConfig, builder};
 use crate::driver::Driver;
@@ -116,8 +116,11 @@ impl Unit {
     /// Why the unit is degraded, if systemd has been starting or stopping it on request for less than the limit.
     fn change(&self, limit: Duration) -> Option<String> {
         let state = self.text("ActiveState");
+        let job =
+            self.properties.get("Job").and_then(|it| it.downcast_ref::<&Structure<'_>>().ok());
+        let has_job = job.is_some_and(|job| matches!(job.fields(), [Value::U32(1..), ..]));
         // With another `Restart=`, this may be a crash loop.
-        (matches!(state, "activating" | "deactivating")
+        ((matches!(state, "activating" | "deactivating") || state == "inactive" && has_job)
             && matches!(self.text("Restart"), "no" | "")
             && self.age("StateChangeTimestampMonotonic")? < limit)
             .then(|| format!("{} is {state}", self.name))
@@ -162,13 +165,16 @@ impl Driver {
             OcfExit::Error => request.action.is("start"),
             _ => request.is_recurring_monitor() && outcome.reason.as_deref() == Some("failed"),
         };
+        // A restart leaves a unit inactive while those that are ordered before it restart.
+        let may_be_changing =
+            outcome.status == ExecStatus::Pending || outcome.reason.as_deref() == Some("inactive");
         if has_failed {
             self.follow_up(run, end, move |_| {
                 let unit =
                     read(BRIEFLY).ok().filter(|unit| unit.text("ActiveState") == "failed")?;
                 Some(Outcome { reason: unit.error(), ..outcome })
             });
-        } else if outcome.status == ExecStatus::Pending && request.expects_running() {
+        } else if may_be_changing && request.expects_running() {
             let limit = match check {
                 _ if self.executor.self_healing => CHANGE_LIMIT,
                 Some(check) => request.timeout + check.startup,

@@ -6,8 +6,10 @@
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::overrides::{self, RUN_DIRECTORY};
+use super::systemctl::Unit;
 
 const GENERATOR: &str = "/usr/lib/systemd/system-generators/understudy-unit-aliases";
 /// Not in `/var`, which may be mounted only after the generators have run. Each line has the unit of a resource,
@@ -17,6 +19,8 @@ const HEADER: &str =
     "# Understudy rewrites this file from the cluster's configuration. Format 1.\n";
 /// Has a directory for each unit. `systemctl status` shows this path as the reason for a blocked start.
 const PERMITS: &str = "/run/understudy/start-allowed-by-cluster";
+/// For an answer of systemd.
+pub(super) const LIMIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Permit {
@@ -97,12 +101,15 @@ pub fn is_gated(unit: &str) -> bool {
     is_installed() && owner(unit).is_some()
 }
 
-/// Lets a gated unit start until the host reboots, or the cluster finds it stopped or stops it.
+/// Lets a gated unit, and those that it requires, start until the host reboots, or the cluster finds it stopped or stops it.
 ///
 /// # Errors
 /// If the permit cannot be written.
 pub fn allow(unit: &str) -> io::Result<()> {
-    owner(unit).map_or(Ok(()), |owner| Permit::Claim.grant(&owner))
+    let shown = Unit::show(&[unit], LIMIT).unwrap_or_default();
+    let required = Vec::from_iter(shown.iter().flat_map(|it| it.names(&["Requires", "BindsTo"])));
+    let mut owners = required.iter().map(String::as_str).chain([unit]).filter_map(owner);
+    owners.try_for_each(|owner| Permit::Claim.grant(&owner))
 }
 
 /// Ends the gate of all units, from the next reload. `keeps_overrides` is for Pacemaker, which takes them over.
@@ -111,6 +118,7 @@ pub fn allow(unit: &str) -> io::Result<()> {
 /// If the list cannot be removed.
 pub fn remove(keeps_overrides: bool) -> io::Result<()> {
     for line in read_list() {
+        Unit::show(&[&line[0]], LIMIT).iter().flatten().for_each(|it| it.revive_triggers(LIMIT));
         match keeps_overrides {
             true => overrides::remove_link(RUN_DIRECTORY.as_ref(), &line[0]),
             false => drop(overrides::remove(RUN_DIRECTORY.as_ref(), &line[0])),

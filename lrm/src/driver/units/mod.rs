@@ -8,7 +8,7 @@ mod service;
 mod stop;
 pub(super) mod systemctl;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +18,18 @@ use self::reconciler::Reconciler;
 use self::service::Service;
 use self::systemctl::Unit;
 use super::Driver;
-use super::follow_up::Allowance;
+use super::follow_up::{Allowance, STACK};
 use crate::agent::{AgentSpec, Standard};
 use crate::executor::{OperationResult, RunId, Task};
-use crate::operation::{Request, ResourceId};
+use crate::operation::{Parameters, Request, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 use crate::systemd::{ManagedUnits, UnitName};
 
 /// How often a start asks whether the parts are up.
 const PAUSE: Duration = Duration::from_millis(100);
+const SLOW_STOP: Duration = Duration::from_secs(2);
+/// How long systemd may delay the exit of the executor.
+const AT_EXIT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct Units {
@@ -34,6 +37,30 @@ pub(super) struct Units {
     reconciler: Option<Reconciler>,
     /// The instances of anonymous clones. The stop of a deleted one does not show that.
     anonymous: BTreeSet<ResourceId>,
+    /// The recent stops, each with the time from which it counts as slow.
+    stops: VecDeque<(Duration, RunId, UnitName)>,
+}
+
+impl Units {
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.stops.front().map(|(time, ..)| *time)
+    }
+}
+
+impl Drop for Units {
+    /// A stopped node would miss the end of the maintenance. A unit that runs can still be restarted.
+    fn drop(&mut self) {
+        let is_open = |unit: &&str| self.reconciler.is_some() && Permit::ByHand.is_granted(unit);
+        let names = Vec::from_iter(self.managed.iter().map(|(unit, _)| unit).filter(is_open));
+        let units = Unit::show(&names, AT_EXIT).unwrap_or_default();
+        for (at, name) in names.iter().enumerate() {
+            let runs = units.get(at).is_some_and(Unit::is_active);
+            let kept = if runs { Permit::Claim.grant(name) } else { Ok(()) };
+            if let Err(error) = kept.and_then(|()| Permit::ByHand.revoke(name)) {
+                log::error!("failed to update the start gate of {name}: {error}");
+            }
+        }
+    }
 }
 
 /// The blocking steps of one operation on a unit. Each returns the outcome that replaces systemd's, if any does.
@@ -56,15 +83,7 @@ impl Steps {
         if let Some(reason) = service.refusal(&self.managed, limit()) {
             return Some(Outcome::new(OcfExit::NotInstalled, ExecStatus::Done, reason));
         }
-        // A socket fails when the gate keeps refusing the start of its service, which may need it now.
-        let triggers = service.main().names(&["TriggeredBy"]);
-        let triggers = Vec::from_iter(triggers.iter().map(String::as_str));
-        for unit in Unit::show(&triggers, limit())? {
-            if unit.get("ActiveState") == "failed" && !self.managed.contains(unit.id()) {
-                systemctl::run(&["reset-failed"], &[unit.id()], limit());
-                systemctl::run(&["start"], &[unit.id()], limit());
-            }
-        }
+        service.main().revive_triggers(limit());
         None
     }
 
@@ -133,22 +152,24 @@ impl Driver {
         })
     }
 
-    /// An init script counts too, because systemd has a unit for it, to which the script may hand over.
-    fn unit_of(&self, agent: &AgentSpec) -> Option<UnitName> {
-        let has_unit =
-            matches!(agent.standard(), Standard::Systemd | Standard::Service | Standard::Lsb);
-        (has_unit && self.config.systemd.is_of_host())
-            .then(|| UnitName::for_action(agent.kind()))
-            .filter(UnitName::is_valid)
+    /// An init script counts too, because systemd has a unit for it, to which the script may hand over. So does a file
+    /// system, which systemd mounts for a unit that requires it, even if it then skips that unit.
+    fn unit_of(&self, agent: &AgentSpec, parameters: &Parameters) -> Option<UnitName> {
+        let unit = match agent.standard() {
+            Standard::Systemd | Standard::Service | Standard::Lsb => {
+                UnitName::for_action(agent.kind())
+            }
+            _ if agent.kind() == "Filesystem" => UnitName::for_mount(parameters.get("directory")?),
+            _ => return None,
+        };
+        (self.config.systemd.is_of_host() && unit.is_valid()).then_some(unit)
     }
 
     /// The permit ends when the stop begins, so that no socket or timer starts the unit again.
     pub(super) fn unit_run_begins(&mut self, run: RunId, task: &Task) {
         let Task::Resource { agent, .. } = task else { return };
-        let Some(((request, _), unit)) = self.executor.request_of(run).zip(self.unit_of(agent))
-        else {
-            return;
-        };
+        let Some((request, _)) = self.executor.request_of(run) else { return };
+        let Some(unit) = self.unit_of(agent, &request.parameters) else { return };
         let is_start = request.action.is("start");
         if is_anonymous(request) {
             self.host_units.anonymous.insert(request.resource.clone());
@@ -158,12 +179,30 @@ impl Driver {
         if is_start || request.action.is("stop") {
             set_permit(&unit, is_start);
         }
+        if request.action.is("stop") {
+            self.host_units.stops.push_back((self.began.elapsed() + SLOW_STOP, run, unit));
+        }
+    }
+
+    pub(super) fn hasten_slow_stops(&mut self) {
+        while self.host_units.poll_timeout().is_some_and(|time| time <= self.began.elapsed()) {
+            let stop = self.host_units.stops.pop_front();
+            if let Some((.., unit)) = stop.filter(|(_, run, _)| self.units.contains_key(run)) {
+                let thread = std::thread::Builder::new().name("slow-stop".into()).stack_size(STACK);
+                if let Err(error) = thread.spawn(move || stop::hasten(unit.as_str(), gate::LIMIT)) {
+                    log::error!("executor: failed to start a thread: {error}");
+                }
+            }
+        }
     }
 
     /// Like the claim, the permit follows what a probe finds.
     pub(super) fn unit_run_completed(&mut self, result: &OperationResult) {
         let is_finding = result.action.asks_status() && result.outcome.status == ExecStatus::Done;
-        let Some(unit) = self.unit_of(&result.agent).filter(|_| is_finding) else { return };
+        let Some(unit) = self.unit_of(&result.agent, &result.parameters).filter(|_| is_finding)
+        else {
+            return;
+        };
         match result.outcome.exit.healthy() {
             OcfExit::Ok => set_permit(&unit, true),
             OcfExit::NotRunning if !result.interval.recurs() => {

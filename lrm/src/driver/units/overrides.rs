@@ -61,7 +61,10 @@ pub(super) fn remove_ordering(unit: &str) -> bool {
 /// Returns whether there was one.
 pub(in crate::driver) fn remove(run: &Path, unit: &str) -> bool {
     remove_link(run, unit);
-    match fs::remove_file(run.join(format!("{unit}.d/{FILE}"))) {
+    let result = fs::remove_file(run.join(format!("{unit}.d/{FILE}")));
+    // It fails if the directory has other drop-ins.
+    let _ = fs::remove_dir(run.join(format!("{unit}.d")));
+    match result {
         Ok(()) => true,
         Err(error) if error.kind() == io::ErrorKind::NotFound => false,
         Err(error) => {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cluster_types::threads::inherit;
 
-use super::gate::{self, List, Permit};
+use super::gate::{self, LIMIT, List, Permit};
 use super::overrides::{self, RUN_DIRECTORY};
 use super::service::Service;
 use super::systemctl::{self, Unit};
@@ -17,7 +17,6 @@ use crate::systemd::{Access, ManagedUnits};
 
 /// Each start and stop reloads systemd, so reloads come in bursts. This is also the pause before a retry.
 const QUIET: Duration = Duration::from_secs(1);
-const LIMIT: Duration = Duration::from_secs(120);
 
 enum Change {
     Configuration(Arc<ManagedUnits>),
@@ -132,8 +131,8 @@ impl Worker {
             self.needs_reload |= overrides::remove(RUN_DIRECTORY.as_ref(), unit);
         }
         self.known = names.iter().map(|unit| (*unit).to_owned()).chain(removed.clone()).collect();
-        let (list, mut written) = (list(all()), Ok(()));
-        if gate::is_installed() && list != gate::read_list() {
+        let (list, former, mut written) = (list(all()), gate::read_list(), Ok(()));
+        if gate::is_installed() && list != former {
             written = gate::write_list(&list);
             self.needs_reload |= written.is_ok();
         }
@@ -142,11 +141,35 @@ impl Worker {
             self.needs_reload = false;
         }
         written?;
+        for (((_, access), service), line) in all().zip(&list) {
+            let before = former.iter().find(|it| it.len() > 1 && it[0] == line[0]);
+            if let Some(before) = before.filter(|_| access == Access::Claim) {
+                stop_new_parts(service, before, line);
+            }
+        }
         for unit in &removed {
+            Unit::show(&[unit], LIMIT).iter().flatten().for_each(|it| it.revive_triggers(LIMIT));
             [Permit::Claim, Permit::ByHand].iter().try_for_each(|permit| permit.revoke(unit))?;
             self.known.remove(unit);
         }
         Ok(is_complete)
+    }
+}
+
+/// A package that adds a part to a gated unit also starts it, sooner than the gate covers it.
+fn stop_new_parts(service: &Service, before: &[String], after: &[String]) {
+    let owner = &after[0];
+    if service.main().is_active() || Permit::Claim.is_granted(owner) {
+        return;
+    }
+    let new = Vec::from_iter(after.iter().filter(|it| !before.contains(it)).map(String::as_str));
+    let units = Unit::show(&new, LIMIT).unwrap_or_default();
+    for part in units.iter().filter(|it| it.is_active() || it.is_changing()) {
+        log::warn!(
+            "executor: stopping {}, a new part of {owner}, which may not run here",
+            part.id()
+        );
+        systemctl::run(&["stop", "--no-block"], &[part.id()], LIMIT);
     }
 }
 

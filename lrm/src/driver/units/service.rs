@@ -25,7 +25,11 @@ pub(super) enum Role {
 
 /// The main unit comes first. A unit that has a resource of its own is left to that resource.
 #[derive(Debug)]
-pub(super) struct Service(pub(super) Vec<(Role, Unit)>);
+pub(super) struct Service {
+    pub(super) units: Vec<(Role, Unit)>,
+    /// Whether the main unit only stands for others.
+    pub(super) is_wrapper: bool,
+}
 
 impl Service {
     /// `None` if systemd does not answer.
@@ -34,9 +38,21 @@ impl Service {
     }
 
     pub(super) fn around(main: Unit, managed: &ManagedUnits, limit: Duration) -> Option<Service> {
+        let is_wrapper = main.does_nothing(limit)?;
         let (mut units, mut next) = (vec![(Role::Main, main)], 0);
         while let Some((role, unit)) = units.get(next) {
             let mut linked = linked_to(*role, unit);
+            if *role == Role::Main && unit.get("Accept") == "yes" {
+                // After a reload, the socket no longer lists the instances that serve its connections.
+                let pattern = unit.id().replace(".socket", "@*.service");
+                let ids = super::systemctl::run(
+                    &["show", "--value", "--property=Id"],
+                    &[&pattern],
+                    limit,
+                )?;
+                linked.retain(|(_, role)| *role != Role::Triggered);
+                linked.extend(ids.split_whitespace().map(|id| (id.to_owned(), Role::Triggered)));
+            }
             linked.retain(|(name, _)| {
                 !managed.contains(name) && units.iter().all(|(_, known)| known.id() != name)
             });
@@ -44,43 +60,37 @@ impl Service {
             units.extend(linked.iter().map(|(_, role)| *role).zip(Unit::show(&names, limit)?));
             next += 1;
         }
-        Some(Service(units))
+        Some(Service { units, is_wrapper })
     }
 
     pub(super) fn main(&self) -> &Unit {
-        &self.0[0].1
+        &self.units[0].1
     }
 
     /// The units that must not run on two nodes.
     pub(super) fn own(&self) -> impl Iterator<Item = &Unit> {
-        self.0.iter().filter(|(role, _)| *role != Role::Dependent).map(|(_, unit)| unit)
+        self.units.iter().filter(|(role, _)| *role != Role::Dependent).map(|(_, unit)| unit)
     }
 
     fn parts(&self) -> impl Iterator<Item = &Unit> {
-        self.0.iter().filter(|(role, _)| *role == Role::Part).map(|(_, unit)| unit)
+        self.units.iter().filter(|(role, _)| *role == Role::Part).map(|(_, unit)| unit)
     }
 
     /// Whether the state of the main unit is all that a start or monitor needs.
     pub(super) fn is_single(&self) -> bool {
         self.parts().next().is_none()
-            && !self.does_nothing()
+            && !self.is_wrapper
             && self.main().get("TriggeredBy").is_empty()
     }
 
     pub(super) fn is_changing(&self) -> bool {
-        self.parts().any(Unit::is_changing)
-    }
-
-    fn does_nothing(&self) -> bool {
-        let mut commands = self.main().all("ExecStart").filter_map(|it| it.split(" ; ").next());
-        self.main().get("Type") == "oneshot"
-            && commands.all(|path| path.ends_with("/true") || path.ends_with("=true"))
+        self.parts().any(|part| part.is_changing() && !part.is_restarting())
     }
 
     /// Why the main unit cannot be a resource: it stands for units that it does not both start and stop.
     pub(super) fn refusal(&self, managed: &ManagedUnits, limit: Duration) -> Option<String> {
         let main = self.main();
-        if !self.does_nothing() || self.parts().next().is_some() {
+        if !self.is_wrapper || self.parts().next().is_some() {
             return None;
         }
         let mut others = main.names(&[&PULLED[..], &TIED].concat());
@@ -109,20 +119,24 @@ impl Service {
             part.time_of("Condition") > 0 && part.get("ConditionResult") == "no"
                 || part.get("Result") == "exec-condition"
         };
-        let (up, mut down): (Vec<_>, Vec<_>) =
-            self.parts().filter(stays).partition(|part| part.is_active() || part.is_changing());
-        down.retain(|part| !was_skipped(part) || up.is_empty() && self.does_nothing());
+        let (up, mut down): (Vec<_>, Vec<_>) = self
+            .parts()
+            .filter(stays)
+            .partition(|part| part.is_active() || part.is_changing() && !part.is_restarting());
+        down.retain(|part| !was_skipped(part) || up.is_empty() && self.is_wrapper);
         let required = self.main().names(&["Requires", "BindsTo"]);
         let fatal = down.iter().find(|part| {
             let has_crashed = part.get("ActiveState") == "failed"
                 && part.time_of("ActiveEnter") >= part.time_of("InactiveExit");
             has_crashed
+                || part.is_restarting() && part.time_of("ActiveEnter") > 0
                 || required.iter().any(|name| name == part.id())
                 || up.is_empty() && self.main().get("Type") == "oneshot"
         });
         let part = fatal.or(down.first())?;
         let exit = if fatal.is_some() { OcfExit::Error } else { OcfExit::Degraded };
-        let reason = format!("its part {} is {}", part.id(), part.get("ActiveState"));
+        let state = if part.is_restarting() { "restarting" } else { part.get("ActiveState") };
+        let reason = format!("its part {} is {state}", part.id());
         Some(Outcome::new(exit, ExecStatus::Done, reason))
     }
 
@@ -154,7 +168,7 @@ fn linked_to(role: Role, unit: &Unit) -> Vec<(String, Role)> {
 mod tests {
     use super::*;
 
-    const WRAPPER: &str = "Type=oneshot\nExecStart={ path=/bin/true ; argv[]=/bin/true }";
+    const WRAPPER: &str = "Id=wrapper\nType=oneshot";
     const UP: &str = "ActiveState=active";
     const STOPPED: &str = "ActiveState=inactive";
     const CRASHED: &str =
@@ -173,9 +187,10 @@ mod tests {
             (WRAPPER, &[UP, BROKEN], degraded),
             (WRAPPER, &[UP, STOPPED], degraded),
             (WRAPPER, &[BROKEN], error),
+            (WRAPPER, &["ActiveState=activating\nSubState=auto-restart"], error),
             (WRAPPER, &[STOPPED], error),
             (WRAPPER, &[SKIPPED], error),
-            ("Type=oneshot\nExecStart={ path=/bin/setup ; }", &[SKIPPED], None),
+            ("Type=oneshot", &[SKIPPED], None),
             ("Type=simple", &[STOPPED], degraded),
             ("Type=simple\nRequires=1", &[UP, STOPPED], error),
         ] {
@@ -183,7 +198,8 @@ mod tests {
                 (Role::Part, Unit(format!("Id={number}\nLoadState=loaded\n{text}")))
             });
             let all = [(Role::Main, Unit(main.into()))].into_iter().chain(units).collect();
-            assert_eq!(Service(all).fault().map(|it| it.exit), expected, "{main} {parts:?}");
+            let service = Service { units: all, is_wrapper: main == WRAPPER };
+            assert_eq!(service.fault().map(|it| it.exit), expected, "{main} {parts:?}");
         }
     }
 

@@ -17,30 +17,32 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
 /// Returns what still runs, if the stop has failed. A unit that `may_run_twice` keeps the processes that its
-/// `KillMode` spares.
+/// `KillMode` spares. A dependent is awaited, but fails the stop only if the unit is a wrapper for it.
 pub(super) fn complete(
     name: &str,
     managed: &ManagedUnits,
     may_run_twice: bool,
     allowed: &Allowance,
 ) -> Option<String> {
-    let mut obstacle = "systemd does not answer".to_owned();
+    let mut obstacle = Some("systemd does not answer".to_owned());
     let (mut kill_times, mut pause) = (BTreeMap::new(), FIRST_PAUSE);
     while !allowed.left().is_zero() {
         if let Some(service) = Service::read(name, managed, allowed.left()) {
-            let mut left = None;
-            for (role, unit) in &service.0 {
+            let (mut left, mut is_awaited) = (None, false);
+            for (role, unit) in &service.units {
                 let id = unit.id();
                 let is_spared = may_run_twice && matches!(unit.get("KillMode"), "process" | "none");
                 let is_own = *role != Role::Dependent;
                 let is_running = unit.is_active() || unit.get("ActiveState") == "activating";
                 if is_own && is_running && !allowed.left().is_zero() {
-                    run(&["stop", "--no-block"], &[id], allowed.left());
+                    request(id, allowed.left());
                 }
                 // A dependent counts only while systemd is stopping it.
                 let is_stopping = unit.get("ActiveState") == "deactivating"
                     || unit.is_active() && unit.is_changing();
-                if is_stopping || is_own && is_running {
+                if is_stopping && !is_own && !service.is_wrapper {
+                    is_awaited = true;
+                } else if is_stopping || is_own && is_running {
                     left = Some(format!("{id} has not stopped"));
                 } else if is_own && !is_spared && unit.has_processes() {
                     let reason = format!("the stop of {id} has left processes running");
@@ -50,12 +52,33 @@ pub(super) fn complete(
                     left = Some(reason);
                 }
             }
-            obstacle = left?;
+            obstacle = left;
+            if obstacle.is_none() && !is_awaited {
+                break;
+            }
         }
         std::thread::sleep(pause.min(allowed.left()));
         pause = LONGEST_PAUSE.min(pause * 2);
     }
-    Some(obstacle)
+    obstacle
+}
+
+/// Requests a stop. At a shutdown, systemd holds it back for the units that are ordered after this one. One of them may
+/// be a resource, which stops only after the cluster, so the order is then ignored.
+fn request(unit: &str, limit: Duration) {
+    let mode = if is_shutting_down(limit) { "ignore-dependencies" } else { "replace" };
+    run(&["stop", "--no-block", "--job-mode", mode], &[unit], limit);
+}
+
+/// For a stop job that has not completed promptly.
+pub(super) fn hasten(unit: &str, limit: Duration) {
+    if is_shutting_down(limit) {
+        request(unit, limit);
+    }
+}
+
+fn is_shutting_down(limit: Duration) -> bool {
+    run(&["show", "--property=SystemState"], &[], limit).is_some_and(|it| it.contains("=stopping"))
 }
 
 /// Signals the processes as systemd does with `KillMode=control-group`. Returns false when that has not helped.

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::systemd::Active;
 
-const PROPERTIES: &str = "Id,LoadState,ActiveState,Job,Result,Type,RemainAfterExit,ExecStart,Accept,ConditionResult,\
+/// None of these can contain a line break, which `systemctl` would print as it is.
+const PROPERTIES: &str = "Id,LoadState,ActiveState,SubState,Job,Result,Type,RemainAfterExit,Accept,ConditionResult,\
     ConditionTimestampMonotonic,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,Wants,Requires,BindsTo,\
     ConsistsOf,BoundBy,PropagatesStopTo,Triggers,TriggeredBy,Before,ControlGroup,KillMode,KillSignal,SendSIGKILL,\
     TimeoutStopUSec";
@@ -53,12 +54,11 @@ impl Unit {
         (units.len() == names.len()).then_some(units)
     }
 
-    pub(super) fn all<'u>(&'u self, name: &'u str) -> impl Iterator<Item = &'u str> {
-        self.0.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('='))
-    }
-
-    pub(in crate::driver) fn get<'u>(&'u self, name: &'u str) -> &'u str {
-        self.all(name).next().unwrap_or_default()
+    pub(in crate::driver) fn get(&self, name: &str) -> &str {
+        self.0
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
+            .unwrap_or_default()
     }
 
     pub(super) fn id(&self) -> &str {
@@ -82,6 +82,32 @@ impl Unit {
     /// Whether systemd is starting or stopping it, or is about to.
     pub(super) fn is_changing(&self) -> bool {
         Active::of(self.get("ActiveState")) == Active::Changing || !self.get("Job").is_empty()
+    }
+
+    /// Whether it has exited, and waits for its own `Restart=`.
+    pub(super) fn is_restarting(&self) -> bool {
+        self.get("SubState").starts_with("auto-restart")
+    }
+
+    /// Whether it is a `oneshot` that runs only `true`. `None` if systemd does not answer.
+    pub(super) fn does_nothing(&self, limit: Duration) -> Option<bool> {
+        if self.get("Type") != "oneshot" {
+            return Some(false);
+        }
+        let text = run(&["show", "--property=ExecStart"], &[self.id()], limit)?;
+        let mut paths =
+            text.lines().filter_map(|it| it.strip_prefix("ExecStart={ path=")?.split(' ').next());
+        Some(paths.all(|path| Path::new(path).ends_with("true")))
+    }
+
+    /// A socket fails when the gate keeps refusing the start of its service. This starts such triggers again.
+    pub(super) fn revive_triggers(&self, limit: Duration) {
+        let names = self.names(&["TriggeredBy"]);
+        let triggers = Unit::show(&Vec::from_iter(names.iter().map(String::as_str)), limit);
+        for unit in triggers.iter().flatten().filter(|it| it.get("ActiveState") == "failed") {
+            run(&["reset-failed"], &[unit.id()], limit);
+            run(&["start"], &[unit.id()], limit);
+        }
     }
 
     /// systemd keeps the control group of a stopped unit while processes are left in it.

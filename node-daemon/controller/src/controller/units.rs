@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cib_model::Document;
 use cluster_mailbox::ToExecutor;
-use lrm::systemd::{Access, ManagedUnits};
-use policy_engine::units::{Use, units_by_node};
+use lrm::systemd::{Access, ManagedUnits, UnitName};
+use policy_engine::units::{Subject, Use, units_by_node};
 
 use super::Controller;
 
@@ -17,13 +17,18 @@ impl Controller {
         let by_node = units_by_node(configuration, self.cx.date(), &self.cx.name);
         let mut remote = BTreeMap::from_iter(by_node.into_iter().map(|(node, uses)| {
             let mut units = ManagedUnits::default();
-            for Use { agent, is_exclusive, is_managed } in uses {
+            for Use { subject, is_exclusive, is_managed } in uses {
                 let access = match (is_exclusive, is_managed) {
                     (true, true) => Access::Claim,
                     (true, false) => Access::ByHand,
                     (false, _) => Access::Free,
                 };
-                units.add(&agent, access);
+                match subject {
+                    Subject::Agent(kind) => units.add(&kind, access),
+                    Subject::Mount(directory) => {
+                        units.add(UnitName::for_mount(&directory).as_str(), access)
+                    }
+                }
             }
             (node, units)
         }));
