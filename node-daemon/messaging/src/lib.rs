@@ -176,8 +176,8 @@ pub struct Messaging {
     votes_changed: bool,
     /// `two_node`, as the fencer knows it.
     is_quorum_shared: bool,
-    /// See [`ToFencer::QuorumNeedsHalf`].
-    quorum_needs_half: bool,
+    /// See [`ToFencer::QuorumIsMajority`].
+    is_quorum_majority: bool,
     /// `None` unless the owner takes part in reloads.
     reloads: Option<reloading::Host>,
     killed_by: Option<NodeId>,
@@ -227,7 +227,7 @@ impl Messaging {
             present: None,
             votes_changed: false,
             is_quorum_shared: false,
-            quorum_needs_half: false,
+            is_quorum_majority: true,
             reloads: None,
             killed_by: None,
             replies: VecDeque::new(),
@@ -304,8 +304,8 @@ impl Messaging {
         if room == Room::Fencer && self.is_quorum_shared {
             self.notify(ToFencer::SharedQuorum(true));
         }
-        if room == Room::Fencer && self.quorum_needs_half {
-            self.notify(ToFencer::QuorumNeedsHalf(true));
+        if room == Room::Fencer && !self.is_quorum_majority {
+            self.notify(ToFencer::QuorumIsMajority(false));
         }
         if self.membership.sequence > 0 {
             self.tell(room, self.membership.clone());
@@ -340,26 +340,16 @@ impl Messaging {
         {
             self.notify(ToFencer::SharedQuorum(is_shared));
         }
-        let needs_half = self.has_equal_votes();
-        if std::mem::replace(&mut self.quorum_needs_half, needs_half) != needs_half
+        let is_majority = !self.membership.settled && self.is_quorum_majority
+            || self.votes.verdict().quorum > self.votes.settings().expected_votes / 2;
+        if std::mem::replace(&mut self.is_quorum_majority, is_majority) != is_majority
             && self.attached.contains(&Room::Fencer)
         {
-            self.notify(ToFencer::QuorumNeedsHalf(needs_half));
+            self.notify(ToFencer::QuorumIsMajority(is_majority));
         }
         for room in self.attached.clone() {
             self.tell(room, self.membership.clone());
         }
-    }
-
-    /// Whether each node has one vote, and a quorum device at most one. Nodes that were never members count together.
-    fn has_equal_votes(&self) -> bool {
-        let (settings, nodes) = (self.votes.settings(), &self.membership.configured);
-        let device_votes = settings.device.as_ref().map_or(0, |device| device.votes);
-        let mut known = nodes.iter().filter_map(|node| self.votes.nodes().get(node.id.into()));
-        device_votes <= 1
-            && settings.device.as_ref().is_none_or(|device| !device.master_wins)
-            && settings.expected_votes as usize == nodes.len() + device_votes as usize
-            && known.all(|record| record.votes == 1)
     }
 
     fn notify<M: Addressed>(&mut self, message: M) {

@@ -20,39 +20,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
             .fix("Check the other nodes too", &[cluster.facts.program, "check"])
     }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
-    out.extend(second_quorum(cluster));
     out.extend(unarmed_peers(cluster));
-}
-
-/// Whether the absent nodes could get quorum without meeting a node that knows this partition's watchdogs.
-fn second_quorum(cluster: &Cluster<'_>) -> Option<Finding> {
-    watchdog_timeout(cluster)?;
-    let ring = cluster.facts.membership.known().filter(|ring| ring.quorate)?;
-    let absent = Vec::from_iter(
-        ring.nodes.iter().filter(|node| node.votes.is_none()).map(|node| &*node.name),
-    );
-    let names = absent.join(", ");
-    let reason = if ring.device.is_none() {
-        // `confirm-down` has lowered the expected votes.
-        let is_lowered = usize::try_from(ring.expected).is_ok_and(|votes| votes < ring.nodes.len());
-        (is_lowered && absent.len() * 2 > ring.nodes.len()).then(|| {
-            format!(
-                "If {names} boot without reaching this partition, they get quorum, count it as reset by its watchdogs, and \
-                 start its resources. Keep them off until the network is back."
-            )
-        })
-    } else {
-        let mut resources = cluster.status.snapshot.resources.iter().flat_map(leaves);
-        let outlasts_shutdown = resources.any(|one| one.active && !one.facts.managed);
-        (outlasts_shutdown && absent.len() * 2 >= ring.nodes.len()).then(|| {
-            format!(
-                "A shutdown here leaves unmanaged resources running. If {names} crashed and returns meanwhile, it gets the \
-                 arbiter's vote, counts this node as reset, and starts them. Keep it off while this node is stopped."
-            )
-        })
-    };
-    let title = "Returning nodes could run resources a second time";
-    Some(Finding::new(Warning, Code::Watchdog, "quorum", title, reason?))
 }
 
 /// [`watchdog`] reports the local node.

@@ -155,8 +155,9 @@ pub enum ToExecutor {
 pub enum ToFencer {
     /// Whether both sides of a split keep quorum (`two_node`). Precedes the first membership to which it applies.
     SharedQuorum(bool),
-    /// Whether no partition with less than half of the nodes can gain quorum. Precedes a membership in the same way.
-    QuorumNeedsHalf(bool),
+    /// Whether quorum needs more than half of the configured votes. It does not after the expected votes were lowered.
+    /// True until sent. Precedes a membership in the same way.
+    QuorumIsMajority(bool),
     /// Sent when the fencer starts, and on each change.
     Tenures(Summary),
     /// Sent when the fencer starts, and on each change.
@@ -167,21 +168,10 @@ pub enum ToFencer {
     Feeding(Option<Duration>),
     /// From a fencer to all: its own watchdog. Entries for other nodes are ignored.
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
-    /// From a fencer to all, before [`ToFencer::Watchdogs`]: what it last knew of the absent nodes' watchdogs.
-    LastKnown(BTreeMap<NodeId, WatchdogReport>),
-    /// From a fencer that shuts down, to all: its disk shows no member's watchdog as armed any more.
-    ForgotWatchdogs,
-}
-
-/// What one node knew of another's watchdog. It is also stored, and encoded by position.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WatchdogReport {
-    /// The sequence number of a ring with both nodes.
-    pub ring: u64,
-    /// `None` if the first node has shut down during that ring, and so missed what the other one did next.
-    pub state: Option<WatchdogState>,
-    /// Whether the first node had quorum in its next ring, without the other one.
-    pub is_final: bool,
+    /// Sent only by 0.5.0, during a rolling upgrade. Ignored.
+    LastKnown(BTreeMap<NodeId, (u64, Option<WatchdogState>, bool)>),
+    /// From a fencer that shuts down, to all: it will count no node as reset.
+    Leaving,
 }
 
 /// Whether a node's watchdog resets it when it loses quorum. Encoded by position.

@@ -14,7 +14,6 @@ mod fence_agents;
 mod health_checks;
 pub mod precedence;
 pub mod rooms;
-mod watchdog_reports;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

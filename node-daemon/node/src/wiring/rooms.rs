@@ -32,7 +32,6 @@ use super::activity::Activity;
 use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
 use super::executor::Executor;
 use super::fence_agents::AllAgents;
-use super::watchdog_reports::ReportFile;
 use super::{
     Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence,
 };
@@ -208,9 +207,8 @@ pub(crate) fn run_with(
             let fencer = fencer.with_supervisor(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
             );
-            let ((reports, file), activity) = (ReportFile::open(&node.state)?, Activity::of(node));
-            let fencer =
-                fencer.with_stored_reports(&reports, file).with_activity(move || activity.is_any());
+            let activity = Activity::of(node);
+            let fencer = fencer.with_activity(move || activity.is_any());
             inside.run(
                 me,
                 clock,

@@ -9,10 +9,7 @@ mod lease;
 mod lock_manager;
 mod own_watchdog;
 mod peer_watchdogs;
-mod reports;
 mod request;
-#[cfg(test)]
-mod stored;
 #[cfg(test)]
 mod tests;
 mod tickets;
@@ -20,8 +17,6 @@ mod tickets;
 pub use agents::{FenceAgents, RealAgents};
 pub use boot_mark::BootMark;
 pub use configuration::{WatchdogCheck, concerns_watchdog};
-#[doc(hidden)]
-pub use reports::ReportStore;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,7 +42,7 @@ use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
     FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
-    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer, WatchdogState,
+    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer,
 };
 
 /// Most requests that may wait for an answer.
@@ -95,6 +90,10 @@ pub struct FencerRoom<A> {
     mark: Option<BootMark>,
     /// Quorum here does not mean that nodes out of reach have lost it.
     quorum_is_shared: bool,
+    /// See [`ToFencer::QuorumIsMajority`].
+    quorum_is_majority: bool,
+    /// Whether `quorum` is the verdict on the current ring.
+    is_settled: bool,
     race_delay: RaceDelay,
     /// The configuration has been read.
     is_configured: bool,
@@ -160,6 +159,8 @@ impl<A: FenceAgents> FencerRoom<A> {
             quorum: Quorum::Lost,
             mark: None,
             quorum_is_shared: false,
+            quorum_is_majority: true,
+            is_settled: false,
             race_delay: RaceDelay::default(),
             is_configured: false,
             is_announced: false,
@@ -217,12 +218,6 @@ impl<A: FenceAgents> FencerRoom<A> {
             Duration::from_secs(u64::try_from(epoch).ok()?).checked_sub(now.wall)
         });
         self.rules_change = wait.and_then(|wait| now.elapsed.checked_add(wait));
-        if !self.is_configured {
-            self.peers.note_maintenance(
-                &cib_model::settings::Settings::at(document, date),
-                &read.configuration,
-            );
-        }
         self.fencer.handle(now.into(), Input::Configure(read.configuration));
         self.is_configured = true;
         self.configure_watchdog(wanted, document, date, out);
@@ -349,9 +344,6 @@ impl<A: FenceAgents> FencerRoom<A> {
                     notice.outdate();
                 } else if let Some(node) = self.id_of(&notice.target).filter(|_| notice.result.ok) {
                     self.lock_manager.set_fenced(node, result.action != Action::On);
-                    if result.action != Action::On {
-                        self.peers.fenced(node);
-                    }
                 }
                 return out.here(Room::Controller, notice);
             }
@@ -460,12 +452,8 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     fn membership(&mut self, now: Now, members: Vec<NodeId>) {
         for node in members.iter().filter(|node| !self.members.contains(node)) {
-            self.peers.fencer_joined(*node);
+            self.watchdog.witnesses.insert(*node);
             self.watchdog.is_report_due = true;
-        }
-        if self.is_configured && self.fencer.executor().watchdog.timeout.is_none() {
-            let departed = self.members.iter().filter(|node| !members.contains(node));
-            departed.for_each(|node| self.peers.observe(*node, WatchdogState::Unused));
         }
         self.members = members;
         let names = self.members.iter().filter_map(|node| self.names.get(node));
@@ -492,7 +480,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
             Body::ToFencer(message) => {
                 match message {
                     ToFencer::SharedQuorum(is_shared) => self.quorum_is_shared = is_shared,
-                    ToFencer::QuorumNeedsHalf(is_so) => self.peers.quorum_needs_half = is_so,
+                    ToFencer::QuorumIsMajority(is_so) => self.quorum_is_majority = is_so,
                     ToFencer::Lease(state) => self.lease.update(now.elapsed, &state),
                     ToFencer::Tenures(summary) => {
                         self.note_shutdowns(&summary);
@@ -504,9 +492,14 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                     }
                     ToFencer::FeederStarted => self.watchdog.duty = None,
                     ToFencer::Feeding(timeout) => self.watchdog.feeding = Some(timeout),
-                    ToFencer::Watchdogs(_) | ToFencer::LastKnown(_) | ToFencer::ForgotWatchdogs => {
-                        self.peers.receive(sender, message);
+                    ToFencer::Watchdogs(states) => {
+                        states
+                            .get(&sender)
+                            .into_iter()
+                            .for_each(|it| self.peers.observe(sender, *it));
                     }
+                    ToFencer::Leaving => drop(self.watchdog.witnesses.remove(&sender)),
+                    ToFencer::LastKnown(_) => {}
                 }
                 self.update_evidence(now);
                 return self.report_watchdog(out);
@@ -563,11 +556,7 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                 }
             }
             Body::Stop => {
-                // The last resource may have stopped only just now.
-                if self.is_configured {
-                    self.direct_supervisor(out);
-                }
-                self.peers.forget(self.me, out);
+                self.leave(out);
                 return out.end(Ending::Done);
             }
             _ => {}

@@ -1,11 +1,12 @@
 //! This node's watchdog: whether it must be armed, whether it may be fed, and what the other nodes know of it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_model::configuration::watchdog::{Setting, UNARMED};
 use cib_model::{DateTime, Document};
 use cluster_mailbox::{
-    Ending, Membership, NodeId, Now, Outputs, ToWatchdog, WatchdogDuty, WatchdogState,
+    Ending, Membership, NodeId, Now, Outputs, ToFencer, ToWatchdog, WatchdogDuty, WatchdogState,
 };
 use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
@@ -48,6 +49,8 @@ pub(super) struct OwnWatchdog {
     /// a watchdog, which is reset only if it loses its connection.
     allows_more_activity: bool,
     has_had_quorum: bool,
+    /// The fencers that may have heard this one's reports since its last quorate ring began, and have not shut down.
+    pub witnesses: BTreeSet<NodeId>,
     /// Whether the [`BootMark`] was set for that.
     is_marked: bool,
     /// Whether another node has a fence device for this one. Known only for the [`JoinCheck`].
@@ -93,22 +96,17 @@ impl<A: FenceAgents> FencerRoom<A> {
         has_quorum || !self.may_be_counted_as_reset() || !self.may_be_active()
     }
 
-    /// Not before it has had quorum or started a resource, and not after the others have shut down cleanly.
+    /// Not before it has had quorum or started a resource, and not while no witness is absent.
     fn may_be_counted_as_reset(&self) -> bool {
-        let is_left_alone = self.quorum == Quorum::Lost
-            && self.peers.have_forgotten(&Vec::from_iter(self.absent()), self.names.len());
-        (!self.is_configured || self.relies_on_watchdog())
-            && self.has_taken_part()
-            && !is_left_alone
-    }
-
-    fn absent(&self) -> impl Iterator<Item = NodeId> {
-        self.names.keys().copied().filter(|node| !self.peers.ring.contains(node))
-    }
-
-    /// Since it booted or shut down cleanly.
-    fn has_taken_part(&self) -> bool {
-        self.watchdog.has_had_quorum || self.mark.as_ref().is_some_and(BootMark::is_set)
+        let own = &self.watchdog;
+        let has_absent_witness = if own.has_had_quorum {
+            self.quorum != Quorum::Lost
+                || own.witnesses.iter().any(|node| !self.peers.ring.contains(node))
+        } else {
+            // The witnesses of an earlier process are not known.
+            self.mark.as_ref().is_some_and(BootMark::is_set)
+        };
+        (!self.is_configured || self.relies_on_watchdog()) && has_absent_witness
     }
 
     fn may_be_active(&self) -> bool {
@@ -141,7 +139,11 @@ impl<A: FenceAgents> FencerRoom<A> {
             Quorum::Held | Quorum::Unknown if membership.quorate => Quorum::Unknown,
             _ => Quorum::Lost,
         };
-        self.watchdog.has_had_quorum |= self.quorum == Quorum::Held;
+        self.is_settled = membership.settled;
+        if self.quorum == Quorum::Held {
+            self.watchdog.has_had_quorum = true;
+            self.watchdog.witnesses.retain(|node| membership.members.contains(node));
+        }
     }
 
     fn own_timeout(&self) -> Option<Duration> {
@@ -221,8 +223,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         let state = match armed {
             _ if !self.relies_on_watchdog() => WatchdogState::Unused,
             Some(_) if own.is_fed_by_sbd => WatchdogState::FedBySbd,
-            // A restart in maintenance has left resources running, and this node waits for the others.
-            Some(_) if !self.has_taken_part() && self.runs_resources() => WatchdogState::Disarmed,
+            // Only a node that has quorum knows its witnesses.
+            Some(_) if self.quorum != Quorum::Held => return,
             Some(timeout) => WatchdogState::Armed(timeout),
             // It exits, and has started nothing.
             None if out.ended == Some(Ending::Fatal) => return,
@@ -237,17 +239,27 @@ impl<A: FenceAgents> FencerRoom<A> {
                 publish_unarmed(&self.name, is_unarmed, out);
             }
             (self.watchdog.reported, self.watchdog.is_report_due) = (Some(state), false);
-            self.peers.report(self.me, state, out);
+            out.broadcast(ToFencer::Watchdogs([(self.me, state)].into()));
         }
         self.check_join(state, out);
     }
 
-    pub(super) fn direct_supervisor(&mut self, out: &mut Outputs) {
+    /// Before a shutdown, which disarms this node and ends it as a witness.
+    pub(super) fn leave(&mut self, out: &mut Outputs) {
+        // The last resource may have stopped only just now.
+        if self.is_configured {
+            self.direct_supervisor(out);
+        }
+        if self.watchdog_timeout().is_some() {
+            out.broadcast(ToFencer::Watchdogs([(self.me, WatchdogState::Disarmed)].into()));
+            out.broadcast(ToFencer::Leaving);
+        }
+    }
+
+    fn direct_supervisor(&mut self, out: &mut Outputs) {
         let is_relied_on = self.relies_on_watchdog();
-        let is_awaited = self.quorum == Quorum::Lost
-            && self.may_be_counted_as_reset()
-            && self.absent().any(|node| !self.tenure(node).has_ended())
-            && self.may_be_active();
+        let is_awaited =
+            self.quorum == Quorum::Lost && self.may_be_counted_as_reset() && self.may_be_active();
         let own = &mut self.watchdog;
         let duty = WatchdogDuty { wanted: own.wanted.clone(), is_relied_on, is_awaited };
         if own.has_supervisor && own.duty.as_ref() != Some(&duty) {

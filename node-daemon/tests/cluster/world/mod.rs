@@ -171,7 +171,6 @@ pub struct World {
     /// In memory, so lost with the power.
     stored_claims: BTreeMap<NodeId, Arc<Mutex<Vec<u8>>>>,
     ring_times: BTreeMap<NodeId, Arc<Mutex<Duration>>>,
-    watchdog_reports: BTreeMap<NodeId, watchdog::StoredReports>,
     /// The records that each controller has saved since its node started.
     definitions: BTreeMap<NodeId, Arc<Mutex<Records>>>,
     pub events: events::Records,
@@ -266,7 +265,6 @@ impl World {
             remotes_suspended: false,
             stored_claims: BTreeMap::new(),
             ring_times: BTreeMap::new(),
-            watchdog_reports: BTreeMap::new(),
             definitions: BTreeMap::new(),
             events: events::Records::new(seed),
             queue: BTreeMap::new(),

@@ -1,11 +1,10 @@
 //! Watchdogs that reset a machine whose fencer no longer lets them be fed.
 
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
 use cluster_messaging::driver::has_claims;
-use cluster_subsystems::fencer::{BootMark, FencerRoom, ReportStore};
+use cluster_subsystems::fencer::{BootMark, FencerRoom};
 use fencing::watchdog::FeedingPlan;
 use tempfile::TempDir;
 
@@ -20,30 +19,14 @@ pub(super) fn has_taken_part() -> BootMark {
     mark
 }
 
-#[derive(Clone, Default)]
-pub(super) struct StoredReports(Arc<Mutex<Vec<u8>>>);
-
-impl ReportStore for StoredReports {
-    fn store(&mut self, content: Vec<u8>) {
-        *self.0.lock().unwrap() = content;
-    }
-
-    fn flush(&mut self) -> bool {
-        true
-    }
-}
-
 impl World {
     pub(super) fn fencer(&mut self, node: NodeId, seed: u64) -> FencerRoom<VirtualFence> {
         let agents = VirtualFence::new(node, self.reality.clone());
-        let reports = self.watchdog_reports.entry(node).or_default().clone();
-        let stored = reports.0.lock().unwrap().clone();
         let claims = self.stored_claims.entry(node).or_default().clone();
         FencerRoom::new(node, &super::name(node), agents, seed)
             .unwrap()
             .with_shared_quorum(self.quorum_options.contains(&("two_node", "1")))
             .with_watchdog(self.watchdog_timeout)
-            .with_stored_reports(&stored, reports)
             .with_activity(move || has_claims(&claims.lock().unwrap()))
     }
 

@@ -1,4 +1,4 @@
-//! Three fencers with their disks, and the real state of n3's host. Each history ends with n1 and n2 fencing n3.
+//! Three fencers and the real state of n3's host. Each history ends with n1 and n2 fencing n3.
 //!
 //! `WATCHDOG_DEPTH` sets the number of steps up to which all histories are tried.
 
@@ -7,7 +7,7 @@ mod cluster;
 use cluster::Step::*;
 use cluster::{Mutation, Setup, Step, TARGET, Trio};
 
-const STEPS: [Step; 23] = [
+const STEPS: [Step; 26] = [
     StartResource,
     StopResource,
     StartByHand,
@@ -28,13 +28,18 @@ const STEPS: [Step; 23] = [
     KillFencer(1),
     KillFencer(TARGET),
     RestartSupervisor,
+    ConfirmDown,
+    ToggleWatchdog(0),
+    ToggleWatchdog(TARGET),
     Start(0),
     Start(1),
     Start(TARGET),
 ];
 
-const PLAIN: Setup = Setup { is_armed: true, mutation: None };
-const SETUPS: [Setup; 2] = [PLAIN, Setup { is_armed: false, ..PLAIN }];
+const PLAIN: Setup = Setup { is_armed: true, has_arbiter: false, is_old: false, mutation: None };
+const ARBITER: Setup = Setup { has_arbiter: true, ..PLAIN };
+const SETUPS: [Setup; 4] =
+    [PLAIN, ARBITER, Setup { is_armed: false, ..PLAIN }, Setup { is_old: true, ..PLAIN }];
 
 /// Returns the number of histories that begin with this one. It leaves out steps that change nothing.
 fn search(setup: Setup, history: &mut Vec<Step>, depth: usize) -> usize {
@@ -50,7 +55,7 @@ fn search(setup: Setup, history: &mut Vec<Step>, depth: usize) -> usize {
 }
 
 #[test]
-#[ignore = "an exhaustive search of five seconds"]
+#[ignore = "an exhaustive search"]
 fn no_history_counts_an_active_node_as_reset() {
     let depth = std::env::var("WATCHDOG_DEPTH").map_or(2, |text| text.parse().unwrap());
     for setup in SETUPS {
@@ -61,23 +66,35 @@ fn no_history_counts_an_active_node_as_reset() {
 #[test]
 fn no_long_history_counts_an_active_node_as_reset() {
     let seeds = std::env::var("WATCHDOG_SEEDS").map_or(100, |text| text.parse().unwrap());
-    let mut excused = Vec::new();
     for seed in 0..seeds {
         let mut random = fastrand::Rng::with_seed(seed);
         let setup = SETUPS[random.usize(..SETUPS.len())];
         let mut trio = Trio::new(setup);
         let steps = (0..24).map(|_| STEPS[random.usize(..STEPS.len())]);
         let history = Vec::from_iter(steps.filter(|step| trio.step(*step)));
-        let has_met_limit = trio.has_met_limit;
-        if trio.fence().runs_twice() {
-            assert!(has_met_limit, "{setup:?}: {history:?}");
-            excused.push(seed);
-        }
+        assert!(!trio.fence().runs_twice(), "{setup:?}: {history:?}");
     }
-    // Seeds from 20,000 on have not been counted.
-    excused.retain(|seed| *seed < 20_000);
-    let known = [13077, 13195, 13255, 13590, 14616, 17320].into_iter();
-    assert_eq!(excused, Vec::from_iter(known.filter(|seed| *seed < seeds)));
+}
+
+#[test]
+fn nodes_that_boot_do_not_count_a_serving_node_as_reset() {
+    for (setup, history) in [
+        (PLAIN, &[PowerOff(0), PowerOff(1), ConfirmDown][..]),
+        (ARBITER, &[PowerOff(0), Maintenance, ShutDown(TARGET)]),
+        (PLAIN, &[Maintenance, Stop(0), Stop(1), ShutDown(TARGET), PowerOff(0), PowerOff(1)]),
+    ] {
+        let trio = Trio::after(setup, history).unwrap().fence();
+        assert_eq!((trio.is_fenced, trio.resets), (false, 0), "{history:?}");
+    }
+}
+
+#[test]
+fn a_quorum_with_lowered_expected_votes_has_no_witness() {
+    for (is_majority, is_fenced) in [(true, true), (false, false)] {
+        let mut trio = Trio::new(PLAIN);
+        trio.tell(0, 0, cluster_mailbox::ToFencer::QuorumIsMajority(is_majority));
+        assert_eq!(trio.fence().is_fenced, is_fenced);
+    }
 }
 
 #[test]
@@ -90,17 +107,17 @@ fn an_unmanaged_resource_keeps_a_node_that_is_cut_off_from_disarming() {
 fn each_mutation_runs_the_resource_twice() {
     let unarmed = Setup { is_armed: false, ..PLAIN };
     for (mutation, setup, history) in [
-        (Mutation::KeepReports, PLAIN, &[ShutDown(0), ShutDown(1), ShutDown(TARGET)][..]),
-        (Mutation::NoRelay, PLAIN, &[PowerOff(0), ShutDown(TARGET), Cut, PowerOff(1)]),
-        (Mutation::MissActivity, PLAIN, &[]),
+        (Mutation::MissActivity, PLAIN, &[][..]),
         (Mutation::MissMaintenance, PLAIN, &[StopResource, Maintenance, StartByHand]),
         (Mutation::NoMark, PLAIN, &[Cut, KillFencer(TARGET), Start(TARGET)]),
         (Mutation::IgnoreDevice, PLAIN, &[Pause]),
-        (Mutation::AssumeArmed, unarmed, &[Cut, PowerOff(0), PowerOff(1)]),
-        (Mutation::IgnoreOrder, PLAIN, &[ShutDown(0)]),
-        (Mutation::AlwaysFinal, PLAIN, &[Stop(0), PowerOff(1), ShutDown(TARGET), PowerOff(0)]),
-        (Mutation::TrustVotes, PLAIN, &[PowerOff(0), ShutDown(TARGET), Stop(1)]),
-        (Mutation::MissShutdown, PLAIN, &[PowerOff(1), KillFencer(0), ShutDown(TARGET)]),
+        (
+            Mutation::AssumeArmed,
+            unarmed,
+            &[Cut, PowerOff(0), PowerOff(1), Start(0), Start(1), Heal],
+        ),
+        (Mutation::MissQuorumLoss, ARBITER, &[Cut, Maintenance, ShutDown(TARGET)]),
+        (Mutation::ForgetWitness, PLAIN, &[]),
     ] {
         let runs_twice = [None, Some(mutation)].map(|mutation| {
             Trio::after(Setup { mutation, ..setup }, history).unwrap().fence().runs_twice()
@@ -116,8 +133,8 @@ fn a_node_is_reset_only_if_it_is_active_and_may_be_counted_as_reset() {
         (&[StopResource], true, 0),
         (&[StopResource, Cut, KillFencer(TARGET), Start(TARGET)], true, 0),
         (&[Cut, StopResource, ShutDown(TARGET)], true, 0),
-        // A power cut, from which the target does not return.
-        (&[PowerOff(0), PowerOff(1), PowerOff(TARGET)], true, 0),
+        // A power cut, from which the target does not return, leaves no witness.
+        (&[PowerOff(0), PowerOff(1), PowerOff(TARGET)], false, 0),
         // The other nodes have shut down, and the resource is slow to stop.
         (&[ShutDown(0), ShutDown(1)], false, 0),
         (&[PowerOff(0), ShutDown(1)], false, 0),

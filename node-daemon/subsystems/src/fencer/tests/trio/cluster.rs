@@ -1,15 +1,16 @@
 //! The hosts, supervisors and network around the three fencers.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
-use cluster_mailbox::{GroupView, ToWatchdog, WatchdogReport, decode, encode};
+use cluster_mailbox::{GroupView, ToWatchdog, WatchdogState, decode, encode};
 use cluster_tenure::{Stamp, State};
 
 use super::super::*;
 
 const TIMEOUT: u64 = 5;
+const ARMED: WatchdogState = WatchdogState::Armed(Duration::from_secs(TIMEOUT));
 pub const TARGET: usize = 2;
 /// The seconds after which the hypervisor's agent powers off a paused target. Its result is never read.
 const HYPERVISOR: u64 = 3 * TIMEOUT;
@@ -39,6 +40,10 @@ pub enum Step {
     KillFencer(usize),
     /// On the target.
     RestartSupervisor,
+    /// On the target, for the nodes that it cannot reach. They have lost power.
+    ConfirmDown,
+    /// `watchdog off` or `watchdog on`, in this node's partition.
+    ToggleWatchdog(usize),
     /// Starts what is not running.
     Start(usize),
 }
@@ -46,10 +51,6 @@ pub enum Step {
 /// A rule that is made to fail, to show that the model notices it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mutation {
-    /// A node that shuts down goes on believing that the others are armed.
-    KeepReports,
-    /// Nodes do not pass on what they know.
-    NoRelay,
     /// A resource that the node has found running does not count as active.
     MissActivity,
     /// Maintenance does not count as activity.
@@ -60,47 +61,35 @@ pub enum Mutation {
     IgnoreDevice,
     /// A node that has booted counts the target as armed.
     AssumeArmed,
-    /// A shutdown overrules the reports of nodes that left later.
-    IgnoreOrder,
-    /// The report of a node that has crashed counts as final.
-    AlwaysFinal,
-    /// A restarted fencer does not learn of a shutdown that it has missed.
-    MissShutdown,
-    /// A member without a fencer counts as one that has passed on its reports.
-    TrustVotes,
+    /// A fencer does not notice that it has lost quorum.
+    MissQuorumLoss,
+    /// The target takes a lost witness for one that has shut down.
+    ForgetWitness,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub struct Setup {
     /// Whether the target has a watchdog.
     pub is_armed: bool,
+    /// Whether n2 is an arbiter, which runs no fencer and gives its vote to one partition.
+    pub has_arbiter: bool,
+    /// Whether the target reports as 0.5.0 does: in every ring, and also about absent nodes.
+    pub is_old: bool,
     pub mutation: Option<Mutation>,
-}
-
-#[derive(Clone, Default)]
-struct Disk(Arc<Mutex<Vec<u8>>>);
-
-impl ReportStore for Disk {
-    fn store(&mut self, content: Vec<u8>) {
-        *self.0.lock().unwrap() = content;
-    }
-
-    fn flush(&mut self) -> bool {
-        true
-    }
 }
 
 #[derive(Default)]
 struct Node {
     fencer: Option<FencerRoom<Nobody>>,
     has_messaging: bool,
-    disk: Disk,
     /// Its ring's sequence number and members.
     ring: (u64, Vec<usize>),
     /// Whether its messaging knows that the target has stopped cleanly.
     has_seen_stop: bool,
     /// Whether its CIB has maintenance mode.
     is_in_maintenance: bool,
+    /// How often its CIB has had watchdog fencing turned off or on.
+    toggles: u32,
 }
 
 pub struct Trio {
@@ -122,8 +111,10 @@ pub struct Trio {
     pub is_fenced: bool,
     /// Whether the target has had no quorum since it lost power or was reset.
     is_alone_since_boot: bool,
-    /// Whether the history has one of the limits of watchdog-only fencing that `fencing/DESIGN.md` states.
-    pub has_met_limit: bool,
+    /// Whether `confirm-down` has lowered the target's expected votes to its own.
+    is_confirmed: bool,
+    /// The node whose partition has the arbiter's vote.
+    chosen: usize,
     second: u64,
     last_ring: u64,
 }
@@ -146,7 +137,8 @@ impl Trio {
             resets: 0,
             is_fenced: false,
             is_alone_since_boot: false,
-            has_met_limit: false,
+            is_confirmed: false,
+            chosen: TARGET,
             second: 0,
             last_ring: 0,
         };
@@ -160,14 +152,13 @@ impl Trio {
         history.iter().all(|step| trio.step(*step)).then_some(trio)
     }
 
-    /// Lets n1 and n2 run without the target, and fence it. A vote of n2 is first tried without its fencer.
+    /// Lets n1 and n2 run without the target, and fence it. n1 first tries with the nodes as they are.
     pub fn fence(mut self) -> Trio {
+        self.chosen = 0;
         [Step::Cut, Step::Start(0)].into_iter().for_each(|step| _ = self.step(step));
-        if self.nodes[1].has_messaging && !self.is_running(1) {
-            self.request_fencing();
-        }
-        if !self.is_fenced {
-            self.step(Step::Start(1));
+        self.update_rings();
+        self.request_fencing();
+        if !self.is_fenced && self.step(Step::Start(1)) {
             self.request_fencing();
         }
         self
@@ -227,7 +218,7 @@ impl Trio {
                 };
                 self.observe(at, &body);
                 for other in self.partition(at).into_iter().filter(is_meant) {
-                    queue.push_back((Room::Fencer, at, other, Some(self.transmit(body.clone()))));
+                    queue.push_back((Room::Fencer, at, other, Some(body.clone())));
                 }
             }
         }
@@ -245,17 +236,19 @@ impl Trio {
         }
     }
 
-    fn transmit(&self, mut body: Body) -> Body {
-        if let Body::ToFencer(ToFencer::LastKnown(reports)) = &mut body {
-            reports.retain(|_, _| !self.is(Mutation::NoRelay));
-            reports.values_mut().for_each(|it| it.is_final |= self.is(Mutation::AlwaysFinal));
-        }
-        body
-    }
-
-    fn tell(&mut self, from: usize, at: usize, message: ToFencer) {
+    pub fn tell(&mut self, from: usize, at: usize, message: ToFencer) {
         let body = Some(message.into());
         self.deliver_all(VecDeque::from([(Room::Fencer, from, at, body)]));
+    }
+
+    fn relies_on_watchdog(&self, at: usize) -> bool {
+        self.nodes[at].toggles.is_multiple_of(2)
+    }
+
+    fn is_quorate(&self, at: usize) -> bool {
+        let members = self.partition(at);
+        let has_vote = self.setup.has_arbiter && members.contains(&self.chosen);
+        members.len() > 1 || has_vote || at == TARGET && self.is_confirmed
     }
 
     fn configuration(&self, at: usize) -> Body {
@@ -266,12 +259,17 @@ impl Trio {
         let resource = "<primitive id='r' class='ocf' provider='heartbeat' type='Dummy'/>";
         let option =
             format!("<nvpair id='m' name='maintenance-mode' value='{is_in_maintenance}'/>");
-        configuration_with("10s", &option, &(device + resource)).into()
+        let wait = if self.relies_on_watchdog(at) { "10s" } else { "0" };
+        configuration_with(wait, &option, &(device + resource)).into()
     }
 
     /// Forms a new ring wherever the members have changed. Each fencer sees a ring before the messages sent in it.
     fn update_rings(&mut self) {
         self.last_ring += 1;
+        if !self.nodes[self.chosen].has_messaging {
+            self.chosen = TARGET - self.chosen;
+        }
+        self.is_confirmed &= self.partition(TARGET) == [TARGET];
         for at in if self.is_running(TARGET) { self.partition(TARGET) } else { vec![] } {
             if std::mem::take(&mut self.nodes[at].has_seen_stop) {
                 self.tell_tenure(at, State::Open);
@@ -284,14 +282,15 @@ impl Trio {
                 self.nodes[at].ring = (self.last_ring, members.clone());
             }
             let running = Vec::from_iter(members.iter().copied().filter(|it| self.is_running(*it)));
-            if self.is_running(at) && running.iter().any(|it| self.nodes[*it].is_in_maintenance) {
-                configurations.push(at);
+            let is_in_maintenance = running.iter().any(|it| self.nodes[*it].is_in_maintenance);
+            if let Some(toggles) = running.iter().map(|it| self.nodes[*it].toggles).max()
+                && self.is_running(at)
+            {
+                configurations.push((at, is_in_maintenance, toggles));
             }
             let group = Vec::from_iter(running.into_iter().map(id));
             let mut ring = ring_of_three(self.nodes[at].ring.0, members);
-            if self.is(Mutation::TrustVotes) {
-                ring.members.retain(|node| group.contains(node));
-            }
+            ring.quorate = self.is_quorate(at) || at == 0 && self.is(Mutation::MissQuorumLoss);
             let group =
                 GroupView { room: Room::Fencer, members: group, joined: vec![], left: vec![] };
             views.extend(
@@ -299,21 +298,35 @@ impl Trio {
             );
         }
         self.deliver_all(views);
-        configurations.into_iter().for_each(|at| self.set_maintenance(at));
-        if self.is(Mutation::IgnoreOrder) && self.is_cut {
-            self.tell(0, TARGET, ToFencer::ForgotWatchdogs);
+        if self.is(Mutation::AssumeArmed) {
+            self.tell(TARGET, 0, ToFencer::Watchdogs([(id(TARGET), ARMED)].into()));
+        }
+        for (at, is_in_maintenance, toggles) in configurations {
+            self.configure(at, is_in_maintenance, toggles);
+        }
+        if self.is(Mutation::ForgetWitness) && self.is_cut {
+            (0..TARGET).for_each(|at| self.tell(at, TARGET, ToFencer::Leaving));
+        }
+        if self.setup.is_old && self.is_running(TARGET) && self.relies_on_watchdog(TARGET) {
+            let known = (0..3).map(|at| (id(at), (self.last_ring, Some(ARMED), true)));
+            let known = ToFencer::LastKnown(known.collect());
+            for at in self.partition(TARGET) {
+                self.tell(TARGET, at, known.clone());
+                self.tell(TARGET, at, ToFencer::Watchdogs([(id(TARGET), ARMED)].into()));
+            }
         }
     }
 
-    fn set_maintenance(&mut self, at: usize) {
-        if !std::mem::replace(&mut self.nodes[at].is_in_maintenance, true) {
+    fn configure(&mut self, at: usize, is_in_maintenance: bool, toggles: u32) {
+        let node = &mut self.nodes[at];
+        if (node.is_in_maintenance, node.toggles) != (is_in_maintenance, toggles) {
+            (node.is_in_maintenance, node.toggles) = (is_in_maintenance, toggles);
             self.deliver(at, Some(self.configuration(at)));
         }
     }
 
     fn start(&mut self, at: usize) {
-        let disk = self.nodes[at].disk.clone();
-        let (stored, has_claim) = (disk.0.lock().unwrap().clone(), self.has_claim.clone());
+        let has_claim = self.has_claim.clone();
         let sees_claim = at == TARGET && !self.is(Mutation::MissActivity);
         let timeout = (at != TARGET || self.setup.is_armed).then_some(Duration::from_secs(TIMEOUT));
         let name = format!("n{}", at + 1);
@@ -321,7 +334,6 @@ impl Trio {
             .unwrap()
             .with_watchdog(timeout)
             .with_supervisor(false)
-            .with_stored_reports(&stored, disk)
             .with_activity(move || sees_claim && has_claim.load(Ordering::Relaxed));
         if at == TARGET && !self.is(Mutation::NoMark) {
             fencer = fencer.with_boot_mark(self.mark.0.clone());
@@ -331,16 +343,10 @@ impl Trio {
         }
         self.nodes[at].has_seen_stop &= self.nodes[at].has_messaging;
         (self.nodes[at].fencer, self.nodes[at].has_messaging) = (Some(fencer), true);
-        if self.nodes[at].has_seen_stop && !self.is(Mutation::MissShutdown) {
+        if self.nodes[at].has_seen_stop {
             self.tell_tenure(at, State::Closed);
         }
         self.deliver(at, Some(self.configuration(at)));
-        self.tell(at, at, ToFencer::QuorumNeedsHalf(true));
-        if self.is(Mutation::AssumeArmed) && at != TARGET && self.is_cut {
-            let state = Some(WatchdogState::Armed(Duration::from_secs(TIMEOUT)));
-            let report = WatchdogReport { ring: self.last_ring, state, is_final: true };
-            self.tell(at, at, ToFencer::LastKnown([(id(TARGET), report)].into()));
-        }
     }
 
     fn tell_tenure(&mut self, at: usize, state: State) {
@@ -354,14 +360,10 @@ impl Trio {
         for other in self.partition(at).into_iter().filter(|other| at == TARGET && *other != at) {
             self.nodes[other].has_seen_stop = true;
         }
-        let stored = self.nodes[at].disk.0.lock().unwrap().clone();
         self.deliver(at, Some(Body::Stop));
         if at == TARGET && !self.is_awaited {
             self.fed = None;
             self.mark.0.clear();
-        }
-        if self.is(Mutation::KeepReports) {
-            self.nodes[at].disk.store(stored);
         }
         self.nodes[at].fencer = None;
     }
@@ -381,7 +383,7 @@ impl Trio {
     }
 
     fn has_quorum(&self) -> bool {
-        self.is_running(TARGET) && self.partition(TARGET).len() > 1
+        self.is_running(TARGET) && self.is_quorate(TARGET)
     }
 
     fn is_possible(&self, step: Step) -> bool {
@@ -390,7 +392,15 @@ impl Trio {
         match step {
             Step::StartResource => has_quorum && is_managed && !self.is_active,
             Step::StopResource => self.is_running(TARGET) && is_managed && self.is_active,
+            // After a reset, no kind of fencing can prevent it.
+            Step::StartByHand if self.is_alone_since_boot && !has_quorum => false,
             Step::StartByHand => self.is_running(TARGET) && !is_managed && !self.is_active,
+            Step::ConfirmDown => {
+                let are_off = self.nodes[..TARGET].iter().all(|node| !node.has_messaging);
+                self.is_running(TARGET) && !has_quorum && are_off
+            }
+            Step::ToggleWatchdog(at) => self.is_running(at) && self.is_quorate(at),
+            Step::Start(1) if self.setup.has_arbiter => false,
             Step::Maintenance => has_quorum && is_managed,
             Step::Cut => !self.is_cut,
             Step::Heal => self.is_cut,
@@ -408,11 +418,6 @@ impl Trio {
             return false;
         }
         self.is_alone_since_boot &= !self.has_quorum();
-        self.has_met_limit |= match step {
-            Step::StartByHand => self.is_alone_since_boot,
-            Step::PowerOff(at) => self.nodes[at].has_seen_stop && !self.is_running(at),
-            _ => false,
-        };
         let restarting = self.restarting.take();
         match step {
             Step::StartResource => {
@@ -421,7 +426,11 @@ impl Trio {
             }
             Step::StopResource => self.set_resource(false),
             Step::StartByHand => self.is_active = true,
-            Step::Maintenance => self.set_maintenance(TARGET),
+            Step::Maintenance => self.configure(TARGET, true, self.nodes[TARGET].toggles),
+            Step::ConfirmDown => self.is_confirmed = true,
+            Step::ToggleWatchdog(at) => {
+                self.configure(at, self.nodes[at].is_in_maintenance, self.nodes[at].toggles + 1);
+            }
             Step::Cut | Step::Heal => self.is_cut = step == Step::Cut,
             Step::Wait => self.wait(2 * TIMEOUT + 1),
             Step::Pause => {
