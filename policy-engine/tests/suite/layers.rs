@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 22] = [
+const LAYERS: [&str; 23] = [
     "model",
     "options",
     "cluster",
@@ -11,6 +11,7 @@ const LAYERS: [&str; 22] = [
     "start_rules",
     "related",
     "unmanaged",
+    "units",
     "status",
     "placement",
     "actions",

@@ -170,7 +170,7 @@ fn health_checks_are_refused_where_they_cannot_work() {
             "monitor = { interval = '5s', meta.failure-threshold = 3 }\n[assume]\npacemaker = '2.1.5'",
             "ignores failure-threshold",
         ),
-        ("meta.health-check = 'https://localhost/'", "without TLS"),
+        ("meta.health-check = 'ftp://localhost/'", "health-check"),
         ("meta.health-check = 'http://192.0.2.10/'", "uses the address of ip"),
     ] {
         let policy = format!(
