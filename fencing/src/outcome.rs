@@ -171,6 +171,11 @@ impl Outcome {
         self.status == ExecutionStatus::Done && self.exit == exit::OK
     }
 
+    /// Whether this result of `status` is "on" or "off", which is exit status 2.
+    pub(crate) fn is_power_state(&self) -> bool {
+        self.is_ok() || self.status == ExecutionStatus::Done && self.exit == 2
+    }
+
     /// The error that CLI tools report for this result; `None` on success. `stderr` is the agent's standard error, if
     /// available.
     pub fn error(&self, stderr: Option<&str>) -> Option<FencingError> {

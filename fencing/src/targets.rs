@@ -72,11 +72,9 @@ impl HostMap {
             let sides = mapping.split_once([':', '=']);
             let node = sides.and_then(|(node, _)| NodeName::new(node).ok());
             match (node, sides.map(|(_, port)| port)) {
-                (Some(node), Some(port)) if !port.is_empty() => {
-                    if map.ports.len() < MAX_TARGETS {
-                        map.ports.insert(node, port.to_owned());
-                        map.order.push(port.to_owned());
-                    }
+                (Some(node), Some(port)) if !port.is_empty() && map.ports.len() < MAX_TARGETS => {
+                    map.ports.insert(node, port.to_owned());
+                    map.order.push(port.to_owned());
                 }
                 _ => malformed.push(mapping.to_owned()),
             }

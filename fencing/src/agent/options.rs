@@ -78,6 +78,8 @@ pub struct DeviceOptions {
     pub host_map: HostMap,
     /// Whether `pcmk_host_map` is set, even to an empty value.
     pub has_host_map: bool,
+    /// Why `pcmk_host_map` is refused. The device then fences no node.
+    pub map_error: Option<String>,
     /// The value of `pcmk_host_check`, if set.
     pub host_check: Option<HostCheck>,
     /// The name of the agent parameter that receives the target node (`pcmk_host_argument`), if set.
@@ -158,12 +160,18 @@ impl DeviceOptions {
         });
         let map_text = parameters.get("pcmk_host_map");
         let (host_map, malformed) = map_text.map(HostMap::parse).unwrap_or_default();
-        warnings
-            .extend(malformed.iter().map(|m| format!("pcmk_host_map: Malformed mapping '{m}'")));
+        // The part may be the rest of a name, and the shortened name that of another machine.
+        let map_error = malformed.first().map(|part| {
+            format!(
+                "pcmk_host_map: '{part}' is not NODE:PLUG, so the device fences no node; write a space in a plug as '\\ '"
+            )
+        });
+        warnings.extend(map_error.clone());
         let mut options = Self {
             host_list,
             host_map,
             has_host_map: map_text.is_some(),
+            map_error,
             host_check: parameters.get("pcmk_host_check").map(HostCheck::parse),
             host_argument: parameters.get("pcmk_host_argument").map(str::to_owned),
             action_limit: limit(parameters.get("pcmk_action_limit")),
@@ -250,6 +258,10 @@ impl DeviceOptions {
     /// The maximum number of attempts of an action (`pcmk_ACTION_retries`, which counts attempts), at least one.
     pub fn tries(&self, action: Action) -> u32 {
         self.per(action).and_then(|entry| entry.tries).unwrap_or(DEFAULT_TRIES).max(1)
+    }
+
+    pub(crate) fn has_tries(&self, action: Action) -> bool {
+        self.per(action).is_some_and(|entry| entry.tries.is_some())
     }
 
     fn per(&self, action: Action) -> Option<&PerAction> {
@@ -415,7 +427,7 @@ mod tests {
             .with("pcmk_host_list", "?x")
             .with("pcmk_off_timeout", "later");
         let (_, warnings) = DeviceOptions::parse(&parameters);
-        assert!(warnings.contains(&"pcmk_host_map: Malformed mapping 'oops'".to_owned()));
+        assert!(warnings.iter().any(|it| it.starts_with("pcmk_host_map: 'oops' is not NODE:PLUG")));
         assert_eq!(warnings.len(), 3, "{warnings:?}");
     }
 }

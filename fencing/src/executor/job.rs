@@ -73,6 +73,14 @@ impl Executor {
                 let reason = format!("Requested device '{device}' not found");
                 self.end_job(id, Outcome::no_fence_device(reason), false);
             }
+            // Only a fencing action shows whether such a device can be reached.
+            Some(device)
+                if action == Action::Status
+                    && self.registry.get(&device).is_some_and(|it| !it.supports(action)) =>
+            {
+                self.jobs.insert(id, job);
+                self.end_job(id, Outcome::ok(), false);
+            }
             Some(device) => {
                 self.jobs.insert(id, job);
                 self.job_devices(now, id, vec![device]);

@@ -295,13 +295,17 @@ impl Executor {
         };
         tries.run = None;
         let outcome = &report.outcome;
-        let answered = outcome.is_ok()
-            || (tries.action == Action::Status
-                && outcome.status == ExecutionStatus::Done
-                && outcome.exit == 2);
+        let answered =
+            outcome.is_ok() || tries.action == Action::Status && outcome.is_power_state();
         let elapsed = (now - tries.since).as_secs();
-        let in_time = elapsed * 10 < u64::from(tries.limit.0) * 7;
         let device = self.registry.get(&command.device);
+        // By default, a retry must not outlast the wait for the target's watchdog. Agents take about as long each time.
+        let is_job = matches!(command.purpose, Purpose::Job(_)) && command.action != Action::On;
+        let is_default = device.is_some_and(|device| !device.options.has_tries(tries.action));
+        let guarded = command.target.as_ref().filter(|_| is_job && is_default);
+        let wait = guarded.and_then(|target| self.watchdog.applies(None, Action::Off, target));
+        let in_time = elapsed * 10 < u64::from(tries.limit.0) * 7
+            && wait.is_none_or(|wait| (now - tries.since + TRY_PAUSE) * 2 < wait.duration());
         let most = device.map_or(1, |device| device.options.tries(tries.action));
         let (made, action) = (tries.made, tries.action);
         if !answered && outcome.status != ExecutionStatus::Timeout && in_time && made < most {

@@ -131,6 +131,7 @@ impl Executor {
             if known { Verdict::Eligible(reason) } else { Verdict::Not(reason) }
         };
         match device.host_check() {
+            _ if device.options.map_error.is_some() => Verdict::Not("Invalid pcmk_host_map"),
             HostCheck::None => Verdict::Eligible("none"),
             HostCheck::StaticList => known(device.is_static_target(target), "static-list"),
             HostCheck::DynamicList => match device.listed_at {

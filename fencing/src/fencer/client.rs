@@ -60,7 +60,8 @@ impl Fencer {
                 self.reply(call, Response::Ended(Outcome::ok()));
             }
             Request::SynchroniseHistory => {
-                let entries = self.history.entries(None);
+                let mut entries = self.history.entries(None);
+                entries.retain(|entry| entry.state != State::Duplicate);
                 self.broadcast(Message::History { differential: false, entries });
                 self.reply(call, Response::Ended(Outcome::ok()));
             }

@@ -41,6 +41,8 @@ enum Timer {
     Request(OperationId),
     /// The target's watchdog.
     Watchdog(OperationId),
+    /// The first request is slow, so the other peers test their way to the devices.
+    Probes(OperationId),
 }
 
 /// The fencer of one node.
@@ -188,6 +190,7 @@ impl Fencer {
                 self.conducted(now, id, |conduct, view| conduct.request_expired(view));
             }
             Timer::Watchdog(id) => self.watchdog_expired(now, id),
+            Timer::Probes(id) => self.probe(id),
             Timer::Total(id) if self.conducts.contains_key(&id) => match self.reset_time(id) {
                 Some(_) => self.conducted(now, id, Conduct::devices_expired),
                 None => self.conducted(now, id, |conduct, _| conduct.total_expired()),

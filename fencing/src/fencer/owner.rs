@@ -1,6 +1,8 @@
 //! Manages the fencing operations that this fencer coordinates: starts them, merges identical ones, performs each step
 //! and completes them.
 
+use std::time::Duration;
+
 use log::Level;
 
 use crate::clock::{Moment, Seconds};
@@ -12,6 +14,9 @@ use crate::message::{Message, OperationResult, Query, State};
 use crate::name::{NodeName, OperationId};
 use crate::operation::{Conduct, Next, Task, View};
 use crate::outcome::Outcome;
+
+/// A device that answers sooner is spared the probes. Some allow only one session.
+const PROBE_AFTER: Duration = Duration::from_secs(1);
 
 impl Fencer {
     /// Becomes the owner of a new operation, or lets it wait for an identical one.
@@ -160,6 +165,9 @@ impl Fencer {
                     }
                     None => self.timers.arm(Timer::Request(id), now.elapsed + timer.duration()),
                 }
+                if self.reset_time(id).is_some() {
+                    self.timers.arm(Timer::Probes(id), now.elapsed + PROBE_AFTER);
+                }
                 self.send(&peer, Message::Fence(request));
             }
             Next::Watchdog { wait } => {
@@ -171,6 +179,15 @@ impl Fencer {
                 self.timers.arm(Timer::Watchdog(id), reset.max(now.elapsed));
             }
             Next::Finish(outcome) => self.conclude(id, outcome),
+        }
+    }
+
+    pub(super) fn probe(&mut self, id: OperationId) {
+        let Some(mut conduct) = self.conducts.remove(&id) else { return };
+        let requests = conduct.probes(self.view());
+        self.conducts.insert(id, conduct);
+        for (peer, request) in requests {
+            self.send(&peer, Message::Fence(request));
         }
     }
 
@@ -203,7 +220,7 @@ impl Fencer {
     }
 
     pub(super) fn cancel_timers(&mut self, id: OperationId) {
-        for timer in [Timer::Query, Timer::Total, Timer::Request, Timer::Watchdog] {
+        for timer in [Timer::Query, Timer::Total, Timer::Request, Timer::Watchdog, Timer::Probes] {
             self.timers.cancel(&timer(id));
         }
     }

@@ -149,7 +149,10 @@ impl Fencer {
     }
 
     pub(super) fn peer_fence_reply(&mut self, now: Moment, from: &NodeName, reply: FenceReply) {
-        if self.history.get(reply.operation).is_none() && reply.outcome.is_ok() {
+        if self.history.get(reply.operation).is_none()
+            && reply.outcome.is_ok()
+            && reply.action.is_fencing()
+        {
             // Of an operation that is not known here, perhaps of an earlier fencer process: the
             // reply is about one device only, so it does not say that the target is fenced.
             let text = format!(

@@ -302,7 +302,8 @@ impl History {
         merged.missing_there = self
             .records
             .values()
-            .filter(|record| !record.stand_in)
+            // A merged request ends only on its own node, and would stay pending elsewhere.
+            .filter(|record| !record.stand_in && record.state != State::Duplicate)
             .filter(missing)
             .map(Record::entry)
             .collect();

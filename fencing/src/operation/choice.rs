@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::agent::Action;
 use crate::message::{Offer, QueryReply};
 use crate::name::{DeviceId, NodeName};
+use crate::operation::probes::Reach;
 use crate::operation::{Conduct, Peer, Phase, Route, View};
 
 /// Whether a peer can be asked now.
@@ -60,7 +61,14 @@ impl Conduct {
             }
         }
         let offers = offers.into_iter().map(|offer| (offer.device.clone(), offer)).collect();
-        let peer = Peer { node, incarnation, offers, tried: false, executed: Default::default() };
+        let peer = Peer {
+            node,
+            incarnation,
+            offers,
+            tried: false,
+            reach: Reach::Untested,
+            executed: Default::default(),
+        };
         let at = self.peers.partition_point(|other| other.offers.len() > peer.offers.len());
         self.peers.insert(at, peer);
     }
@@ -121,6 +129,9 @@ impl Conduct {
         if let Some(at) = find(false, false) {
             return Choice::Peer(at);
         }
+        if self.awaits_probe(view) {
+            return Choice::Wait;
+        }
         if self.phase() != Phase::On
             && let Some(at) = find(false, true)
         {
@@ -141,7 +152,9 @@ impl Conduct {
                     (offer.verified || !verified)
                         && peer.can_run(&offer.device, phase, self.phase_action())
                 };
-                !peer.tried && peer.offers.values().any(suitable)
+                !peer.tried
+                    && !matches!(peer.reach, Reach::Silent(_))
+                    && peer.offers.values().any(suitable)
             }
         }
     }

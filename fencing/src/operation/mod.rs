@@ -3,6 +3,7 @@
 
 mod budget;
 mod choice;
+mod probes;
 mod progress;
 
 pub use progress::Next;
@@ -54,6 +55,7 @@ struct Peer {
     incarnation: u64,
     offers: BTreeMap<DeviceId, Offer>,
     tried: bool,
+    reach: probes::Reach,
     executed: BTreeSet<(DeviceId, Phase)>,
 }
 

@@ -249,6 +249,9 @@ impl Conduct {
     /// says nothing about the current device. Without a topology any one success suffices, so a late success still
     /// counts.
     pub fn reply(&mut self, view: View<'_>, from: &NodeName, reply: &FenceReply) -> Next {
+        if reply.action == Action::Status {
+            return self.probed(view, from, reply);
+        }
         let is_current = self
             .current
             .as_ref()

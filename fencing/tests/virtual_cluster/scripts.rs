@@ -276,6 +276,7 @@ impl Story {
             "hang" => self.world.crash_quietly(&node(&rest[0])),
             "notice" => self.world.tell_membership(),
             "quorum" => self.world.set_quorum(&node(&rest[0]), rest[1] == "yes"),
+            "witness" => self.world.set_absent(&node(&rest[0]), &node(&rest[1])),
             "sync" => {
                 let at = option(rest, "at").map_or(self.first.clone(), node);
                 self.ask(&at, "admin.1", Request::SynchroniseHistory);

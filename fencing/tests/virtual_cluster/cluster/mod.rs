@@ -171,6 +171,14 @@ impl World {
         }
     }
 
+    /// Tells a fencer that the target is outside the membership, with an armed watchdog.
+    pub fn set_absent(&mut self, name: &NodeName, target: &NodeName) {
+        let now = self.moment();
+        if let Some(fencer) = self.nodes.get_mut(name).and_then(|machine| machine.fencer.as_mut()) {
+            fencer.set_hosts(now, [(target.clone(), fencing::fencer::Host::Absent)], None);
+        }
+    }
+
     fn drain(&mut self, name: &NodeName) {
         while let Some(output) = self
             .nodes
