@@ -44,6 +44,9 @@ pub enum Kind {
     Replaced,
     /// The primitive `subject` stops after those in `text`, by a former ordering of removed resources.
     StopsAfter,
+    /// The startup fencing of `node` waits, because `text` is `stopped` (`stop-all-resources`) or `new` (the cluster has never
+    /// started anything).
+    StartupWait,
     /// The link `subject` of `node` is down. `text` lists its networks, as in `192.0.2.0/24 2001:db8::/64`, and after `!`
     /// the parts that another link carries. The longest prefix counts.
     DeadLink,
@@ -96,6 +99,7 @@ impl Kind {
             Kind::ProbeRequest => "understudy_probe_request",
             Kind::Replaced => "understudy_replaced",
             Kind::StopsAfter => "understudy_stops_after",
+            Kind::StartupWait => "understudy_startup_wait",
             Kind::DeadLink => "understudy_dead_link",
             Kind::AlertFailure => "understudy_alert_failure",
             Kind::AlertTest => "understudy_alert_test",

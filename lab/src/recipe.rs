@@ -97,7 +97,7 @@ impl<const N: usize> Site<N> {
 
     fn form(self) -> Self {
         let (anna, others) = self.nodes.split_first().unwrap();
-        let mut printed = anna.run("understudy init --name shop");
+        let mut printed = anna.run("understudy init --token-timeout 2s --name shop");
         printed.extend((NODES.len()..N).map(|_| anna.run("understudy token")));
         let joins = printed.lines().filter(|line| line.trim().starts_with("understudy join"));
         for (node, join) in others.iter().zip(joins) {

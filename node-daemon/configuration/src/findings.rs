@@ -8,6 +8,8 @@ use crate::{NodeSettings, SettingsError, advice};
 /// The checks that the daemon gives to messaging, which does not depend on the crate that has them.
 #[derive(Debug, Clone, Copy)]
 pub struct ReloadChecks {
+    /// Why a change from the first settings to the second is unsafe.
+    pub refusal: fn(&NodeSettings, &NodeSettings) -> Option<String>,
     /// The warnings that a change from the first settings to the second would add.
     pub new_warnings: fn(&NodeSettings, &NodeSettings, &Environment) -> Vec<String>,
     /// The warnings about the `quorum` section.

@@ -77,12 +77,13 @@ pub fn come_up(cx: &mut Context, node: &str, uptime: Option<Duration>, start_sta
     write_up(cx, node, start_state);
 }
 
-/// Handles a clean disconnection from a Pacemaker Remote node.
-pub fn bring_down(cx: &mut Context, node: &str) {
+/// Handles a clean disconnection from a Pacemaker Remote node. One that `has_shut_down` with nothing on it needs no
+/// fencing until it is connected again, just as after a fencing.
+pub fn bring_down(cx: &mut Context, node: &str, has_shut_down: bool) {
     let remote = cx.remotes.entry(node);
     (remote.up, remote.host, remote.orphaned) = (false, None, None);
     attributes::drop_all(cx, node);
-    write_down(cx, node, None);
+    write_down(cx, node, has_shut_down.then(|| cx.now.epoch().max(1)));
     tell(cx, node.to_owned(), RemoteState::Down);
 }
 

@@ -35,6 +35,8 @@ pub struct Host {
     pub listeners: Vec<Listener>,
     /// The latest fencing operations that this node executed.
     pub fencings: Vec<Fencing>,
+    /// What `drill --fence` has proven.
+    pub proofs: Vec<crate::Proof>,
     /// The last duration in milliseconds, by resource and action.
     pub operations: BTreeMap<String, BTreeMap<String, u64>>,
     /// The time from the last loss of a member until quorum was known again.

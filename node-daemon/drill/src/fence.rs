@@ -18,7 +18,7 @@ use crate::hosts::{answered, unanswered};
 use crate::question::DeviceQuestion;
 use crate::report::{Check, Finding, Verdict};
 use crate::scenario::Scenario;
-use crate::{Answers, Hosts, settings};
+use crate::{Answers, Hosts, Method, settings};
 
 /// The fencing configuration of the cluster.
 pub(crate) struct Fences {
@@ -55,14 +55,7 @@ impl Fences {
     pub fn questions(&self) -> impl Iterator<Item = (&str, DeviceQuestion)> {
         let mut questions = BTreeMap::new();
         for (node, device, target) in &self.uses {
-            let parameters = device.definition.parameters.iter();
             let question = questions.entry((node, device.id())).or_insert_with(|| DeviceQuestion {
-                id: device.id().to_string(),
-                agent: device.definition.agent.to_string(),
-                parameters: parameters
-                    .map(|(n, v)| (n.to_owned(), v.expose().to_owned()))
-                    .collect(),
-                targets: Vec::new(),
                 action: self.action.as_str().to_owned(),
                 timeout: settings::timeout(
                     &Settings::at(&self.cib, self.now),
@@ -70,6 +63,7 @@ impl Fences {
                     "monitor",
                 )
                 .max(Some(self.timeout(device))),
+                ..question(&self.cib, self.now, device)
             });
             question.targets.push(target.clone());
         }
@@ -171,7 +165,20 @@ impl Judge<'_> {
         {
             findings.extend(self.unfed_watchdog(target));
         }
+        findings.extend(self.proofs(target));
         (findings, self.costs(target, &attempt))
+    }
+
+    /// Those that hold for the present configuration.
+    fn proofs(&self, target: &str) -> Vec<Finding> {
+        let all = answered(self.hosts).flat_map(|(_, host)| &host.proofs);
+        let own = Vec::from_iter(all.filter(|proof| proof.target == target));
+        let latest = |method: Method| {
+            let time = own.iter().filter(|proof| proof.method == method).map(|it| it.time).max()?;
+            let time = DateTime::from_epoch(time, 0);
+            Some(finding(Verdict::Ok, &format!("fencing by {method} was proven at {time}")))
+        };
+        Method::of(&self.fencers, &self.fences.cib, target).into_iter().filter_map(latest).collect()
     }
 
     /// The fencer only assumes that the target has a watchdog.
@@ -188,7 +195,9 @@ impl Judge<'_> {
     }
 
     fn costs(&self, target: &str, attempt: &Attempt<'_>) -> Vec<Cost> {
-        let Some(last) = attempt.used.iter().rfind(|it| !it.definition.agent.is_watchdog()) else {
+        // A duration is that of a power loss, which a management board does not survive.
+        let used = attempt.fallback.as_ref().unwrap_or(&attempt.used);
+        let Some(last) = used.iter().rfind(|it| !it.definition.agent.is_watchdog()) else {
             let own = answered(self.hosts).filter_map(|(_, host)| host.watchdog_ms).max();
             let Fences { cib, now, .. } = self.fences;
             let common =
@@ -197,24 +206,36 @@ impl Judge<'_> {
             return vec![Cost::measured("watchdog", u64::try_from(wait).unwrap_or(u64::MAX))];
         };
         // The attempt's delay includes the agent's own, which a measured time has already.
-        let delays = attempt.used.iter().map(|device| {
+        let delays = used.iter().map(|device| {
             let delay = device.options.delay(NodeName::new(target).ok().as_ref()).effective();
             // The random part is half of its range on average.
             (u64::from(delay.base.0) + u64::from(delay.max.0)) * 500
         });
-        let queries =
-            attempt.used.iter().filter_map(|it| self.query_ms.get(&(it.id().as_str(), target)));
+        let queries = used.iter().filter_map(|it| self.query_ms.get(&(it.id().as_str(), target)));
         let fencing = match self.fences.measured(self.hosts, last, target) {
             Some(last) => Cost::measured("fencing", last.duration_ms),
             None => Cost::guessed("fencing", queries.sum()),
         };
-        vec![
-            Cost::measured("fencing delay", delays.sum::<u64>() + attempt.race_delay * 1000),
-            fencing,
-        ]
+        let delay =
+            Cost::measured("fencing delay", delays.sum::<u64>() + attempt.race_delay * 1000);
+        let failure = attempt.fallback.as_ref().map(|_| Cost::guessed("the dead board", 0));
+        [delay].into_iter().chain(failure).chain([fencing]).collect()
     }
 }
 
 fn finding(verdict: Verdict, text: &str) -> Finding {
     Finding::new(verdict, Check::Fencing, text)
+}
+
+/// A question without targets.
+pub(crate) fn question(cib: &Document, now: DateTime, device: &Device) -> DeviceQuestion {
+    let parameters = device.definition.parameters.iter();
+    DeviceQuestion {
+        id: device.id().to_string(),
+        agent: device.definition.agent.to_string(),
+        parameters: parameters.map(|(n, v)| (n.to_owned(), v.expose().to_owned())).collect(),
+        targets: Vec::new(),
+        action: Action::Reboot.as_str().to_owned(),
+        timeout: Settings::at(cib, now).options().time(ClusterOption::FencingTimeout),
+    }
 }

@@ -20,6 +20,7 @@ mod duration;
 mod fence;
 mod hosts;
 mod needs;
+mod proof;
 pub mod question;
 mod report;
 mod resource;
@@ -30,5 +31,6 @@ mod stored;
 mod tests;
 
 pub use drill::{Answers, Drill, Hosts, Start};
+pub use proof::{Method, Proof};
 pub use report::{Check, Estimate, Failure, Finding, Part, Report, Takeover, Verdict};
 pub use stored::{MAX_REPORT, load};

@@ -70,6 +70,7 @@ pub fn has_device(cib: &Document, node: &str, target: &str, now: DateTime) -> bo
     definitions.filter(|definition| !definition.agent.is_watchdog()).any(|definition| {
         let (device, _) = Device::new(definition);
         match device.host_check() {
+            _ if device.options.map_error.is_some() => false,
             HostCheck::StaticList => device.is_static_target(&target),
             check => !matches!(check, HostCheck::Invalid(_)),
         }

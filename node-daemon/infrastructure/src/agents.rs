@@ -61,6 +61,9 @@ pub(crate) fn metadata() -> Result<Metadata, String> {
 /// `tested` is the result of asking the device.
 pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) -> Reach {
     let (id, check, agent) = (device.id(), device.host_check(), &device.definition.agent);
+    if let Some(error) = &device.options.map_error {
+        return Reach::Fails(format!("{id} has an invalid {error}"));
+    }
     let is_listed = check == HostCheck::StaticList;
     if is_listed && !device.is_static_target(target) || matches!(check, HostCheck::Invalid(_)) {
         return Reach::Absent;

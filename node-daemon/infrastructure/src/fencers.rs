@@ -77,6 +77,8 @@ pub struct Attempt<'f> {
     pub race_delay: u64,
     /// The devices that act. A target that is fenced without any is reset by its watchdog.
     pub used: Vec<&'f Device>,
+    /// Those that act in their place if the target has lost power, and one of them with it.
+    pub fallback: Option<Vec<&'f Device>>,
 }
 
 impl Fencers {
@@ -152,6 +154,7 @@ impl Fencers {
             delay: Delay::default(),
             race_delay: 0,
             used: Vec::new(),
+            fallback: None,
         };
         let Ok(target) = NodeName::new(request.target) else {
             return refused(Decision::No("its name is not valid for fencing".to_owned()));
@@ -171,7 +174,10 @@ impl Fencers {
         let used: Vec<&Device> = played.used().collect();
         let means = if used.is_empty() { WATCHDOG_WORKS } else { "the fence devices work" };
         let mut assumed = vec![means.to_owned()];
+        let mut fallback = None;
         if let Some(unpowered) = self.without_power(request).filter(|_| !used.is_empty()) {
+            let is_needed = unpowered.is_fenced && used.iter().any(|it| agents::shares_power(it));
+            fallback = is_needed.then(|| unpowered.used().collect());
             if !unpowered.is_fenced {
                 assumed.push("a failed node's management board still has power".to_owned());
             } else if unpowered.used().all(is_watchdog) {
@@ -198,6 +204,7 @@ impl Fencers {
                 max: sum.max + it.max,
             }),
             used,
+            fallback,
         }
     }
 

@@ -30,7 +30,7 @@ pub(super) struct Lease {
     others_until: BTreeMap<Option<NodeId>, Time>,
     /// Whether the lease is held, as the fencer knows it. `None` if it needs a report.
     reported: Option<bool>,
-    /// What the controller knows.
+    /// What the controller and the fencer know.
     reported_tolerance: Option<Duration>,
 }
 
@@ -43,7 +43,7 @@ impl Lease {
 
     pub fn subsystem_started(&mut self, room: Room) {
         match room {
-            Room::Fencer => self.reported = None,
+            Room::Fencer => (self.reported, self.reported_tolerance) = (None, None),
             Room::Controller => self.reported_tolerance = None,
             _ => {}
         }
@@ -73,10 +73,13 @@ impl Messaging {
                 lease.others_until.iter().map(|(node, until)| (*node, until.since(now))).collect();
             self.notify(ToFencer::Lease(LeaseState { is_held, others }));
         }
-        if self.lease.reported_tolerance.replace(evidence.tolerance) != Some(evidence.tolerance)
-            && self.attached.contains(&Room::Controller)
-        {
-            self.notify(ToController::Tolerance(evidence.tolerance));
+        if self.lease.reported_tolerance.replace(evidence.tolerance) != Some(evidence.tolerance) {
+            if self.attached.contains(&Room::Controller) {
+                self.notify(ToController::Tolerance(evidence.tolerance));
+            }
+            if self.attached.contains(&Room::Fencer) {
+                self.notify(ToFencer::Tolerance(evidence.tolerance));
+            }
         }
     }
 

@@ -112,7 +112,7 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
     finish(options, &host, journal, report)
 }
 
-/// How long a node of the new cluster may be silent, and advice if this host's platform can pause for longer.
+/// How long a node of the new cluster may be silent, and what that risks or costs if this host can be paused.
 pub fn tolerance(options: &Options) -> Result<(Duration, Option<String>), Error> {
     let tolerance = Host::new(&options.host)?.settings()?.cluster().timing.tolerance();
     Ok((tolerance, platform::advice(Path::new("/"), tolerance)))
@@ -193,9 +193,10 @@ fn configuration(
     addresses: &[String],
 ) -> Result<String, setup::Error> {
     let key_file = (host.directory != Path::new(DEFAULT_DIRECTORY)).then(|| host.key_file());
+    let pause = || u32::try_from(platform::pause(Path::new("/"))?.1.as_millis()).ok();
     let mut document =
         Document::for_one_node(&options.name, &host.node, addresses, key_file.as_deref())?
-            .with_initial_timing(options.token_timeout)?;
+            .with_initial_timing(options.token_timeout.or_else(pause))?;
     let ports = options.port.into_iter().flat_map(|first| first..=u16::MAX);
     for (link, port) in ports.take(addresses.len()).enumerate() {
         let key = format!("totem.interface.{link}.mcastport");

@@ -28,7 +28,7 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
     setup::provide_package(&lab);
     setup::install_binary(&machines[..2]);
     n3.run(&format!("{PURGE_PACEMAKER} corosync-qnetd; rm -rf /etc/corosync; {INSTALL_PACKAGE}"));
-    n1.run("understudy init --name shop --address 10.78.0.1");
+    n1.run("understudy init --token-timeout 2s --name shop --address 10.78.0.1");
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet")));
 
     // A failed join changes nothing.

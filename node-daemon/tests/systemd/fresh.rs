@@ -52,7 +52,7 @@ fn a_unit_returns_after_a_power_cut(hosts: &[Machine; 2]) {
 fn init_makes_a_cluster(suite: &str) {
     let (_lab, hosts) = hosts(suite, suite, "pcs");
     let [n1, n2] = &hosts;
-    n1.run(&format!("understudy init --name shop --address {}", n1.address()));
+    n1.run(&format!("understudy init --token-timeout 2s --name shop --address {}", n1.address()));
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet").trim()));
     a_unit_returns_after_a_power_cut(&hosts);
 }
@@ -120,7 +120,7 @@ fn debians_services_run_once() {
     let (lab, hosts) = hosts("bookworm", "services", &packages);
     let [n1, n2] = &hosts;
     setup::run_on_all(&hosts, &format!("{INSTALL} {packages}"));
-    n1.run(&format!("understudy init --name shop --address {}", n1.address()));
+    n1.run(&format!("understudy init --token-timeout 2s --name shop --address {}", n1.address()));
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet").trim()));
     n1.run("crm_attribute --name load-threshold --update 9000%");
     let device = "[resource.fence]\nagent = 'stonith:fence_lab'\nparams.pcmk_host_list = 'n1 n2'";

@@ -8,6 +8,7 @@ mod adopt;
 mod arbiter;
 mod dpkg;
 mod drill;
+mod fence_drill;
 mod fresh;
 mod gate;
 mod names;

@@ -15,7 +15,7 @@ fn a_new_pair_has_no_fence_race_and_keeps_its_arbiter_when_a_host_is_replaced() 
     let [n1, n2, arbiter, spare] = &hosts;
     setup::install_binary(&hosts);
     arbiter.run("understudy token --generate --arbiter >/share/token");
-    n1.run("understudy init --name shop --address 10.78.0.1 --token-file /share/token");
+    n1.run("understudy init --token-timeout 2s --name shop --address 10.78.0.1 --token-file /share/token");
     n2.run(&format!("understudy join n1 {}", n1.run("understudy token --quiet")));
     n1.write("/share/shop.toml", POLICY);
     n1.run("understudy apply /share/shop.toml --yes");

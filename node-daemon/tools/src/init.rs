@@ -33,7 +33,7 @@ pub struct Arguments {
     /// UDP port of the first link, and TCP port for joins; each further link has the next one (default: 5405)
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65528))]
     port: Option<u16>,
-    /// Time after which a silent node is declared lost; a bare number is milliseconds. Each node beyond two adds 50 ms (default: 2s)
+    /// Time after which a silent node is declared lost; a bare number is milliseconds. Each node beyond two adds 50 ms (default: 2s; 10s to 30s on a VM)
     #[arg(long, value_name = "DURATION", value_parser = crate::arguments::milliseconds_in(200..=600_000))]
     token_timeout: Option<u32>,
     #[command(flatten)]

@@ -54,7 +54,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     })
 }
 
-fn print(Outcome { node, votes, has_fence_device }: &Outcome) {
+fn print(Outcome { node, votes, has_fence_device, is_in_standby }: &Outcome) {
     let (program, name) = (program::name(), &node.node);
     let cluster = node.cluster.as_deref().unwrap_or("without a name");
     println!("Node {} has joined cluster {cluster}.", describe(node));
@@ -66,7 +66,11 @@ fn print(Outcome { node, votes, has_fence_device }: &Outcome) {
         Some(votes) => println!("Quorum now needs {} of {} votes.", votes.quorum, votes.expected),
         None => {}
     }
-    if *has_fence_device {
+    if *is_in_standby {
+        println!(
+            "\nNo fence device covers {name}, so it is in standby. Add one, and run `{program} node online {name}`."
+        );
+    } else if *has_fence_device {
         println!(
             "\nCheck that a fence device covers {name}; `{program} status` warns if none does."
         );

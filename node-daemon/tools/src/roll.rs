@@ -94,13 +94,62 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         _ => start_or_resume(arguments),
     };
     let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("{} roll: {error}", program::name());
+    print_error("roll", error);
+    ExitCode::FAILURE
+}
+
+fn print_error(command: &str, error: Error) {
+    eprintln!("{} {command}: {error}", program::name());
+    if let Error::DriverLost { node, record } = &error
+        && let Some(method) = record.current().and_then(|step| step.tests.first())
+    {
+        eprintln!("If {node} has lost power, then {method} has fenced the wrong node.");
+    }
     if let Error::AnotherRoll(record) | Error::Stopped(record) | Error::DriverLost { record, .. } =
         error
     {
         eprintln!("{}", advice(&record));
     }
-    ExitCode::FAILURE
+}
+
+/// Runs `drill --fence`. Returns whether every test has passed, or `None` if none was begun.
+pub(crate) fn prove_fencing(
+    state: &Path,
+    nodes: &[String],
+    allow_stop: &[String],
+    yes: bool,
+) -> Option<bool> {
+    let options = Options {
+        state,
+        command: &[],
+        nodes,
+        exclude: &[],
+        expect_reboot: false,
+        allow_stop,
+        ignore: &[],
+        timeout: None,
+        command_timeout: None,
+        boot_timeout: None,
+    };
+    let plan = roll::plan_fencing(&options).map_err(|error| print_error("drill", error)).ok()?;
+    print_plan(&plan);
+    println!("A device that is aimed at the wrong node takes that node down, with its resources.");
+    if !yes && !understudy_policy::interrupt::confirm("Fence these nodes, one after the other?") {
+        eprintln!("Nothing was changed. Use --yes to go on without this question.");
+        return None;
+    }
+    let started = interruption().and_then(|it| roll::start(&options, plan, &it, &mut print_event));
+    let passed = started.map_err(|error| print_error("drill", error)).is_ok();
+    if passed {
+        println!("Each test has fenced its node, and no other.");
+    }
+    Some(passed)
+}
+
+fn interruption() -> Result<Arc<AtomicBool>, Error> {
+    let interrupted = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&interrupted))?;
+    Ok(interrupted)
 }
 
 fn start_or_resume(arguments: &Arguments) -> Result<(), Error> {
@@ -120,8 +169,7 @@ fn start_or_resume(arguments: &Arguments) -> Result<(), Error> {
     if arguments.dry_run {
         return Ok(());
     }
-    let interrupted = Arc::new(AtomicBool::new(false));
-    signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&interrupted))?;
+    let interrupted = interruption()?;
     let resume = |how| roll::resume(&options, how, &interrupted, &mut print_event);
     let record = match plan {
         Some(plan) => roll::start(&options, plan, &interrupted, &mut print_event),
@@ -171,11 +219,11 @@ fn print_event(event: Event) {
     let line = match event {
         Event::Step { step, report } => {
             let standby = if step.standby.is_some() { ", in standby" } else { "" };
-            format!("{}: {}{standby}{}", step.node, activity(step.phase), exit_reason(report))
+            format!("{}: {}{standby}{}", step.node, activity(&step), exit_reason(report))
         }
         Event::Entered { step, report } => {
             let time = jiff::Zoned::now().strftime("%H:%M:%S");
-            format!("{time} {}: {}{}", step.node, activity(step.phase), exit_reason(report))
+            format!("{time} {}: {}{}", step.node, activity(&step), exit_reason(report))
         }
         Event::Output { node, line } => format!("  {node}| {line}"),
         Event::Advanced(record) => {
@@ -201,12 +249,14 @@ fn exit_reason(report: Option<Result<Report, CallError>>) -> String {
         Job::Exited(status) => format!("exit status {status}"),
         Job::Signaled(signal) => format!("killed by signal {signal}"),
         Job::EndedByShutdown => "the shutdown ended the command".to_owned(),
+        Job::Vanished if report.rebooted => return " (reset)".to_owned(),
         Job::Vanished => "no exit status".to_owned(),
     };
     format!(" ({reason}{})", if report.rebooted { ", rebooted" } else { "" })
 }
 
-fn print_plan(Plan { steps, remote_nodes, includes_local_node, .. }: &Plan) {
+fn print_plan(plan: &Plan) {
+    let Plan { steps, remote_nodes, includes_local_node, .. } = plan;
     let listed = |changes: &[Change]| match changes {
         [] => "no changes".to_owned(),
         _ => changes.iter().map(Change::to_string).collect::<Vec<_>>().join(", "),
@@ -214,6 +264,7 @@ fn print_plan(Plan { steps, remote_nodes, includes_local_node, .. }: &Plan) {
     for (index, step) in steps.iter().enumerate() {
         println!("{}. {}", index + 1, step.node);
         println!("   drain:  {}", listed(&step.on_drain));
+        plan.tests(&step.node).for_each(|method| println!("   fence:  by {method}"));
         println!("   return: {}", listed(&step.on_return));
     }
     if !remote_nodes.is_empty() {
@@ -230,8 +281,11 @@ fn print_plan(Plan { steps, remote_nodes, includes_local_node, .. }: &Plan) {
     }
 }
 
-fn activity(phase: Phase) -> &'static str {
-    match phase {
+fn activity(step: &Step) -> String {
+    if let (Phase::Running, Some(method)) = (step.phase, step.tests.first()) {
+        return format!("being fenced by {method}");
+    }
+    let text = match step.phase {
         Phase::Waiting => "not started",
         Phase::Draining => "draining",
         Phase::Running => "running the command",
@@ -239,7 +293,8 @@ fn activity(phase: Phase) -> &'static str {
         Phase::Recovering => "waiting until its resources are back",
         Phase::Done => "done",
         Phase::Skipped => "skipped",
-    }
+    };
+    text.to_owned()
 }
 
 /// The commands that continue or end an unfinished roll.

@@ -25,6 +25,8 @@ pub(crate) struct Remote {
     /// Whether the Pacemaker Remote node is in maintenance mode, in which a lost connection does not count as a
     /// failure.
     pub in_maintenance: bool,
+    /// Whether its daemon has asked to shut down, over this node's connection.
+    pub is_leaving: bool,
 }
 
 /// All Pacemaker Remote nodes that were ever connected to, by name, which is their id in the CIB.

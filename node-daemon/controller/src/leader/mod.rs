@@ -23,6 +23,7 @@ mod schedule;
 mod stage;
 mod stale_history;
 mod start_waits;
+mod startup_fencing;
 mod transition;
 mod trial;
 mod unrecovered;

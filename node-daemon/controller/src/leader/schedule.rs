@@ -254,7 +254,8 @@ impl Leader {
             let absent = cx.peers.iter().filter(|(_, peer)| !peer.member || !peer.online);
             Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
         };
-        match answer.transition.map(SharedTransition::into_transition) {
+        let transition = answer.transition.map(SharedTransition::into_transition);
+        match transition.map(|plan| super::startup_fencing::postpone(plan, &input.unfenced)) {
             Ok(transition) if input.reprobes.is_some() => {
                 let due = input.reprobes.unwrap_or_default();
                 let mut probes = self.reprobes.select(transition, &due);

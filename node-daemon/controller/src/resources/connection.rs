@@ -38,13 +38,14 @@ impl Resources {
                 let remote = cx.remotes.entry(&node);
                 (remote.up, remote.host, remote.orphaned) = (true, Some(cx.me), None);
                 remote.began = running_ms.map(|running| ago(running, cx.now));
-                remote.connected = ago(0, cx.now);
+                (remote.connected, remote.is_leaving) = (ago(0, cx.now), false);
                 let state = RemoteState::Up { running_ms, connected_ms: 0 };
                 remote::tell(cx, node, state);
             }
             RemoteNews::Lost => self.connection_lost(cx, node),
             RemoteNews::Leaving => {
                 log::info!("controller: remote node {node} requested a shutdown");
+                cx.remotes.entry(&node).is_leaving = true;
                 attributes::set_remote(cx, &node, "shutdown", &cx.now.epoch().max(1).to_string());
                 cx.out.here(Room::Executor, RemoteRequest { node, order: RemoteOrder::LetGo });
             }
@@ -58,7 +59,7 @@ impl Resources {
         let was_here = remote.host == Some(cx.me);
         if was_here && remote.in_maintenance {
             // Whoever maintains it may end it: that is no failure.
-            return remote::bring_down(cx, &node);
+            return remote::bring_down(cx, &node, false);
         }
         if was_here {
             remote.host = None;
@@ -95,10 +96,15 @@ impl Resources {
             return;
         }
         let node = end.resource.as_str();
-        self.places.forget(&ExecutorPlace::Remote(node.to_owned()));
+        let place = ExecutorPlace::Remote(node.to_owned());
+        let is_empty = !self.places.of(&place).values().any(|known| known.was_active());
+        self.places.forget(&place);
         let elsewhere = cx.remotes.host(node).is_some_and(|host| host != cx.me);
         if !elsewhere && cx.remotes.is_up(node) == Some(true) {
-            remote::bring_down(cx, node);
+            let remote = cx.remotes.entry(node);
+            let has_shut_down =
+                remote.is_leaving && remote.host.is_some() && !remote.in_maintenance;
+            remote::bring_down(cx, node, has_shut_down && is_empty);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Nodes that cannot run resources.
 
+use cib_model::self_healing::Kind;
 use cib_model::settings::hold::Holder;
 use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::report::snapshot::NodeStatus;
@@ -80,6 +81,19 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
     if !facts.fencing_enabled {
         return finding("Fencing is disabled, so it may still be running resources.")
             .fix(format!("Read the log on {name}"), &JOURNAL);
+    }
+    let program = cluster.facts.program;
+    if let Some(wait) = Kind::StartupWait.read(cluster.cib).find(|wait| wait.node == name) {
+        let cause = match &*wait.text {
+            "new" => "this new cluster has never started anything",
+            _ => "stop-all-resources is set",
+        };
+        let reason = format!(
+            "It has not been seen since the cluster started, and is not fenced while {cause}. No resource starts until it \
+             joins, is fenced with `{program} node fence {name}`, or is confirmed down."
+        );
+        let advice = format!("After you have verified that {name} is powered off");
+        return finding(&reason).fix(advice, &[program, "node", "confirm-down", name]);
     }
     let history = cluster.facts.fencing.known().into_iter().flatten();
     let own = history.filter(|op| op.target.eq_ignore_ascii_case(name) && op.action != "on");

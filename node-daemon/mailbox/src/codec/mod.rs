@@ -151,6 +151,7 @@ enum Wire {
     DiskFailing(bool),
     SelfHealing(bool),
     Units(ManagedUnits, BTreeMap<String, ManagedUnits>),
+    NodeTolerance(Duration),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -331,6 +332,7 @@ impl Wire {
                 ToFencer::Watchdogs(states) => Wire::Watchdogs(states),
                 ToFencer::LastKnown(reports) => Wire::LastKnown(reports),
                 ToFencer::Leaving => Wire::Leaving,
+                ToFencer::Tolerance(tolerance) => Wire::NodeTolerance(tolerance),
                 ToFencer::QuorumIsMajority(is_so) => Wire::QuorumIsMajority(is_so),
                 ToFencer::SharedQuorum(is_shared) => Wire::SharedQuorum(is_shared),
                 ToFencer::Tenures(summary) => Wire::Gate(Gate::Tenures(summary)),
@@ -395,6 +397,7 @@ impl Wire {
             Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
             Wire::LastKnown(reports) => ToFencer::LastKnown(reports).into(),
             Wire::Leaving => ToFencer::Leaving.into(),
+            Wire::NodeTolerance(tolerance) => ToFencer::Tolerance(tolerance).into(),
             Wire::QuorumIsMajority(is_so) => ToFencer::QuorumIsMajority(is_so).into(),
             Wire::RemoteWatchdogs(nodes) => ToExecutor::RemoteWatchdogs(nodes).into(),
             Wire::Watchdog(message) => message.into(),

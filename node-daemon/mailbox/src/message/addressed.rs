@@ -168,6 +168,8 @@ pub enum ToFencer {
     Feeding(Option<Duration>),
     /// From a fencer to all: its own watchdog. Entries for other nodes are ignored.
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
+    /// How long the sender's node may be silent. From messaging, and from a fencer to all before its watchdog's state.
+    Tolerance(Duration),
     /// Sent only by 0.5.0, during a rolling upgrade. Ignored.
     LastKnown(BTreeMap<NodeId, (u64, Option<WatchdogState>, bool)>),
     /// From a fencer that shuts down, to all: it will count no node as reset.

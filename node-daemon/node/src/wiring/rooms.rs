@@ -207,7 +207,10 @@ pub(crate) fn run_with(
             let fencer = fencer.with_supervisor(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
             );
-            let activity = Activity::of(node);
+            let guaranteed =
+                node.watchdog.as_ref().map(cluster_operations::watchdog::Host::guaranteed_timeout);
+            let (fencer, activity) =
+                (fencer.with_guaranteed_timeout(guaranteed), Activity::of(node));
             let fencer = fencer.with_activity(move || activity.is_any());
             inside.run(
                 me,

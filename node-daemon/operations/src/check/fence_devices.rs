@@ -1,11 +1,13 @@
 //! The fence devices that a node may use: agents that it cannot run, and parameters without effect.
 
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::SystemTime;
 
 use cib_model::{DateTime, Document};
+use cluster_configuration::NodeSettings;
 use fencing::device::{Device, DeviceDefinition};
 use fencing::name::{AgentName, DeviceId, NameError};
 use fencing::process::installed_plugins;
@@ -74,6 +76,33 @@ fn is_executable(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
 }
 
+/// By default, `fence_scsi` derives a node's key from its position in the node list. After a shift it would take the disk
+/// from another node than its target.
+pub(super) fn shifted_keys(old: &NodeSettings, new: &NodeSettings) -> Option<String> {
+    let names = |node: &NodeSettings| {
+        let entries = node.map().under("nodelist.node.").filter(|(key, _)| key.ends_with(".name"));
+        BTreeMap::from_iter(entries.map(|(key, name)| (name.to_string(), key.to_owned())))
+    };
+    let after = names(new);
+    names(old).into_iter().find(|(name, key)| after.get(name).is_some_and(|now| now != key))?;
+    let read = cluster_fence_config::read(
+        &super::stored_cib(old)?,
+        &old.name,
+        None,
+        cluster_client::now(),
+    );
+    let device = read.configuration.devices.into_iter().find(|device| {
+        let value = |name| device.parameters.get(name);
+        device.agent.as_str() == "fence_scsi"
+            && value("key").is_none()
+            && value("key_value") != Some("hash")
+    })?;
+    Some(format!(
+        "this moves nodes in the node list, from which {} (fence_scsi) derives their keys, so it would fence the wrong \
+         node; first set key_value=hash on it",
+        device.id
+    ))
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -29,7 +29,8 @@ pub use unit_files::{REPLACES, replaced_units};
 use cluster_configuration::NodeSettings;
 use cluster_configuration::findings::ReloadChecks;
 
-pub const RELOAD: ReloadChecks = ReloadChecks { new_warnings, quorum_warnings };
+pub const RELOAD: ReloadChecks =
+    ReloadChecks { refusal: fence_devices::shifted_keys, new_warnings, quorum_warnings };
 
 /// Runs every check: those of [`check_start`], that of a key in an NSS database, and the one that the fencer makes once it has the CIB.
 pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {

@@ -2,6 +2,7 @@
 
 mod ask;
 pub mod inspect;
+pub(crate) mod proofs;
 pub mod store;
 
 use std::io;

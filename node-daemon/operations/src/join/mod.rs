@@ -5,6 +5,7 @@
 
 pub(crate) mod admit;
 pub(crate) mod messages;
+pub(crate) mod standby;
 
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -51,6 +52,8 @@ pub struct Outcome {
     /// This and the next are only determined for a change.
     pub votes: Option<quorum::status::Status>,
     pub has_fence_device: bool,
+    /// Nothing can fence the node, so it has joined in standby.
+    pub is_in_standby: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -122,6 +125,7 @@ pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
             node: Node::new(&settings, false),
             votes: None,
             has_fence_device: false,
+            is_in_standby: false,
         });
     }
     host.check_vacant()?;
@@ -260,11 +264,17 @@ fn finish(
         applied.map_err(Error::NoVote)?.warnings.into_iter().map(Event::Warning).for_each(report);
     }
     drop(session);
+    let (id, name) = (settings.id.get(), settings.name.clone());
+    let call = standby::StandbyIfUnfenceable { id, name };
+    let mut others = settings.node_names().into_iter().filter(|node| node.id != settings.id);
+    let ask = |node: &str| crate::calls::ask(&host.state, node, &call, PROMPT).ok();
+    let is_in_standby = others.find_map(|node| ask(&node.name)) == Some(true);
     let status = runner::start_node(host, &settings.name)?;
     crate::init::release_first_node(host, status.cib()).map_err(Error::Standby)?;
     journal.commit()?;
     Ok(Outcome {
         node: Node::new(&settings, true),
+        is_in_standby,
         votes: Control::at(&host.state).status().ok().and_then(|report| report.quorum),
         has_fence_device: watchdog::is_on(status.cib())
             || status.resources().iter().any(|it| it.agent.starts_with("stonith:")),

@@ -26,6 +26,7 @@ pub fn ask<C: Call>(state: &Path, node: &str, call: &C) -> Result<C::Answer, Cal
 pub enum Task {
     Drive { roll: u64, driver: Driver },
     Run { roll: u64, node: String, attempt: u32 },
+    AwaitReset { roll: u64, attempt: u32, method: cluster_drill::Method },
 }
 
 /// Starts the task, and returns when it has begun. Starting it twice is harmless.
@@ -40,7 +41,7 @@ impl Call for Task {
                 Task::Drive { roll, driver } => {
                     Ok(Files::of(&here.state, *roll).path(&driver_file(driver)).exists())
                 }
-                Task::Run { roll, attempt, .. } => {
+                Task::Run { roll, attempt, .. } | Task::AwaitReset { roll, attempt, .. } => {
                     Ok(job::inspect(&Files::of(&here.state, *roll), *attempt)?.0 != Job::NotStarted)
                 }
             }

@@ -8,6 +8,7 @@ use std::{fs, thread};
 use cluster_health::Probe;
 
 use super::calls::{Conclude, Inspect, TIMEOUT, Task, ask, driver_file};
+use super::fencing::Test;
 use super::files::{Files, WAITING};
 use super::machine::{self, Action, Machine};
 use super::record::{Driver, Phase, Record, State};
@@ -149,17 +150,56 @@ impl Driving<'_> {
                 store::save(&record, &next)?;
                 on_event(Event::Advanced(next));
             }
-            (Action::Launch, Some(step)) => {
-                let task =
-                    Task::Run { roll: self.roll, node: step.node.clone(), attempt: step.attempt };
-                self.launch(&record, &view, &step.node, &task)?;
+            (Action::Proven(next), Some(step)) => {
+                let test = |method| Test { state, record: &record, step, method, view: &view };
+                step.tests.first().map(test).inspect(|test| test.store_proof(true));
+                store::save(&record, &next)?;
             }
+            (Action::Launch, Some(step)) => match step.tests.first() {
+                Some(method) => {
+                    self.test(&Test { state, record: &record, step, method, view: &view })?
+                }
+                None => {
+                    let task = Task::Run {
+                        roll: self.roll,
+                        node: step.node.clone(),
+                        attempt: step.attempt,
+                    };
+                    self.launch(&record, &view, &step.node, &task)?;
+                }
+            },
             (Action::HandOver, _) => appoint(state, &record, record.with_step(|_| ()), &members)?,
             _ => conclude(state, &record, &record.with_state(State::Finished), &members, on_event)?,
         }
         self.note("");
         self.waits = 0;
         Ok(Some(Duration::ZERO))
+    }
+
+    /// The devices run at most once for each attempt, because only the turn that starts its job runs them.
+    fn test(&self, test: &Test<'_>) -> Result<(), Error> {
+        let Test { record, step, method, view, .. } = *test;
+        let boots = test.boots()?;
+        test.store_proof(false);
+        let task =
+            Task::AwaitReset { roll: self.roll, attempt: step.attempt, method: method.clone() };
+        self.launch(record, view, &step.node, &task)?;
+        if method.devices.is_empty() {
+            return Ok(());
+        }
+        self.note(&format!("{method} fences {}", step.node));
+        let next = match test.run_devices(&boots) {
+            Ok(took) => record.with_step(|step| step.fenced_in_ms = Some(took)),
+            Err(reason) => machine::stop(record, view, reason),
+        };
+        // The CIB takes no change while the ring still waits for a node that went down.
+        let began = Instant::now();
+        loop {
+            match store::save(record, &next) {
+                Err(Error::Cib(_)) if began.elapsed() < NODE_MISSING => thread::sleep(POLL),
+                result => return result,
+            }
+        }
     }
 
     /// Without an answer, the command may have taken the node down at once. The next report shows that.

@@ -23,6 +23,12 @@ pub enum Error {
     UnknownNode(String),
     #[error("{0} is offline; start it, or use --exclude {0}")]
     Offline(String),
+    #[error(
+        "{0} has no fence device or watchdog that can be tested; use --node to choose the others"
+    )]
+    NothingToTest(String),
+    #[error("a test of fencing needs systemd, which starts a node again after its reset")]
+    NoSystemd,
     #[error("every node is excluded")]
     AllExcluded,
     #[error("refused, nothing was changed: {0}")]

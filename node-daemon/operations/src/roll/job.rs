@@ -1,5 +1,6 @@
 //! Runs the command on this node at most once for each attempt, and records how it ended.
 
+use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -45,37 +46,52 @@ pub fn inspect(files: &Files, attempt: u32) -> io::Result<(Job, bool)> {
     Ok((files.read(&end_file(attempt))?.unwrap_or(unfinished), boot != host::boot()))
 }
 
-pub fn run(files: &Files, node: &str, attempt: u32) -> io::Result<()> {
+/// Does the work of an attempt, unless it has started before. `work` gets the file for its output, and a flag that SIGTERM sets.
+pub fn once(
+    files: &Files,
+    attempt: u32,
+    work: impl FnOnce(&File, &AtomicBool) -> io::Result<Job>,
+) -> io::Result<()> {
     let _lock = files.lock(LOCK)?;
     if files.read::<String>(&start_file(attempt))?.is_some() {
         return Ok(());
     }
+    if !files.path(COMMAND).exists() {
+        return Err(io::Error::other("the roll is over"));
+    }
+    let mut output = files.append(&output_file(attempt))?;
+    let terminated = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGTERM, Arc::clone(&terminated))?;
+
+    files.write(&start_file(attempt), &host::boot())?;
+    let end = work(&output, &terminated)
+        .or_else(|error| writeln!(output, "{error}").map(|()| Job::Exited(127)))?;
+    files.write(&end_file(attempt), &end)?;
+    output.sync_all()
+}
+
+pub fn run_command(
+    files: &Files,
+    node: &str,
+    output: &File,
+    terminated: &AtomicBool,
+) -> io::Result<Job> {
     let words: Vec<String> = files.read(COMMAND)?.unwrap_or_default();
     let mut command = match &words[..] {
-        [] => return Err(io::Error::other("the roll is over")),
+        [] => return Err(io::Error::other("the roll has no command")),
         [line] => command("/bin/sh", &["-c".to_owned(), line.clone()]),
         [program, arguments @ ..] => command(program, arguments),
     };
-    let mut output = files.append(&output_file(attempt))?;
     command.env("UNDERSTUDY_NODE", node).stdout(output.try_clone()?).stderr(output.try_clone()?);
-    let terminated = Arc::new(AtomicBool::new(false));
-    signal_hook::flag::register(signal_hook::consts::SIGTERM, Arc::clone(&terminated))?;
     set_child_subreaper(Some(rustix::process::getpid()))?;
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
-
-    files.write(&start_file(attempt), &host::boot())?;
-    let end = match command.spawn() {
-        Ok(child) => wait(Pid::from_child(&child), &terminated)?,
-        Err(error) => {
-            writeln!(output, "failed to start the command: {error}")?;
-            Job::Exited(127)
-        }
-    };
+    let child = command
+        .spawn()
+        .map_err(|error| io::Error::other(format!("failed to start the command: {error}")))?;
+    let end = wait(Pid::from_child(&child), terminated)?;
     // A shell reports a signal as 128 plus its number.
     let was_stopped = matches!(end, Job::Signaled(1 | 15) | Job::Exited(129 | 143));
-    let end = if was_stopped && host::is_shutting_down() { Job::EndedByShutdown } else { end };
-    files.write(&end_file(attempt), &end)?;
-    output.sync_all()
+    Ok(if was_stopped && host::is_shutting_down() { Job::EndedByShutdown } else { end })
 }
 
 fn command(program: &str, arguments: &[String]) -> Command {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster_client::{in_flight, scheduled, summary};
+use cluster_drill::Method;
 
 use super::plan::Planner;
 use super::record::{Baseline, Options, Phase, Record, Standby, State, Step};
@@ -20,6 +21,8 @@ pub enum Action {
     Save(Record),
     /// Start the command on the current node, unless this attempt has started.
     Launch,
+    /// The current test has passed. Store its proof, and this revision.
+    Proven(Record),
     /// The current node is the driver's own.
     HandOver,
     Finish,
@@ -107,7 +110,7 @@ pub fn retry(record: &Record) -> Result<Record, Error> {
     match record.current().map(|step| step.phase) {
         Some(Phase::Running | Phase::Returning) => Ok(record.with_step(|step| {
             (step.phase, step.attempt) = (Phase::Draining, step.attempt.saturating_add(1));
-            step.accepted = false;
+            (step.accepted, step.fenced_in_ms) = (false, None);
         })),
         _ => Err(Error::NothingToRetry),
     }
@@ -159,7 +162,10 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
                 check_drained(step, &idle()?).map_err(problem)?;
                 return Ok(Action::Launch);
             }
-            check_job(node, report)?;
+            match step.tests.first() {
+                Some(method) => check_test(step, method, report)?,
+                None => check_job(node, report)?,
+            }
             enter(Phase::Returning)
         }
         Phase::Returning => {
@@ -168,8 +174,20 @@ fn advance(record: &Record, step: &Step, view: &View) -> Result<Action, Obstacle
                 return Err(Pending(format!("{node} has not rebooted")));
             }
             idle()?.check_health(node, &[Kind::Fault]).map_err(pending)?;
-            let release = |step: &mut Step| (step.phase, step.standby) = (Phase::Recovering, None);
-            Ok(Action::Save(record.with_step(release)))
+            let next = record.with_step(|step| {
+                step.tests.drain(..step.tests.len().min(1));
+                if step.tests.is_empty() {
+                    (step.phase, step.standby) = (Phase::Recovering, None);
+                } else {
+                    (step.phase, step.attempt) = (Phase::Draining, step.attempt.saturating_add(1));
+                    (step.accepted, step.fenced_in_ms) = (false, None);
+                }
+            });
+            Ok(if step.tests.is_empty() || step.accepted {
+                Action::Save(next)
+            } else {
+                Action::Proven(next)
+            })
         }
         Phase::Recovering | Phase::Done | Phase::Skipped => {
             check_recovered(step, &idle()?).map_err(pending)?;
@@ -231,6 +249,23 @@ fn check_job(node: &str, report: &Report) -> Result<(), Obstacle> {
         Job::Vanished => "left no exit status".to_owned(),
     };
     Err(Problem(format!("the command on {node} {how}"), 0))
+}
+
+fn check_test(step: &Step, method: &Method, report: &Report) -> Result<(), Obstacle> {
+    let (node, is_reported) =
+        (&step.node, method.devices.is_empty() || step.fenced_in_ms.is_some());
+    let fault = match report.job {
+        Job::NotStarted | Job::Running => {
+            return Err(Pending(format!("{node} has not been reset yet")));
+        }
+        _ if !is_reported => "it has not reported success",
+        Job::Exited(0) if method.takes_disks => return Ok(()),
+        Job::Vanished if report.rebooted => return Ok(()),
+        Job::EndedByShutdown => "the host shut down, and did not lose power",
+        Job::Exited(0) => "the host was not reset",
+        _ => "the test could not be made",
+    };
+    Err(Problem(format!("fencing of {node} by {method}: {fault}"), 0))
 }
 
 fn check_recovered(step: &Step, planner: &Planner<'_>) -> Result<(), Refusal> {

@@ -6,6 +6,7 @@
 pub mod calls;
 mod driver;
 mod error;
+pub(crate) mod fencing;
 mod files;
 mod host;
 mod job;
@@ -23,6 +24,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_client::without_number;
+use cluster_drill::Method;
 
 use self::calls::{Inspect, Prepare, Task, ask};
 pub use self::error::{Error, Refusal};
@@ -106,6 +108,13 @@ pub struct Plan {
     members: Vec<String>,
 }
 
+impl Plan {
+    /// The ways in which a node is fenced, in turn.
+    pub fn tests(&self, node: &str) -> impl Iterator<Item = &Method> {
+        self.record.steps.iter().filter(move |step| step.node == node).flat_map(|step| &step.tests)
+    }
+}
+
 impl Options<'_> {
     fn added_to(
         &self,
@@ -151,10 +160,37 @@ impl Options<'_> {
 
 /// Checks the cluster and chooses the order of the nodes. Changes nothing.
 pub fn plan(options: &Options) -> Result<Plan, Error> {
-    let (state, id) = (options.state, fastrand::u64(..));
     if options.command.first().is_none_or(|program| program.trim().is_empty()) {
         return Err(Error::EmptyCommand);
     }
+    plan_nodes(options)
+}
+
+/// Like [`plan`], for a roll that fences each node in place of a command.
+pub fn plan_fencing(options: &Options) -> Result<Plan, Error> {
+    let (mut plan, view) = (plan_nodes(options)?, driver::view(options.state)?);
+    for step in &mut plan.record.steps {
+        let node = &step.node;
+        // A node of 0.5.0 does not know this call.
+        ask(options.state, node, &fencing::Boot)
+            .map_err(|error| Refusal::NoAnswer { node: node.clone(), reason: error.to_string() })?;
+        let watchdog =
+            ask(options.state, node, &crate::watchdog::inspect::Inspect { wanted: None })?;
+        step.tests = Method::all(&view.cib, view.now, node);
+        // sbd keeps its device open.
+        step.tests.retain(|method| !method.devices.is_empty() || watchdog.fixed.is_none());
+        if step.tests.is_empty() {
+            return Err(Error::NothingToTest(node.clone()));
+        }
+        if step.tests.iter().any(|method| !method.takes_disks) && !crate::systemd::is_booted() {
+            return Err(Error::NoSystemd);
+        }
+    }
+    Ok(plan)
+}
+
+fn plan_nodes(options: &Options) -> Result<Plan, Error> {
+    let (state, id) = (options.state, fastrand::u64(..));
     let view = driver::view(state)?;
     if let Some(record) = store::read(&view.cib)? {
         return Err(Error::AnotherRoll(record.into()));
@@ -253,7 +289,21 @@ pub fn serve(state: &Path, task: &Task, on_event: &mut dyn FnMut(Event)) -> Resu
     match task {
         Task::Drive { roll, driver } => driver::drive(state, *roll, driver, on_event),
         Task::Run { roll, node, attempt } => {
-            Ok(job::run(&Files::of(state, *roll), node, *attempt)?)
+            let files = &Files::of(state, *roll);
+            Ok(job::once(files, *attempt, |output, terminated| {
+                job::run_command(files, node, output, terminated)
+            })?)
+        }
+        Task::AwaitReset { roll, attempt, method } => {
+            let files = &Files::of(state, *roll);
+            Ok(job::once(files, *attempt, |_, terminated| {
+                fencing::await_reset(state, files, *attempt, method, terminated)?;
+                Ok(if terminated.load(Ordering::Relaxed) {
+                    Job::EndedByShutdown
+                } else {
+                    Job::Exited(0)
+                })
+            })?)
         }
     }
 }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cluster_drill::Method;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +71,12 @@ pub struct Step {
     /// Set while the roll holds the node in standby.
     pub standby: Option<Standby>,
     pub baseline: Baseline,
+    /// For `drill --fence`: the methods that are still to be tested, in place of the command.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<Method>,
+    /// How long the devices of the first of them took.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fenced_in_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -23,18 +23,28 @@ const SIGNS: [(&str, &str, (&str, u64)); 11] = [
     ("proc/cpuinfo", " hypervisor", VM),
 ];
 
-/// Advice for a host below `root` that can pause for longer than `tolerance`.
-pub(crate) fn advice(root: &Path, tolerance: Duration) -> Option<String> {
+/// The platform of the host below `root`, as in "a VM", and the pause to allow for, if its host can pause it.
+pub(crate) fn pause(root: &Path) -> Option<(&'static str, Duration)> {
     let (.., (platform, seconds)) = SIGNS.into_iter().find(|(file, sign, _)| {
         fs::read_to_string(root.join(file)).is_ok_and(|text| text.to_lowercase().contains(sign))
     })?;
-    (tolerance < Duration::from_secs(seconds)).then(|| {
-        format!(
-            "This host is {platform}, where pauses for snapshots, migration or maintenance can be longer, \
-             and would get it fenced. To allow for {seconds} s, run `{} ring set-token {seconds}s`; the \
-             option of init is `--token-timeout {seconds}s`.",
-            program::name()
-        )
+    Some((platform, Duration::from_secs(seconds)))
+}
+
+/// What `tolerance` risks or costs on such a host.
+pub(crate) fn advice(root: &Path, tolerance: Duration) -> Option<String> {
+    let (platform, pause) = pause(root)?;
+    let (seconds, program) = (pause.as_secs(), program::name());
+    let cause =
+        format!("This host is {platform}, where snapshots, migration or maintenance can pause it");
+    Some(match tolerance < pause {
+        true => format!(
+            "{cause} for longer, which would get it fenced. To allow for {seconds} s, run `{program} ring set-token {seconds}s`."
+        ),
+        false => format!(
+            "{cause}. Allowing for that delays each failover by the same time. If it is never paused, run \
+             `{program} ring set-token 2s`."
+        ),
     })
 }
 
@@ -43,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cloud_outranks_its_hypervisor_and_a_long_tolerance_needs_no_advice() {
+    fn a_cloud_outranks_its_hypervisor_and_a_long_tolerance_has_its_cost() {
         let root = tempfile::tempdir().unwrap();
         let dmi = root.path().join("sys/class/dmi/id");
         fs::create_dir_all(&dmi).unwrap();
@@ -51,8 +61,8 @@ mod tests {
         fs::write(dmi.join("product_name"), "PowerEdge R650\n").unwrap();
         assert_eq!(advice(2), None);
         fs::write(dmi.join("product_name"), "Virtual Machine\n").unwrap();
-        assert!(advice(2).unwrap().contains("--token-timeout 10s"));
-        assert_eq!(advice(10), None);
+        assert!(advice(2).unwrap().contains("set-token 10s"));
+        assert!(advice(10).unwrap().contains("delays each failover"));
         fs::write(dmi.join("chassis_asset_tag"), "7783-7084-3265-9085-8269-3286-77\n").unwrap();
         assert!(advice(10).unwrap().contains("on Azure"));
     }

@@ -12,6 +12,7 @@ use rustix::fs::{major, minor};
 /// The device number of `/dev/watchdog`, which is another name of `watchdog0`.
 const FIRST_WATCHDOG: (u32, u32) = (10, 130);
 pub(super) const SOFTDOG: &str = "softdog";
+const TCO: &str = "iTCO_wdt";
 const IPMI: &str = "ipmi_watchdog";
 /// `WDIOF_MAGICCLOSE` in a watchdog's `options`.
 const MAGIC_CLOSE: u64 = 0x100;
@@ -34,6 +35,10 @@ pub(crate) enum Unusable {
     NoWayOut,
     #[error("its driver has the option {0}, so it resets nothing")]
     NoReset(&'static str),
+    #[error(
+        "it is the iTCO watchdog of a VM, which resets nothing on QEMU's machine types before pc-q35-8.0; unload iTCO_wdt, and use `understudy watchdog on --softdog` or give the VM an i6300esb"
+    )]
+    VirtualTco,
     #[error(
         "it does not exist; load the driver of the host's watchdog, or use `understudy watchdog on --softdog`"
     )]
@@ -71,6 +76,9 @@ impl Device {
             return Err(Unusable::HeldBy(holder));
         }
         check_action(&directory, &host.path("/sys/module"), module_options)?;
+        if read("identity").trim() == TCO && !has_working_tco(&host.path("/")) {
+            return Err(Unusable::VirtualTco);
+        }
         Ok(Device {
             options: u64::from_str_radix(read("options").trim().trim_start_matches("0x"), 16).ok(),
             min_timeout: read("min_timeout").trim().parse().ok(),
@@ -149,6 +157,18 @@ fn check_action(
     }
 }
 
+/// QEMU shows its machine type as the product's version, as in `pc-q35-7.2`.
+fn has_working_tco(root: &Path) -> bool {
+    let read =
+        |name| fs::read_to_string(root.join("sys/class/dmi/id").join(name)).unwrap_or_default();
+    match read("product_version").strip_prefix("pc-q35-") {
+        Some(version) => {
+            version.split('.').next().and_then(|major| major.parse().ok()) >= Some(8_u32)
+        }
+        None => !read("sys_vendor").contains("QEMU") && !read("product_name").contains("Q35"),
+    }
+}
+
 /// From `modprobe.d` and the kernel's command line.
 fn module_options() -> String {
     let output = Command::new("modprobe").arg("--showconfig").output();
@@ -159,7 +179,7 @@ fn module_options() -> String {
 pub(super) fn may_count_twice(path: &Path) -> bool {
     let Ok(number) = path.metadata().map(|file| file.rdev()) else { return false };
     let identity = sysfs_directory((major(number), minor(number))) + "/identity";
-    fs::read_to_string(identity).is_ok_and(|name| name.trim() == "iTCO_wdt")
+    fs::read_to_string(identity).is_ok_and(|name| name.trim() == TCO)
 }
 
 /// The name of a process that has the device open, other than a node's supervisor.
@@ -227,6 +247,24 @@ mod tests {
         assert!(resets("options other soft_noboot=1\noptions softdog soft_margin=9\n"));
         assert!(!resets("options softdog soft_margin=9 soft_noboot=1\n"));
         assert!(resets("options softdog soft_noboot=1\noptions softdog soft_noboot=0\n"));
+    }
+
+    #[test]
+    fn the_tco_timer_of_older_qemu_machines_is_refused() {
+        let root = tempfile::tempdir().unwrap();
+        let dmi = root.path().join("sys/class/dmi/id");
+        fs::create_dir_all(&dmi).unwrap();
+        for (vendor, version, works) in [
+            ("Dell Inc.", "", true),
+            ("QEMU", "pc-q35-7.2", false),
+            ("QEMU", "pc-q35-rhel8.6.0", false),
+            ("QEMU", "", false),
+            ("QEMU", "pc-q35-10.0", true),
+        ] {
+            fs::write(dmi.join("sys_vendor"), vendor).unwrap();
+            fs::write(dmi.join("product_version"), version).unwrap();
+            assert_eq!(has_working_tco(root.path()), works, "{vendor} {version}");
+        }
     }
 
     #[test]

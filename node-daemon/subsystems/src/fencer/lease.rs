@@ -9,6 +9,8 @@ use fencing::watchdog::least_wait;
 #[derive(Debug, Default)]
 pub(super) struct Lease {
     pub is_held: bool,
+    /// That of each node that has announced one, and this node's.
+    pub tolerances: BTreeMap<NodeId, Duration>,
     /// `None` stands for any node.
     others_expire: BTreeMap<Option<NodeId>, Duration>,
 }
@@ -21,8 +23,15 @@ impl Lease {
     }
 
     /// When nodes that have left the membership have been reset by a watchdog with this timeout.
-    pub fn resets(&self, timeout: Duration) -> impl Iterator<Item = (Option<NodeId>, Duration)> {
-        let wait = least_wait(timeout);
+    pub fn resets(
+        &self,
+        me: NodeId,
+        timeout: Duration,
+    ) -> impl Iterator<Item = (Option<NodeId>, Duration)> {
+        // Messaging assumes this node's tolerance for all. A lease lasts for less than two tolerances.
+        let own = self.tolerances.get(&me).copied().unwrap_or_default();
+        let longest = self.tolerances.values().max().copied().unwrap_or_default();
+        let wait = least_wait(timeout) + longest.saturating_sub(own) * 2;
         self.others_expire.iter().map(move |(node, end)| (*node, end.saturating_add(wait)))
     }
 }

@@ -94,6 +94,8 @@ pub struct FencerRoom<A> {
     quorum_is_majority: bool,
     /// Whether `quorum` is the verdict on the current ring.
     is_settled: bool,
+    /// Whether the others may have lost this node since it booted or shut down cleanly.
+    may_have_been_lost: bool,
     race_delay: RaceDelay,
     /// The configuration has been read.
     is_configured: bool,
@@ -161,6 +163,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             quorum_is_shared: false,
             quorum_is_majority: true,
             is_settled: false,
+            may_have_been_lost: false,
             race_delay: RaceDelay::default(),
             is_configured: false,
             is_announced: false,
@@ -180,7 +183,7 @@ impl<A: FenceAgents> FencerRoom<A> {
     #[must_use]
     pub fn with_boot_mark(mut self, mark: BootMark) -> Self {
         if mark.is_set() {
-            self.quorum = Quorum::Unknown;
+            (self.quorum, self.may_have_been_lost) = (Quorum::Unknown, true);
         }
         self.mark = Some(mark);
         self
@@ -327,6 +330,9 @@ impl<A: FenceAgents> FencerRoom<A> {
     fn notify(&mut self, notification: Notification, out: &mut Outputs) {
         let event = match notification {
             Notification::Fenced { result, .. } => {
+                let was_before_boot = result.target == *self.fencer.local()
+                    && !self.tickets.has(result.operation)
+                    && self.is_fresh();
                 if result.outcome.is_ok() && result.action != Action::On {
                     self.end_tenure(result.operation, out);
                 }
@@ -340,6 +346,11 @@ impl<A: FenceAgents> FencerRoom<A> {
                     result: result_of(&result.outcome),
                 };
                 out.here(Room::Clients, notice.clone());
+                if was_before_boot {
+                    return log::info!(
+                        "fencer: a fencing of this node that began before it booted has ended"
+                    );
+                }
                 if self.fencer.history().get(result.operation).is_none_or(Record::is_outdated) {
                     notice.outdate();
                 } else if let Some(node) = self.id_of(&notice.target).filter(|_| notice.result.ok) {
@@ -355,6 +366,13 @@ impl<A: FenceAgents> FencerRoom<A> {
             Notification::HistorySynchronised => FencerEvent::HistorySynchronised,
         };
         out.here(Room::Clients, event);
+    }
+
+    /// Whether a fencing that this node did not see begin has ended an earlier boot. One that takes disks away may have hit
+    /// this boot.
+    fn is_fresh(&self) -> bool {
+        let mut devices = self.fencer.executor().registry.iter();
+        !self.may_have_been_lost && !devices.any(|device| device.is_automatic_unfencing())
     }
 
     fn end_tenure(&mut self, operation: OperationId, out: &mut Outputs) {
@@ -499,6 +517,10 @@ impl<A: FenceAgents> Subsystem for FencerRoom<A> {
                             .for_each(|it| self.peers.observe(sender, *it));
                     }
                     ToFencer::Leaving => drop(self.watchdog.witnesses.remove(&sender)),
+                    ToFencer::Tolerance(tolerance) => {
+                        let last = self.lease.tolerances.insert(sender, tolerance);
+                        self.watchdog.is_report_due |= sender == self.me && last != Some(tolerance);
+                    }
                     ToFencer::LastKnown(_) => {}
                 }
                 self.update_evidence(now);

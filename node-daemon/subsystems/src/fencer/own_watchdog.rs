@@ -39,6 +39,8 @@ enum JoinCheck {
 pub(super) struct OwnWatchdog {
     /// The timeout of the watchdog that the host's settings name. It is armed for as long as the node runs.
     pub fixed: Option<Duration>,
+    /// What the others must assume in place of `fixed`, for a device that may reset late.
+    guaranteed: Option<Duration>,
     /// The watchdog that the CIB has the nodes arm.
     pub wanted: Option<Setting>,
     has_supervisor: bool,
@@ -74,6 +76,14 @@ impl<A: FenceAgents> FencerRoom<A> {
     #[must_use]
     pub fn with_supervisor(mut self, is_fed_by_sbd: bool) -> Self {
         (self.watchdog.has_supervisor, self.watchdog.is_fed_by_sbd) = (true, is_fed_by_sbd);
+        self
+    }
+
+    /// Sets the timeout that this node reports for the watchdog that the host's settings name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_guaranteed_timeout(mut self, timeout: Option<Duration>) -> Self {
+        self.watchdog.guaranteed = timeout;
         self
     }
 
@@ -140,6 +150,8 @@ impl<A: FenceAgents> FencerRoom<A> {
             _ => Quorum::Lost,
         };
         self.is_settled = membership.settled;
+        self.may_have_been_lost |= self.watchdog.has_had_quorum
+            && membership.members.len() * 2 <= membership.configured.len();
         if self.quorum == Quorum::Held {
             self.watchdog.has_had_quorum = true;
             self.watchdog.witnesses.retain(|node| membership.members.contains(node));
@@ -215,7 +227,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         self.direct_supervisor(out);
         let own = &self.watchdog;
         let armed = match own.feeding {
-            _ if own.fixed.is_some() || !own.has_supervisor => own.fixed,
+            _ if own.fixed.is_some() || !own.has_supervisor => own.guaranteed.or(own.fixed),
             Some(timeout) => timeout,
             None if own.wanted.is_some() => return,
             None => None,
@@ -239,6 +251,9 @@ impl<A: FenceAgents> FencerRoom<A> {
                 publish_unarmed(&self.name, is_unarmed, out);
             }
             (self.watchdog.reported, self.watchdog.is_report_due) = (Some(state), false);
+            if let Some(tolerance) = self.lease.tolerances.get(&self.me) {
+                out.broadcast(ToFencer::Tolerance(*tolerance));
+            }
             out.broadcast(ToFencer::Watchdogs([(self.me, state)].into()));
         }
         self.check_join(state, out);

@@ -103,7 +103,9 @@ impl<A: FenceAgents> FencerRoom<A> {
         };
         let name = |node| NodeName::new(self.names.get(&node)?).ok();
         let longest = self.peers.timeouts().map(|(_, it)| it).fold(timeout, Duration::max);
-        for (node, reset) in self.lease.resets(longest).filter(|(_, reset)| now.elapsed < *reset) {
+        for (node, reset) in
+            self.lease.resets(self.me, longest).filter(|(_, reset)| now.elapsed < *reset)
+        {
             self.fencer.await_watchdog_until(node.and_then(name), reset);
         }
         let host = |node: &NodeId| Some((name(*node)?, self.peers.host(*node, self.tenure(*node))));

@@ -40,6 +40,11 @@ impl Tickets {
         self.pending.remove(&record.id).or_else(|| self.present(record))
     }
 
+    /// Whether this fencer saw the operation begin.
+    pub fn has(&self, operation: OperationId) -> bool {
+        self.pending.contains_key(&operation)
+    }
+
     fn present(&self, record: &Record) -> Option<Ticket> {
         let tenures = self.tenures.as_ref().filter(|_| !record.is_outdated())?;
         let nodes = self.configured.iter().chain(&self.listed);

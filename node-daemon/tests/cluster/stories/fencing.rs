@@ -226,3 +226,18 @@ fn without_a_device_nothing_is_tried() {
         scene.finish();
     });
 }
+
+#[test]
+fn startup_fencing_waits_while_all_resources_are_stopped() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().option("stop-all-resources", "true").dark(seed);
+        [1, 2].into_iter().for_each(|number| scene.world.start(id(number)));
+        scene.run(90.0);
+        assert!(scene.fenced().is_empty());
+        assert_eq!(scene.select("//understudy_startup_wait", "node"), ["node3"]);
+        scene.set_option("stop-all-resources", "false");
+        scene.run(30.0);
+        assert_eq!(scene.fenced(), ["node3"]);
+        assert!(scene.select("//understudy_startup_wait", "node").is_empty());
+    });
+}

@@ -216,6 +216,18 @@ fn a_remote_node_that_wants_to_leave_is_let_go_when_nothing_runs_there() {
 }
 
 #[test]
+fn a_remote_node_that_has_shut_down_is_not_fenced() {
+    each_seed(|seed| {
+        let mut scene = bed().option("understudy-self-healing", "true").settled(seed);
+        scene.world.ask_to_leave(machine());
+        scene.until("its leave", |world| world.may_leave(machine()));
+        scene.world.kill_remote(machine());
+        scene.run(400.0);
+        assert_eq!(scene.fenced(), nothing());
+    });
+}
+
+#[test]
 fn a_remote_node_that_restarts_cleanly_is_connected_again() {
     each_seed(|seed| {
         let mut scene = bed().settled(seed);

@@ -81,6 +81,7 @@ fn the_tutorial_survives_a_network_outage_and_a_pulled_plug() {
     site.until_all_online();
     fetch();
 
+    eprintln!("{}", site.any_node().run("understudy drill"));
     let (victim, start) = (site.address_holder(), Instant::now());
     victim.pull_plug();
     fetch();
@@ -213,4 +214,51 @@ fn beside_sbd_a_hung_supervisor_is_reset_before_it_counts_as_fenced() {
     Fault::HungSupervisor.hit(cleo);
     wait_until("cleo is fenced", || anna.sh("stonith_admin --reboot cleo").succeeded());
     assert!(!cleo.is_on());
+}
+
+/// Runs `drill --fence` for a node, and powers that node on again after each reset.
+fn drill(site: &Site, target: &Machine, status: i32, expected: &str) {
+    let (console, line) =
+        (&site.nodes[0], format!("understudy drill --fence --yes --node {}", target.name()));
+    console.run(&format!(
+        "rm -f /root/status; systemd-run sh -c '{line} >/root/drill 2>&1; echo $? >/root/status'"
+    ));
+    let has_ended = || {
+        if !target.is_on() {
+            // A board that does not switch on by itself would be faster than the check that the host is down.
+            sleep(Duration::from_secs(3));
+            target.power_on();
+        }
+        console.sh("test -s /root/status").succeeded().then_some(())
+    };
+    poll(2 * vms::RECOVERY, has_ended).expect("the drill goes on");
+    eprintln!("{}", console.exits(status, "cat /root/drill; exit $(cat /root/status)", expected));
+}
+
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn the_drill_finds_a_watchdog_that_resets_nothing_and_swapped_plugs() {
+    let site = vms::site();
+    let [anna, bert, cleo] = &site.nodes;
+    run_on_all(&site.nodes, &tutorial_listing("apt install nginx"));
+    anna.write("./shop.toml", tutorial_listing("# shop.toml"));
+    anna.run(&tutorial_listing("understudy apply"));
+    drill(&site, bert, 0, "by power-bert(?s).*by its watchdog.*Each test has fenced its node");
+    eprintln!("{}", anna.exits(0, "understudy drill", "by its watchdog was proven"));
+
+    // An option on the command line of modprobe cannot be seen afterwards.
+    cleo.run(
+        "systemctl stop understudy; rmmod i6300esb; rm /var/lib/pacemaker/watchdog-module
+         printf 'install i6300esb /sbin/modprobe --ignore-install softdog soft_noboot=1\\n' >/etc/modprobe.d/test.conf
+         printf i6300esb >/var/lib/pacemaker/watchdog-module; sync; systemctl start understudy",
+    );
+    site.until_all_online();
+    drill(&site, cleo, 2, "cleo by its watchdog: the host was not reset");
+    anna.run("understudy roll --abort");
+
+    anna.run(
+        "sed -i 's/\\.102\"/.0\"/; s/\\.103\"/.102\"/; s/\\.0\", user/.103\", user/' shop.toml",
+    );
+    anna.run(&tutorial_listing("understudy apply"));
+    drill(&site, bert, 2, "bert by power-bert: cleo went down");
 }

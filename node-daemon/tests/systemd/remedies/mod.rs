@@ -123,7 +123,7 @@ fn of_nodes() -> Vec<Case> {
 fn of_hosts() -> Vec<Case> {
     vec![
         case("not-running node", "init", "understudy check 2>&1 | grep 'understudy init.*understudy join'").shows("--name")
-            .then("understudy init --name shop --address 10.78.0.1; device n1,n2,n3"),
+            .then("understudy init --token-timeout 2s --name shop --address 10.78.0.1; device n1,n2,n3"),
         case("not-running node", "systemctl", "stop"),
         case("not-running node", "systemctl", "systemctl stop understudy"),
         case("not-enabled n1", "systemctl", "systemctl disable understudy"),

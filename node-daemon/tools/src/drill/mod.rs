@@ -28,6 +28,18 @@ pub struct Arguments {
     /// Time that one run of an agent may take, instead of the configured timeouts
     #[arg(long, value_name = "DURATION", value_parser = duration_in(Duration::from_secs(1)..=Duration::from_secs(120)))]
     timeout: Option<Duration>,
+    /// Prove fencing: drain one node after the other, and really fence it by each device and by its watchdog
+    #[arg(long, conflicts_with_all = ["json", "last", "skip", "timeout"])]
+    fence: bool,
+    /// With --fence: test only these nodes
+    #[arg(long, value_name = "NODE", value_delimiter = ',', requires = "fence")]
+    node: Vec<String>,
+    /// With --fence: let these resources be down while a node is drained
+    #[arg(long, value_name = "RESOURCE", value_delimiter = ',', requires = "fence")]
+    allow_stop: Vec<String>,
+    /// With --fence: do not ask for confirmation
+    #[arg(long, short, requires = "fence")]
+    yes: bool,
     #[command(flatten)]
     state: StateDirectory,
 }
@@ -38,6 +50,15 @@ const NO_RESULT: u8 = crate::status::USAGE;
 /// Prints the result. The exit status is that of a monitoring plugin.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let Arguments { ref state, ref skip, timeout, .. } = *arguments;
+    if arguments.fence {
+        let passed = crate::roll::prove_fencing(
+            state,
+            &arguments.node,
+            &arguments.allow_stop,
+            arguments.yes,
+        );
+        return ExitCode::from(passed.map_or(NO_RESULT, |passed| if passed { 0 } else { 2 }));
+    }
     let warn = |text: String| eprintln!("{} drill: {text}", program::name());
     let report = match arguments.last {
         true => drill::last(state),

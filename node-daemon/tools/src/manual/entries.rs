@@ -116,6 +116,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("3", "The drill could not run, or the command line is invalid."),
         ], &[STATE, ("/var/lib/pacemaker/drill/last.json", "The result of the last drill, on every node.")], &[
             ("Check every single node failure", "drill"),
+            ("Prove fencing by fencing each node in turn", "drill --fence"),
             ("Read the result of the last drill in a script", "drill --last --json"),
         ]),
         "save-agents" => (USUAL, &[AGENTS, CIB_FILE], &[

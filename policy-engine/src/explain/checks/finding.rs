@@ -389,7 +389,9 @@ impl Code {
                 "Use a value that `crm_resource --show-metadata` describes for the agent."
             }
             Code::ApplyUnfinished => "Wait for it; if it was interrupted, run it again.",
-            Code::PowerLoss => "Add sbd or a power switch as a second fencing level.",
+            Code::PowerLoss => {
+                "Run `understudy watchdog on`, or add a power switch as a second fencing level."
+            }
             _ => self.remedy(),
         }
     }

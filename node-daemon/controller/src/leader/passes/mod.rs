@@ -36,6 +36,8 @@ pub(super) struct InputFacts {
     /// If this is set, the input is only for these probes.
     pub reprobes: Option<Due>,
     pub remnants: Remnants,
+    /// The nodes whose startup fencing waits.
+    pub unfenced: Vec<String>,
     second_copies: SecondCopies,
 }
 
@@ -57,6 +59,7 @@ impl InputFacts {
             in_flight,
             reprobes: None,
             remnants,
+            unfenced: super::startup_fencing::review(cx, cib),
             second_copies: match cx.self_healing && cx.handover.unrecovered().is_empty() {
                 true => SecondCopies::find(cib, cx.date()),
                 false => SecondCopies::default(),

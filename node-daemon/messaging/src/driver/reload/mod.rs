@@ -139,6 +139,9 @@ fn validate(
             (candidate, warnings, (!trial).then_some(Vote { staged, nodes }))
         }
     };
+    checks
+        .and_then(|it| (it.refusal)(&running.node, &candidate.loaded.node))
+        .map_or(Ok(()), Err)?;
     check_log(&candidate)?;
     warnings.extend(candidate.loaded.probe_new_server(running));
     if !is_trial {

@@ -16,8 +16,8 @@ use fencing::process::{SecretStore, ask_agent_with, fencer_environment};
 use fencing::secret::Parameters;
 use fencing::targets::parse_list;
 
-use super::Terms;
 use super::program::{self, Censor};
+use super::{Switch, Terms};
 use crate::calls::Here;
 
 /// As the fencer's default. The first attempt may collide with the device's monitor.
@@ -53,6 +53,35 @@ pub(super) fn inspect(here: &Here, terms: &Terms, question: &DeviceQuestion) -> 
         Err(fault) => Some(Reach::Failed(fault.clone())),
     };
     targets.filter_map(|target| Some((target.to_string(), reach(&target)?))).collect()
+}
+
+/// Runs the agent as the fencer does. Where that would only switch the target off, this switches it on again.
+pub(super) fn switch(
+    here: &Here,
+    Switch { device, action, target }: &Switch,
+) -> Result<bool, String> {
+    let terms =
+        Terms { salt: String::new(), timeout: Duration::from_secs(60), prefers_configured: true };
+    let session = Session::open(here, &terms, device)?;
+    let target = NodeName::new(target).map_err(|error| error.to_string())?;
+    let (device, wanted) = (&session.device, Action::from_name(action).ok_or("unknown action")?);
+    device.options.map_error.clone().map_or(Ok(()), Err)?;
+    let run = |action| {
+        let host = device.default_host_argument();
+        let parameters =
+            build_parameters(&session.parameters, &device.options, host, action, Some(&target));
+        let report = session.run(&parameters, device.options.timeout(action));
+        match (action, report.outcome.status, report.outcome.exit) {
+            (Action::Status, ExecutionStatus::Done, OFF) => Ok(false),
+            _ => session.checked(report).map(|_| true),
+        }
+    };
+    let action = device.effective_action(wanted);
+    let is_on = run(action)?;
+    match wanted == Action::Reboot && device.options.agent_action(action) == "off" {
+        true => run(Action::On),
+        false => Ok(is_on),
+    }
 }
 
 impl<'s> Session<'s> {

@@ -31,6 +31,7 @@ pub(super) enum Job {
     Resource(Here, Terms, ResourceQuestion),
     Device(Here, Terms, DeviceQuestion),
     Sandbox(Sandboxed),
+    Switch(Here, super::Switch),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -88,6 +89,10 @@ pub fn serve(job: impl io::Read) -> io::Result<Vec<u8>> {
         Job::Device(here, terms, question) => {
             kill_children_on_sigterm()?;
             serde_json::to_vec(&device::inspect(&here, &terms, &question))
+        }
+        Job::Switch(here, switch) => {
+            kill_children_on_sigterm()?;
+            serde_json::to_vec(&device::switch(&here, &switch))
         }
     };
     exit_if_cancelled();

@@ -1,4 +1,4 @@
-//! The calls with which a node observes itself, its resources and its fence devices. None starts or stops anything.
+//! The calls with which a node observes itself, its resources and its fence devices. Only [`Switch`] has an effect.
 
 mod agent;
 mod device;
@@ -162,5 +162,26 @@ impl Call for InspectDevice {
                 .map(|it| (it, Reach::Untested(reason.to_string())))
                 .collect()
         }))
+    }
+}
+
+/// Runs an action of a fence device, without a fencing operation of the cluster. The answer is false if `status` finds the
+/// target off.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Switch {
+    pub device: DeviceQuestion,
+    pub action: String,
+    pub target: String,
+}
+
+impl Call for Switch {
+    const NAME: &'static str = "drill-switch";
+    type Answer = bool;
+    type Error = String;
+
+    fn answer(self, here: &Here) -> Result<bool, String> {
+        let id = self.device.id.clone();
+        job::in_executor(&id, &Job::Switch(here.clone(), self), MAX_TIMEOUT)
+            .map_err(|it| it.to_string())?
     }
 }
