@@ -432,12 +432,12 @@ macro_rules! scripts {
 }
 
 scripts! {
-    devices: 12,
+    devices: 13,
     topology: 12,
     timeouts: 2,
     merging: 6,
     unfencing: 8,
     reboots: 7,
     cluster: 11,
-    watchdog: 10,
+    watchdog: 13,
 }

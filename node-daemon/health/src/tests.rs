@@ -396,21 +396,6 @@ fn fencing_and_the_watchdog() {
         ("watchdog not armed", by_watchdog, &[(Critical, Code::Watchdog)], &[]),
         ("another watchdog not armed", |c| { armed(c); c.attributes.push(("bert", "#watchdog-unarmed", "true")) },
             &[(Warning, Code::Watchdog)], &["The watchdog of bert is not armed"]),
-        ("a minority after confirm-down", |c| {
-            armed(c);
-            c.leave(1, DOWN);
-            c.leave(2, DOWN);
-            (c.ring().expected, c.ring().needed, c.ring().quorate) = (1, 1, true);
-        }, &[(Critical, ResourceStopped), (Warning, NodeOffline), (Warning, NodeOffline), (Warning, Code::Watchdog),
-            (Warning, NoPromotableReplica)], &["If bert, cleo boot without reaching this partition"]),
-        ("maintenance on the last of two nodes", |c| {
-            armed(c);
-            c.options.push(("maintenance-mode", "true"));
-            let r = c.ring();
-            r.nodes.truncate(2);
-            (r.nodes[1].votes, r.votes, r.device) = (None, 2, Some(crate::QuorumDevice { votes: 1, casts: true }));
-        }, &[(Warning, NodeOffline), (Warning, QuorumAtRisk), (Warning, Code::Watchdog), (Warning, Maintenance)],
-            &["If bert crashed and returns meanwhile"]),
     ]);
 }
 

@@ -41,6 +41,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon claims",
     "node-daemon demo",
     "node-daemon drill",
+    "node-daemon force-start",
     "node-daemon history",
     "node-daemon init",
     "node-daemon install",

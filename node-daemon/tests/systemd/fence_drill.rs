@@ -4,9 +4,17 @@ use cluster_lab::{FenceMode, Lab, Machine};
 
 use crate::setup::{self, BINARY, load};
 
-fn cluster(plugs: &str) -> (Lab, [Machine; 3]) {
+/// The agent passes its input through this script of sed.
+fn cluster(wiring: &str) -> (Lab, [Machine; 3]) {
     let (lab, nodes) = setup::cluster_of(BINARY);
-    let device = format!("primitive fence stonith:fence_lab params pcmk_host_map='{plugs}'");
+    for node in &nodes {
+        node.write(
+            "/usr/sbin/fence_wired",
+            format!("#!/bin/sh\nsed '{wiring}' | /usr/sbin/fence_lab \"$@\"\n"),
+        );
+        node.run("chmod +x /usr/sbin/fence_wired");
+    }
+    let device = "primitive fence stonith:fence_wired params pcmk_host_list='n1 n2 n3'";
     load(
         &nodes[0],
         &format!("{device}\nprimitive service ocf:heartbeat:Dummy op monitor interval=20s"),
@@ -18,7 +26,7 @@ fn cluster(plugs: &str) -> (Lab, [Machine; 3]) {
 #[test]
 #[ignore = "needs root and systemd"]
 fn a_proof_holds_until_a_test_fails() {
-    let (lab, [n1, n2, _]) = cluster("n1:n1;n2:n2;n3:n3");
+    let (lab, [n1, n2, _]) = cluster("");
     n1.exits(3, "understudy drill --fence </dev/null", "fence:  by fence(?s).*Nothing was changed");
     n1.exits(0, "understudy drill --fence --node n2,n3 --yes", "Each test has fenced its node");
     let mut targets = lab.fence_device().targets();
@@ -42,6 +50,6 @@ fn a_proof_holds_until_a_test_fails() {
 #[test]
 #[ignore = "needs root and systemd"]
 fn swapped_plugs_stop_the_drill() {
-    let (_lab, [n1, ..]) = cluster("n1:n1;n2:n3;n3:n2");
+    let (_lab, [n1, ..]) = cluster("/^plug=/y/23/32/");
     n1.exits(2, "understudy drill --fence --node n2 --yes", "n2 by fence: n3 went down");
 }

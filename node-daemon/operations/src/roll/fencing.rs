@@ -91,7 +91,12 @@ pub(super) fn await_reset(
         return Err(io::Error::other("the node has not armed a watchdog"));
     }
     rustix::fs::sync();
-    systemd::run(&["stop", UNIT])?;
+    // A device may cut the power before the stop has returned.
+    systemd::run(if method.devices.is_empty() {
+        &["stop", UNIT]
+    } else {
+        &["stop", "--no-block", UNIT]
+    })?;
     let starve = |armed: cluster_configuration::WatchdogSettings| {
         let device = HardwareWatchdog::arm(&armed.device, FeedingPlan::new(armed.timeout).device)?;
         wait(least_wait(crate::watchdog::Host::guaranteed_timeout(&armed)));

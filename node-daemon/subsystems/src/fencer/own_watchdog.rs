@@ -53,6 +53,8 @@ pub(super) struct OwnWatchdog {
     has_had_quorum: bool,
     /// The fencers that may have heard this one's reports since its last quorate ring began, and have not shut down.
     pub witnesses: BTreeSet<NodeId>,
+    /// The members of the last settled ring, unless it had quorum. They have lost it together with this node.
+    minority: Vec<NodeId>,
     /// Whether the [`BootMark`] was set for that.
     is_marked: bool,
     /// Whether another node has a fence device for this one. Known only for the [`JoinCheck`].
@@ -111,7 +113,7 @@ impl<A: FenceAgents> FencerRoom<A> {
         let own = &self.watchdog;
         let has_absent_witness = if own.has_had_quorum {
             self.quorum != Quorum::Lost
-                || own.witnesses.iter().any(|node| !self.peers.ring.contains(node))
+                || own.witnesses.iter().any(|node| !own.minority.contains(node))
         } else {
             // The witnesses of an earlier process are not known.
             self.mark.as_ref().is_some_and(BootMark::is_set)
@@ -143,6 +145,8 @@ impl<A: FenceAgents> FencerRoom<A> {
         if membership.settled {
             let decides = membership.quorate && !self.quorum_is_shared;
             self.fencer.set_quorum(now.into(), decides);
+            self.watchdog.minority =
+                if membership.quorate { Vec::new() } else { membership.members.clone() };
         }
         self.quorum = match self.quorum {
             _ if membership.quorate && membership.settled => Quorum::Held,

@@ -2,7 +2,8 @@ mod pair;
 mod trio;
 
 use cluster_mailbox::{
-    CibAnswer, FenceVerb, LeaseState, Membership, NodeName as Named, SharedDocument, Target,
+    CibAnswer, FenceVerb, GroupView, LeaseState, Membership, NodeName as Named, SharedDocument,
+    Target,
 };
 
 use super::*;
@@ -43,11 +44,13 @@ fn hear_at(fencer: &mut FencerRoom<Nobody>, now: Now, body: impl Into<Body>) -> 
     out.ended
 }
 
+/// The fencer of n3 is a member while there is quorum.
 fn quorum(fencer: &mut FencerRoom<Nobody>, quorate: bool, settled: bool) {
-    let me = Named { id: NodeId::new(1).unwrap(), name: "n1".to_owned() };
-    let members = vec![me.id];
-    let configured = vec![me];
-    hear(fencer, Membership { sequence: 1, members, quorate, settled, configured });
+    let members = if quorate { vec![id(0), id(2)] } else { vec![id(0)] };
+    let configured = vec![Named { id: id(0), name: "n1".to_owned() }];
+    let ring = Membership { sequence: 1, members: members.clone(), quorate, settled, configured };
+    hear(fencer, ring);
+    hear(fencer, GroupView { room: Room::Fencer, members, joined: vec![], left: vec![] });
 }
 
 fn configure(fencer: &mut FencerRoom<Nobody>, time: &str, device: &str) -> Option<Ending> {

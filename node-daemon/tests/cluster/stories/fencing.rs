@@ -129,12 +129,12 @@ fn back_before_the_result(seed: u64) -> Scene {
 }
 
 #[test]
-fn the_late_result_of_a_reboot_by_hand_does_not_count_for_a_node_that_serves_again() {
+fn the_late_result_of_a_reboot_by_hand_leaves_a_node_that_serves_again_alone() {
     each_seed(|seed| {
         let mut scene = back_before_the_result(seed);
         scene.run(30.0);
         scene.finish();
-        assert_eq!(scene.fenced(), ["node2", "node2"]);
+        assert_eq!(scene.fenced(), ["node2"]);
     });
 }
 

@@ -111,16 +111,13 @@ fn each_mutation_runs_the_resource_twice() {
         (Mutation::MissMaintenance, PLAIN, &[StopResource, Maintenance, StartByHand]),
         (Mutation::NoMark, PLAIN, &[Cut, KillFencer(TARGET), Start(TARGET)]),
         (Mutation::IgnoreDevice, PLAIN, &[Pause]),
-        (
-            Mutation::AssumeArmed,
-            unarmed,
-            &[Cut, PowerOff(0), PowerOff(1), Start(0), Start(1), Heal],
-        ),
+        (Mutation::AssumeArmed, unarmed, &[]),
         (Mutation::MissQuorumLoss, ARBITER, &[Cut, Maintenance, ShutDown(TARGET)]),
         (Mutation::ForgetWitness, PLAIN, &[]),
     ] {
         let runs_twice = [None, Some(mutation)].map(|mutation| {
-            Trio::after(Setup { mutation, ..setup }, history).unwrap().fence().runs_twice()
+            let trio = Trio::after(Setup { mutation, ..setup }, history);
+            trio.unwrap_or_else(|| panic!("{history:?} is not possible")).fence().runs_twice()
         });
         assert_eq!(runs_twice, [false, true], "{mutation:?}");
     }

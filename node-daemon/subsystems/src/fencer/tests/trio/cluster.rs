@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cluster_mailbox::{GroupView, ToWatchdog, WatchdogState, decode, encode};
+use cluster_mailbox::{ToWatchdog, WatchdogState, decode, encode};
 use cluster_tenure::{Stamp, State};
 
 use super::super::*;
@@ -59,7 +59,7 @@ pub enum Mutation {
     NoMark,
     /// The wait does not come after the device.
     IgnoreDevice,
-    /// A node that has booted counts the target as armed.
+    /// An unarmed target counts as armed.
     AssumeArmed,
     /// A fencer does not notice that it has lost quorum.
     MissQuorumLoss,
@@ -142,7 +142,7 @@ impl Trio {
             second: 0,
             last_ring: 0,
         };
-        (0..3).for_each(|at| _ = trio.step(Step::Start(at)));
+        [TARGET, 0, 1].into_iter().for_each(|at| _ = trio.step(Step::Start(at)));
         trio
     }
 
