@@ -375,6 +375,10 @@ impl Fencers {
             _ => None,
         });
         let mut reasons: Vec<String> = failed.collect();
+        let invalid = |(it, _): &(Device, _)| {
+            Some(format!("{} has an invalid {}", it.id(), it.options.map_error.as_ref()?))
+        };
+        reasons.extend(self.devices.iter().find_map(invalid));
         let knowing =
             || self.devices.iter().filter(|(it, _)| !is_watchdog(it) && self.may_know(it, target));
         let others = || request.members.iter().filter(|node| *node != request.target);

@@ -112,18 +112,3 @@ fn it_stays_on_through_an_apply_and_restarts_and_refuses_a_node_without_a_device
     exits(&bed, 1, "watchdog on --yes", "node3 cannot use");
     assert!(third.is_running() && !is_armed(&bed, 2));
 }
-
-#[test]
-#[ignore = "needs strace"]
-fn confirm_down_and_status_warn_of_nodes_that_boot_by_themselves() {
-    let (bed, nodes) = cluster(&[WORKS; 3], "");
-    exits(&bed, 0, "watchdog on --yes", "is on");
-    for node in &nodes[1..] {
-        node.signal(Signal::TERM);
-        node.wait(TIMEOUT).unwrap();
-    }
-    until_status(&bed, "confirm-down");
-    exits(&bed, 1, "node confirm-down node2 node3", "(?s)count it as reset.*not confirmed");
-    exits(&bed, 0, "node confirm-down node2 node3 --yes", "");
-    until_status(&bed, "could run resources a second time");
-}

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cib_model::configuration::watchdog;
 use cib_model::{Document, Element};
 use cluster_client::control::{Code, Control, Order, RingReport};
 use policy_engine::status::{Node, NodeKind, NodeState};
@@ -29,12 +28,6 @@ pub fn confirm_down(
         let listed = Vec::from_iter(nodes.iter().map(|it| &*it.name)).join(", ");
         if !checked_ring(pipeline, control, &nodes)?.quorate {
             pipeline.note(format!("this partition gets quorum without {listed}; do not start a node that cannot reach it"));
-            if watchdog::is_on(pipeline.status.cib()) {
-                pipeline.note(
-                    "with watchdog fencing, nodes that boot by themselves and get quorum without reaching this partition \
-                     count it as reset, and run its resources a second time. Keep them off until the network is back",
-                );
-            }
         }
         let forecast = pipeline.settle(without(pipeline.status.cib(), &nodes))?;
         pipeline.affects_unless_retried(forecast.changes.iter().map(|it| &*it.resource));

@@ -157,6 +157,9 @@ fn add_precautions(
     transition = precautions::without_unreachable_arrivals(transition, |node| {
         cx.remotes.host(node).is_some()
     });
+    if cx.has_watchdog || cx.arms_watchdogs {
+        precautions::start_devices_after_fencing(&mut transition);
+    }
     circles::untie(&mut transition);
     precautions::fence_first(&mut transition);
     (transition, is_followed)

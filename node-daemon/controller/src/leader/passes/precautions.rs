@@ -92,6 +92,20 @@ pub(in crate::leader) fn let_wait(
     }
 }
 
+/// The start of a device queries it. If it has died with its host, its fencing action would queue behind that query, and the
+/// watchdog could count only after both. A device fences without being started.
+pub(super) fn start_devices_after_fencing(transition: &mut Transition) {
+    let is_fencing = |action: &GraphAction| {
+        task(action) == Task::Fence
+            && action.attributes.get("CRM_meta_stonith_action") != Some("on")
+    };
+    let is_device_start = |step: &Synapse| {
+        task(&step.action) == Task::Start
+            && step.action.resource.as_ref().is_some_and(|it| it.class == "stonith")
+    };
+    let_wait(transition, is_device_start, is_fencing);
+}
+
 /// A plan has its fencing last. Under a limit of steps it would wait for every stop, and all starts wait for it.
 pub(in crate::leader) fn fence_first(transition: &mut Transition) {
     let steps = transition.synapses_mut();
