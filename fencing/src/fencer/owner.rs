@@ -177,6 +177,9 @@ impl Fencer {
                 self.timers.cancel(&Timer::Total(id));
                 let reset = self.reset_time(id).unwrap_or(now.elapsed + watchdog_time(wait));
                 self.timers.arm(Timer::Watchdog(id), reset.max(now.elapsed));
+                if self.reset_time(id).is_some() {
+                    self.timers.arm(Timer::Probes(id), now.elapsed);
+                }
             }
             Next::Finish(outcome) => self.conclude(id, outcome),
         }

@@ -5,6 +5,7 @@ use crate::agent::Action;
 use crate::message::{FenceReply, FenceRequest};
 use crate::name::NodeName;
 use crate::operation::{Conduct, Next, Route, View};
+use crate::outcome::ExecutionStatus;
 
 /// What is known of a peer's way to its devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,13 +18,18 @@ pub(super) enum Reach {
 
 impl Conduct {
     /// The requests for all peers that have not been tried. With fencing levels, each device is tried only once anyway.
+    /// A probe may have failed because the device was busy, so it is repeated during the wait for the watchdog.
     pub(crate) fn probes(&mut self, view: View<'_>) -> Vec<(NodeName, FenceRequest)> {
         let mut requests = Vec::new();
-        if !matches!(self.route, Route::Any) || self.watchdog_waiting {
+        let has_timed_out =
+            self.last.as_ref().is_some_and(|last| last.status == ExecutionStatus::Timeout);
+        if !matches!(self.route, Route::Any) || has_timed_out {
             return requests;
         }
         for peer in &mut self.peers {
-            if peer.tried || peer.reach != Reach::Untested || peer.node == self.target {
+            let is_due = peer.reach == Reach::Untested
+                || peer.reach == Reach::Silent(0) && self.watchdog_waiting;
+            if peer.tried || !is_due || peer.node == self.target {
                 continue;
             }
             peer.reach = Reach::Silent(peer.offers.len());
@@ -57,6 +63,12 @@ impl Conduct {
             Reach::Silent(left) => Reach::Silent(left.saturating_sub(1)),
             reach => reach,
         };
+        // An agent that was killed may have switched the host already.
+        let has_failed =
+            self.last.as_ref().is_some_and(|last| last.status != ExecutionStatus::Timeout);
+        if peer.reach == Reach::Works && !peer.tried && self.current.is_none() && has_failed {
+            (self.watchdog_waiting, self.watchdog_used) = (false, false);
+        }
         match self.current.is_none() && !self.watchdog_waiting {
             true => self.next(view),
             false => Next::Wait,

@@ -10,6 +10,7 @@ use cluster_infrastructure::{Attempt, Environment, Fencers, Reach as Tested};
 use fencing::agent::Action;
 use fencing::device::Device;
 use fencing::name::NodeName;
+use fencing::watchdog::least_wait;
 use policy_engine::forecast::infrastructure::{Condition, Decision, FenceRequest};
 
 use crate::answer::{Fencing, Reach};
@@ -169,14 +170,23 @@ impl Judge<'_> {
         (findings, self.costs(target, &attempt))
     }
 
-    /// Those that hold for the present configuration.
+    /// The last tests of the present configuration.
     fn proofs(&self, target: &str) -> Vec<Finding> {
         let all = answered(self.hosts).flat_map(|(_, host)| &host.proofs);
         let own = Vec::from_iter(all.filter(|proof| proof.target == target));
         let latest = |method: Method| {
-            let time = own.iter().filter(|proof| proof.method == method).map(|it| it.time).max()?;
+            let tests = own.iter().filter(|proof| proof.method == method);
+            let (time, holds) = tests.map(|it| (it.time, it.holds)).max()?;
             let time = DateTime::from_epoch(time, 0);
-            Some(finding(Verdict::Ok, &format!("fencing by {method} was proven at {time}")))
+            Some(match holds {
+                true => finding(Verdict::Ok, &format!("fencing by {method} was proven at {time}")),
+                false => finding(
+                    Verdict::CannotFence,
+                    &format!(
+                        "the test of fencing by {method} at {time} did not pass; repair it, and run `drill --fence` again"
+                    ),
+                ),
+            })
         };
         Method::of(&self.fencers, &self.fences.cib, target).into_iter().filter_map(latest).collect()
     }
@@ -202,7 +212,8 @@ impl Judge<'_> {
             let Fences { cib, now, .. } = self.fences;
             let common =
                 cluster_fence_config::without_devices(cib, own.map(Duration::from_millis), *now);
-            let wait = common.watchdog_timeout.unwrap_or_default().as_millis();
+            let least = own.map(|ms| least_wait(Duration::from_millis(ms)));
+            let wait = common.watchdog_timeout.max(least).unwrap_or_default().as_millis();
             return vec![Cost::measured("watchdog", u64::try_from(wait).unwrap_or(u64::MAX))];
         };
         // The attempt's delay includes the agent's own, which a measured time has already.

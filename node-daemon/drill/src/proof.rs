@@ -92,7 +92,7 @@ impl std::fmt::Display for Method {
     }
 }
 
-/// A method has fenced its target, and no other node.
+/// The last test of a method.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
     /// The node that was fenced.
@@ -103,4 +103,6 @@ pub struct Proof {
     pub time: i64,
     /// How long the devices took; 0 for the watchdog.
     pub duration_ms: u64,
+    /// Whether it has fenced its target, and no other node. False from the start of a test until that has passed.
+    pub holds: bool,
 }

@@ -44,6 +44,7 @@ fn a_proof_holds_until_a_test_fails() {
     );
     n1.until("crm_mon -1 | grep 'n3: standby'");
     n1.run("understudy roll --abort; understudy drill >/root/drill || true");
+    n1.run("grep 'n3 dies.*CANNOT FENCE.*did not pass' /root/drill");
     assert_eq!(n1.run("grep proven /root/drill | cut -d' ' -f2"), "n2\n");
 }
 

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use cib_model::self_healing::{Kind, Record};
 use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{Document, Element};
-use policy_engine::transition::Transition;
+use policy_engine::transition::{Synapse, Transition};
 
-use super::passes::precautions::with_followers;
+use super::passes::precautions::{add_inputs, with_followers};
 use super::passes::without;
 use super::projection::unseen_nodes;
 use super::run::task;
@@ -61,14 +61,31 @@ fn is_new(cib: &Document, recorded: &BTreeSet<Record>) -> bool {
         && !histories.flat_map(Element::children).any(is_activity)
 }
 
-/// Removes the fencing of these nodes, and all that waits for it.
-pub(super) fn postpone(transition: Transition, nodes: &[String]) -> Transition {
-    if nodes.is_empty() {
-        return transition;
-    }
-    let waiting = with_followers(&transition, |step| {
+/// Removes the fencing of these nodes, and all that waits for it. Another fencing and a shutdown only come after it in the
+/// plan, and do not need it.
+pub(super) fn postpone(mut transition: Transition, nodes: &[String]) -> Transition {
+    let is_postponed = |step: &Synapse| {
         task(&step.action) == Task::Fence
             && step.action.head.node.as_deref().is_some_and(|(name, _)| nodes.contains(name))
-    });
+    };
+    if !transition.synapses().iter().any(is_postponed) {
+        return transition;
+    }
+    let steps = transition.synapses_mut();
+    for index in 0..steps.len() {
+        if !is_postponed(&steps[index]) {
+            continue;
+        }
+        let (id, earlier) = (steps[index].action.head.id, steps[index].inputs.clone());
+        for step in
+            steps.iter_mut().filter(|it| matches!(task(&it.action), Task::Fence | Task::ShutDown))
+        {
+            if let Some(at) = step.inputs.iter().position(|input| input.id == id) {
+                step.inputs.remove(at);
+                add_inputs(step, earlier.clone());
+            }
+        }
+    }
+    let waiting = with_followers(&transition, is_postponed);
     without(transition, |number| waiting.contains(&number))
 }

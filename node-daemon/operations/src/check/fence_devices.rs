@@ -99,7 +99,7 @@ pub(super) fn shifted_keys(old: &NodeSettings, new: &NodeSettings) -> Option<Str
     })?;
     Some(format!(
         "this moves nodes in the node list, from which {} (fence_scsi) derives their keys, so it would fence the wrong \
-         node; first set key_value=hash on it",
+         node; first set key_value=hash on it, which restarts the resources",
         device.id
     ))
 }

@@ -18,12 +18,9 @@ pub(super) fn load(state: &Path) -> Vec<Proof> {
     text.strip_prefix(HEADER).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
 }
 
-/// Replaces the proof for the same node and devices. A test that begins withdraws it, in case it fails.
+/// Replaces the record for the same node and devices.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Store {
-    pub proof: Proof,
-    pub holds: bool,
-}
+pub(crate) struct Store(pub Proof);
 
 impl Call for Store {
     const NAME: &'static str = "drill-proof";
@@ -31,9 +28,9 @@ impl Call for Store {
     type Error = io::Error;
 
     fn answer(self, here: &Here) -> io::Result<()> {
-        let (mut proofs, new) = (load(&here.state), self.proof);
+        let (mut proofs, new) = (load(&here.state), self.0);
         proofs.retain(|old| old.target != new.target || old.method.devices != new.method.devices);
-        proofs.extend(self.holds.then_some(new));
+        proofs.push(new);
         let text = HEADER.to_owned() + &serde_json::to_string(&proofs)?;
         AtomicFile::new(&here.state.join(FILE)).write(text.as_bytes())
     }

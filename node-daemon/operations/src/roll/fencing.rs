@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
+use cluster_client::control::Control;
 use cluster_client::{Cluster, Fence, NodeState, Place};
 use cluster_drill::question::DeviceQuestion;
 use cluster_drill::{Method, Proof};
@@ -78,12 +79,20 @@ pub(super) fn await_reset(
     if method.takes_disks {
         return Ok(());
     }
+    // A device that hits the driver's node leaves nobody to cancel.
+    let members = || Some(Control::at(state).status().ok()?.ring?.members.len());
+    let before = members();
+    let has_lost_member = || members().is_some_and(|now| Some(now) < before);
     let wait = |limit: Duration| {
         let began = Instant::now();
         let is_cancelled =
             || files.path(&cancel_file(attempt)).exists() || !files.path(COMMAND).exists();
-        while began.elapsed() < limit && !terminated.load(Ordering::Relaxed) && !is_cancelled() {
-            thread::sleep(POLL / 5);
+        while began.elapsed() < limit
+            && !terminated.load(Ordering::Relaxed)
+            && !is_cancelled()
+            && !has_lost_member()
+        {
+            thread::sleep(POLL);
         }
     };
     let armed = crate::watchdog::Host::new(state, &Place::from_environment()).record().settings();
@@ -130,8 +139,8 @@ impl Test<'_> {
     pub fn store_proof(&self, holds: bool) {
         let (target, method) = (self.step.node.clone(), self.method.clone());
         let duration_ms = self.step.fenced_in_ms.unwrap_or(0);
-        let proof = Proof { target, method, time: self.view.now.epoch(), duration_ms };
-        let call = Store { proof, holds };
+        let proof = Proof { target, method, time: self.view.now.epoch(), duration_ms, holds };
+        let call = Store(proof);
         self.view.members().iter().for_each(|node| drop(ask(self.state, node, &call)));
     }
 
@@ -205,14 +214,15 @@ impl Test<'_> {
         thread::sleep(POWER_LAG);
         let is_running = boots.iter().filter(|(node, _)| node == target).any(|it| runs(&it));
         let hit = boots.iter().filter(|(node, _)| node != target).find(|it| !runs(it));
-        let restored = if devices.len() > 1 { self.switch_all(&devices, "on") } else { Ok(0) };
+        let switched_off = devices.iter().filter(|_| devices.len() > 1);
+        let restored = Vec::from_iter(switched_off.map(|device| self.switch(device, "on", target)));
         if let Some((other, _)) = hit {
             return Err(format!("{other} went down; check the addresses and plugs of the devices"));
         }
         let took = switched?;
         match is_running {
             true => Err("it reported success, but the node kept running".to_owned()),
-            false => restored.map(|_| took),
+            false => restored.into_iter().find_map(Result::err).map_or(Ok(took), Err),
         }
     }
 

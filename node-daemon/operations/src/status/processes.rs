@@ -70,7 +70,7 @@ pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
     Ok(Watchdog::Unused)
 }
 
-/// The timeout with which that watchdog was configured.
+/// The timeout that the other nodes assume for that watchdog.
 pub(crate) fn watchdog_timeout(
     state: &Path,
     supervisor: u32,
@@ -81,7 +81,7 @@ pub(crate) fn watchdog_timeout(
         Watchdog::Sbd(_) => Some(Sbd::in_use(&Place::from_environment())?.watchdog().timeout),
         Watchdog::Own(_) => fixed_watchdog_timeout(supervisor).or_else(|| {
             let host = crate::watchdog::Host::new(state, &Place::from_environment());
-            Some(host.record().settings()?.timeout)
+            Some(crate::watchdog::Host::guaranteed_timeout(&host.record().settings()?))
         }),
     }
 }

@@ -241,3 +241,16 @@ fn startup_fencing_waits_while_all_resources_are_stopped() {
         assert!(scene.select("//understudy_startup_wait", "node").is_empty());
     });
 }
+
+#[test]
+fn the_dc_shuts_down_while_startup_fencing_waits() {
+    each_seed(|seed| {
+        let mut scene = Bed::three().option("stop-all-resources", "true").dark(seed);
+        [1, 2].into_iter().for_each(|number| scene.world.start(id(number)));
+        scene.run(60.0);
+        let dc = scene.dc();
+        scene.world.fault(Fault::Shutdown(dc));
+        scene.until("its end", |world| !world.nodes.contains_key(&dc));
+        assert!(scene.fenced().is_empty());
+    });
+}

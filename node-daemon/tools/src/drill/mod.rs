@@ -57,6 +57,10 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             &arguments.allow_stop,
             arguments.yes,
         );
+        if passed.is_some() {
+            // `status` shows the stored result. After a failed test, the cluster may be unable to answer.
+            let _ = drill::drill(&Options { state, skip, timeout }, &mut drop);
+        }
         return ExitCode::from(passed.map_or(NO_RESULT, |passed| if passed { 0 } else { 2 }));
     }
     let warn = |text: String| eprintln!("{} drill: {text}", program::name());

@@ -138,7 +138,7 @@ pub(in crate::leader) fn with_followers(
     found
 }
 
-fn add_inputs(step: &mut Synapse, inputs: Vec<Arc<ActionRef>>) {
+pub(in crate::leader) fn add_inputs(step: &mut Synapse, inputs: Vec<Arc<ActionRef>>) {
     step.inputs.extend(inputs);
     step.inputs.sort_by_key(|input| input.id);
     step.inputs.dedup_by_key(|input| input.id);

@@ -67,6 +67,12 @@ pub(super) fn switch(
     let (device, wanted) = (&session.device, Action::from_name(action).ok_or("unknown action")?);
     device.options.map_error.clone().map_or(Ok(()), Err)?;
     let run = |action| {
+        // The cluster unfences the node when it is back, from that node.
+        if action == Action::On
+            && (device.runs_on_target(action) || device.is_automatic_unfencing())
+        {
+            return Ok(true);
+        }
         let host = device.default_host_argument();
         let parameters =
             build_parameters(&session.parameters, &device.options, host, action, Some(&target));

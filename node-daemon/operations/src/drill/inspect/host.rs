@@ -66,7 +66,7 @@ pub(super) fn inspect(here: &Here, terms: &Terms) -> Result<Host, control::Error
         &mut host,
     );
     host.proofs = crate::drill::proofs::load(&here.state);
-    host.fencings.extend(host.proofs.iter().filter_map(|proof| {
+    host.fencings.extend(host.proofs.iter().filter(|proof| proof.holds).filter_map(|proof| {
         let (target, device) = (proof.target.clone(), proof.method.devices.last()?.clone());
         let wall_ms = proof.time.unsigned_abs().saturating_mul(1000);
         Some(Fencing { target, device, duration_ms: proof.duration_ms, wall_ms })
