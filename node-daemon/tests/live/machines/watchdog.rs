@@ -237,28 +237,31 @@ fn drill(site: &Site, target: &Machine, status: i32, expected: &str) {
 
 #[test]
 #[ignore = "run by .ci/machines: needs root, and minutes of real time"]
-fn the_drill_finds_a_watchdog_that_resets_nothing_and_swapped_plugs() {
+fn the_drill_proves_a_board_and_a_watchdog() {
     let site = vms::site();
-    let [anna, bert, cleo] = &site.nodes;
+    let [anna, bert, _] = &site.nodes;
     run_on_all(&site.nodes, &tutorial_listing("apt install nginx"));
     anna.write("./shop.toml", tutorial_listing("# shop.toml"));
     anna.run(&tutorial_listing("understudy apply"));
     drill(&site, bert, 0, "by power-bert(?s).*by its watchdog.*Each test has fenced its node");
-    eprintln!("{}", anna.exits(0, "understudy drill", "by its watchdog was proven"));
+    anna.exits(0, "understudy drill", "by its watchdog was proven");
+}
 
+#[test]
+#[ignore = "run by .ci/machines: needs root, and minutes of real time"]
+fn the_drill_finds_a_watchdog_that_resets_nothing_and_swapped_plugs() {
+    let site = vms::site();
+    let [anna, bert, cleo] = &site.nodes;
     // An option on the command line of modprobe cannot be seen afterwards.
-    cleo.run(
-        "systemctl stop understudy; rmmod i6300esb; rm /var/lib/pacemaker/watchdog-module
-         printf 'install i6300esb /sbin/modprobe --ignore-install softdog soft_noboot=1\\n' >/etc/modprobe.d/test.conf
-         printf i6300esb >/var/lib/pacemaker/watchdog-module; sync; systemctl start understudy",
-    );
+    cleo.run("systemctl stop understudy; rmmod i6300esb; modprobe softdog soft_noboot=1; systemctl start understudy");
     site.until_all_online();
     drill(&site, cleo, 2, "cleo by its watchdog: the host was not reset");
     anna.run("understudy roll --abort");
 
-    anna.run(
-        "sed -i 's/\\.102\"/.0\"/; s/\\.103\"/.102\"/; s/\\.0\", user/.103\", user/' shop.toml",
-    );
+    let policy = tutorial_listing("# shop.toml");
+    let boards = policy[..policy.find("[resource.shop]").unwrap()].replace(".102\"", ".swap\"");
+    let boards = boards.replace(".103\"", ".102\"").replace(".swap\"", ".103\"");
+    anna.write("./shop.toml", boards);
     anna.run(&tutorial_listing("understudy apply"));
     drill(&site, bert, 2, "bert by power-bert: cleo went down");
 }
