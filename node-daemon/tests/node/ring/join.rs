@@ -163,7 +163,7 @@ fn a_host_with_the_files_of_a_cluster_and_invalid_input_are_refused() {
 fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     let hosts = Hosts::new(1);
     let links = |n| format!("--address {} --address {}", hosts.address(n), hosts.address(100 + n));
-    let tokens = hosts.init(&links(1));
+    let tokens = hosts.init(&format!("--token-timeout 2s {}", links(1)));
     hosts.expect_votes(1, (1, 1, false));
     assert_fails(hosts.set_up(1, "init --name lab"), "already a running cluster node");
     let again = |options| hosts.set_up(1, &format!("init {options} {}", links(1)));
