@@ -166,7 +166,7 @@ pub fn plan(options: &Options) -> Result<Plan, Error> {
     plan_nodes(options)
 }
 
-/// Like [`plan`], for a roll that fences each node in place of a command.
+/// Like [`plan()`], for a roll that fences each node in place of a command.
 pub fn plan_fencing(options: &Options) -> Result<Plan, Error> {
     let (mut plan, view) = (plan_nodes(options)?, driver::view(options.state)?);
     for step in &mut plan.record.steps {

@@ -1,4 +1,4 @@
-//! The calls with which a node observes itself, its resources and its fence devices. Only [`Switch`] has an effect.
+//! The calls with which a node observes itself, its resources and its fence devices. Only `Switch` has an effect.
 
 mod agent;
 mod device;
