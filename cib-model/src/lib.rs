@@ -50,6 +50,8 @@ pub mod status;
 #[doc(hidden)]
 pub mod agents;
 #[doc(hidden)]
+pub mod records;
+#[doc(hidden)]
 pub mod self_healing;
 
 pub mod patch;

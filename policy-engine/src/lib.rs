@@ -63,7 +63,7 @@ pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
 pub use plan::{Options, Plan, plan, plan_live, replay};
-pub use related::{followers, related_resources};
+pub use related::{Conflicts, conflicts, followers, related_resources};
 pub use start_rules::allows_activity_without_quorum;
 pub use start_rules::{StartRule, StartRules, start_rules};
 

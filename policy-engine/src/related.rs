@@ -2,12 +2,13 @@
 
 use crate::cluster::constraint::Ordered;
 use crate::cluster::demand::Demand;
-use crate::cluster::dependencies::Dependencies;
+use crate::cluster::dependencies::{Dependencies, Primitives};
 use crate::cluster::options::PlacementStrategy;
 use crate::cluster::{Cluster, input};
+use crate::model::ids::ResourceId;
 use crate::start_rules::upgraded_configuration;
 use cib_model::{DateTime, Document};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of each resource's set, by its id without an instance number.
 ///
@@ -33,9 +34,91 @@ pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>>
     primitives.map(|it| (it.base_id.to_string(), followers(&it.base_id))).collect()
 }
 
+/// What must wait while an action of a primitive is in flight, if it may leave that primitive running.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Conflicts {
+    /// The resources that depend on it, with all else in their groups and clones. None of their actions may run.
+    pub dependents: BTreeSet<String>,
+    /// None of their actions may run either.
+    pub serialized: BTreeSet<String>,
+    /// These may not stop or be demoted.
+    pub needs: BTreeSet<String>,
+    /// The clones among them that it needs only on its own node.
+    pub clones: BTreeSet<String>,
+    /// These may not start or be promoted on its node.
+    pub rivals: BTreeSet<String>,
+    /// Whether it is an instance whose start the rest of the cluster can disregard: its clone has one on every node, and
+    /// neither notifies nor orders them, and they use no capacity.
+    pub is_separable: bool,
+}
+
+/// The conflicts of these primitives. Those on which a Pacemaker Remote node or a bundle depends are left out, because
+/// that affects resources without any constraint.
+///
+/// Also returns sets like [`related_resources`], in which neither capacity nor a clone without a primary links anything.
+#[doc(hidden)]
+pub fn conflicts(
+    cib: &Document,
+    now: DateTime,
+    ids: &BTreeSet<&str>,
+) -> (BTreeMap<String, Conflicts>, BTreeMap<String, usize>) {
+    let document = upgraded_configuration(cib);
+    let generated = input::generate(&document);
+    let cluster = Cluster::read_configuration(&document, &generated, now).with_constraints();
+    let dependencies = Dependencies::of(&cluster);
+    let outermost = |id: &str| Some(cluster.outermost(cluster.resource_named(id)?));
+    let owned = |ids: Primitives<'_>| ids.into_iter().map(str::to_owned).collect();
+    let of = |id: &&str| {
+        let id = &*cluster.resource(cluster.resource_named(id)?).base_id;
+        let tops = dependencies.dependents(id).into_iter().filter_map(outermost);
+        let (mut open, mut dependents) =
+            (Vec::from_iter(BTreeSet::from_iter(tops)), BTreeSet::new());
+        while let Some(part) = open.pop().map(|part| cluster.resource(part)) {
+            if part.is_bundle() || part.flags.remote_connection {
+                return None;
+            }
+            dependents.insert(part.base_id.to_string());
+            open.extend(&part.children);
+        }
+        let needs = dependencies.needs(id);
+        let is_local = |need: &&str| {
+            outermost(need)
+                .map(|top| cluster.resource(top))
+                .is_some_and(|top| top.is_clone() && !top.flags.unique)
+        };
+        let conflicts = Conflicts {
+            dependents,
+            is_separable: is_separable(&cluster, id),
+            serialized: owned(dependencies.serialized_with(id)),
+            clones: owned(needs.iter().copied().filter(is_local).collect()),
+            needs: owned(needs),
+            rivals: owned(dependencies.rivals(id)),
+        };
+        Some((id.to_owned(), conflicts))
+    };
+    (ids.iter().filter_map(of).collect(), connected(&cluster, links(&cluster, false)))
+}
+
+fn is_separable(cluster: &Cluster<'_>, id: &str) -> bool {
+    let Some(leaf) = cluster.resource_named(id).map(|leaf| cluster.resource(leaf)) else {
+        return false;
+    };
+    let parent = leaf.parent.map(|parent| cluster.resource(parent));
+    parent.and_then(|parent| Some((parent, parent.as_clone()?))).is_some_and(|(parent, clone)| {
+        !(parent.flags.unique || parent.flags.notify || clone.ordered)
+            && clone.clone_node_max == 1
+            && parent.children.len() >= cluster.nodes.len()
+            && leaf.utilization.is_empty()
+    })
+}
+
 /// [`related_resources`] for a cluster with its constraints.
 pub(crate) fn sets(cluster: &Cluster<'_>) -> BTreeMap<String, usize> {
-    let mut links = links(cluster);
+    connected(cluster, links(cluster, true))
+}
+
+fn connected(cluster: &Cluster<'_>, mut links: Vec<Vec<usize>>) -> BTreeMap<String, usize> {
     let mut sets = BTreeMap::new();
     for (set, resource) in cluster.resources.iter().enumerate() {
         sets.entry(resource.base_id.to_string()).or_insert(set);
@@ -50,14 +133,20 @@ pub(crate) fn sets(cluster: &Cluster<'_>) -> BTreeMap<String, usize> {
     sets
 }
 
-/// For each resource, the indices of those that it is linked with directly.
-fn links(cluster: &Cluster<'_>) -> Vec<Vec<usize>> {
+/// For each resource, the indices of those that it is linked with directly. `counts_sharing` includes the links through
+/// capacity, and through the constraints of clones without a primary.
+fn links(cluster: &Cluster<'_>, counts_sharing: bool) -> Vec<Vec<usize>> {
     let mut links = vec![Vec::new(); cluster.resources.len()];
     let mut link = |one: usize, other: usize| {
         links[one].push(other);
         links[other].push(one);
     };
-    let counts_capacity = cluster.options.placement_strategy != PlacementStrategy::Default;
+    let is_linked = |id: ResourceId| {
+        let top = cluster.resource(cluster.top(id));
+        counts_sharing || !top.is_clone() || top.flags.promotable || top.flags.unique
+    };
+    let counts_capacity =
+        counts_sharing && cluster.options.placement_strategy != PlacementStrategy::Default;
     let mut first_consumer = None;
     for (index, resource) in cluster.resources.iter().enumerate() {
         for outer in resource.parent.into_iter().chain(resource.launcher) {
@@ -67,7 +156,7 @@ fn links(cluster: &Cluster<'_>) -> Vec<Vec<usize>> {
             link(index, *first_consumer.get_or_insert(index));
         }
     }
-    for colocation in &cluster.colocations {
+    for colocation in cluster.colocations.iter().filter(|it| is_linked(it.primary)) {
         link(colocation.dependent.index(), colocation.primary.index());
     }
     for demand in &cluster.demands {
@@ -76,6 +165,7 @@ fn links(cluster: &Cluster<'_>) -> Vec<Vec<usize>> {
             Ordered::Pair { first, then, .. } => vec![first.0, then.0],
             Ordered::Sets(sets) => sets.iter().flat_map(|set| &set.members).copied().collect(),
         };
+        let members = Vec::from_iter(members.into_iter().filter(|member| is_linked(*member)));
         for member in &members {
             link(members[0].index(), member.index());
         }

@@ -3,15 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{Record, Records, Scope, Unprobed};
 use cib_model::settings::{ClusterOption, MetaAttribute, NodeAttribute, Settings};
 use cib_model::{DateTime, Document, Element};
 
 use crate::cluster::{Cluster, input};
 use crate::start_rules::upgraded_configuration;
-
-const RESOURCES: &str = "resources";
-const NODES: &str = "nodes";
 
 /// What is unmanaged or in maintenance.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -53,22 +50,17 @@ impl Unmanaged {
 
     /// What the DC has recorded, and not probed since.
     pub fn recorded(cib: &Document) -> Unmanaged {
-        let list = |subject| {
-            let record = Kind::Unmanaged.read(cib).find(|record| record.subject == subject);
-            record.iter().flat_map(|it| it.text.split_whitespace()).map(str::to_owned).collect()
+        let list = |scope| {
+            Unprobed::read(cib).filter(|it| it.scope == scope).flat_map(|it| it.names).collect()
         };
-        Unmanaged { resources: list(RESOURCES), nodes: list(NODES) }
+        Unmanaged { resources: list(Scope::Resources), nodes: list(Scope::Nodes) }
     }
 
-    /// The records of [`Kind::Unmanaged`] that [`Unmanaged::recorded`] reads.
-    pub fn records(&self) -> BTreeSet<Record> {
-        let lists = [(RESOURCES, &self.resources), (NODES, &self.nodes)].into_iter();
-        let lists = lists.filter(|(_, list)| !list.is_empty());
-        lists
-            .map(|(subject, list)| {
-                Record::new(subject, "", None, &Vec::from_iter(list.iter().cloned()).join(" "))
-            })
-            .collect()
+    /// The records that [`Unmanaged::recorded`] reads.
+    pub fn records(&self) -> Records {
+        let lists = [(Scope::Resources, &self.resources), (Scope::Nodes, &self.nodes)].into_iter();
+        let lists = lists.filter(|(_, names)| !names.is_empty());
+        Records::of(lists.map(|(scope, names)| Unprobed { scope, names: names.clone() }))
     }
 
     /// Adds the resources and nodes of `other`.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::operation::Operation;
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{ProbeRequest, Record};
 use policy_engine::status::{NodeKind, NodeState, Status};
 use policy_engine::unmanaged::Unmanaged;
 
@@ -38,11 +38,11 @@ impl Cluster {
         let mut status = Document::new("status");
         status.copy_subtree(
             status.root_id(),
-            Kind::ProbeRequest.element(&Record::new("all", "", None, "")).root(),
+            ProbeRequest { requester: "client".to_owned() }.stored().element().root(),
         );
         cib.apply(&[Edit::new(Operation::Modify, "status", status)])?;
         let probed =
-            self.wait_until(timeout, |now| Kind::ProbeRequest.read(now.cib()).next().is_none())?;
+            self.wait_until(timeout, |now| ProbeRequest::read(now.cib()).next().is_none())?;
         let mut ids = before.instances().map(|part| &part.primitive);
         let vanished = ids.find(|id| {
             (released.resources.contains(*id)

@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 
 use cib_model::Document;
-use cib_model::self_healing::{Record, health_check_digest};
+use cib_model::records::CheckResult::{self, Failing, Passed};
+use cib_model::records::HealthCheck;
+use cib_model::self_healing::health_check_digest;
 use cluster_mailbox::{Operation, OperationEnd};
 use lrm::history::NEVER_PASSED;
 use lrm::outcome::{ExecStatus, OcfExit};
 use policy_engine::status::without_number;
 
 const HEADER: &str = "understudy health checks 1\n";
-const PASSED: &str = "passed";
-const FAILING: &str = "failing";
 
 pub(crate) type Save = Box<dyn FnMut(String) + Send>;
 
@@ -21,8 +21,8 @@ pub(crate) type Save = Box<dyn FnMut(String) + Send>;
 pub(crate) struct HealthChecks {
     /// By primitive: the digest of the check that its monitors run.
     running: BTreeMap<String, String>,
-    /// By primitive: the digest of its last check with a result, and [`PASSED`] or [`FAILING`].
-    results: BTreeMap<String, (String, &'static str)>,
+    /// By primitive: the digest of its last check with a result, and that result.
+    results: BTreeMap<String, (String, CheckResult)>,
     save: Option<Save>,
 }
 
@@ -32,14 +32,18 @@ impl HealthChecks {
         let lines = text.strip_prefix(HEADER).unwrap_or_default().lines();
         let results = lines.filter_map(|line| {
             let [id, digest, word] = Vec::from_iter(line.split(' ')).try_into().ok()?;
-            let result = [PASSED, FAILING].into_iter().find(|it| *it == word)?;
+            let result = [Passed, Failing].into_iter().find(|it| it.word() == word)?;
             Some((id.to_owned(), (digest.to_owned(), result)))
         });
         HealthChecks { results: results.collect(), save: Some(save), ..HealthChecks::default() }
     }
 
-    pub fn records<'r>(&'r self, node: &'r str) -> impl Iterator<Item = Record> + 'r {
-        self.results.values().map(move |(digest, result)| Record::new(digest, node, None, result))
+    pub fn records<'r>(&'r self, node: &'r str) -> impl Iterator<Item = HealthCheck> + 'r {
+        self.results.values().map(move |(digest, result)| HealthCheck {
+            digest: digest.clone(),
+            node: node.to_owned(),
+            result: *result,
+        })
     }
 
     pub fn begun(&mut self, operation: &Operation) {
@@ -64,12 +68,12 @@ impl HealthChecks {
             end.action == "monitor" && end.interval_ms > 0 && end.status == ExecStatus::Done.code();
         let Some(digest) = self.running.get(id).filter(|_| is_monitor) else { return false };
         let result = match OcfExit::from_code(end.exit) {
-            Some(OcfExit::Ok | OcfExit::Promoted) => PASSED,
-            _ if end.reason.as_ref().is_some_and(|it| it.contains(NEVER_PASSED)) => FAILING,
+            Some(OcfExit::Ok | OcfExit::Promoted) => Passed,
+            _ if end.reason.as_ref().is_some_and(|it| it.contains(NEVER_PASSED)) => Failing,
             _ => return false,
         };
         let known = self.results.get(id).filter(|(former, _)| former == digest);
-        if known.is_some_and(|(_, former)| [result, PASSED].contains(former)) {
+        if known.is_some_and(|(_, former)| [result, Passed].contains(former)) {
             return false;
         }
         self.results.insert(id.to_owned(), (digest.clone(), result));
@@ -90,8 +94,10 @@ impl HealthChecks {
     }
 
     fn store(&mut self) {
-        let lines =
-            self.results.iter().map(|(id, (digest, result))| format!("{id} {digest} {result}\n"));
+        let lines = self
+            .results
+            .iter()
+            .map(|(id, (digest, result))| format!("{id} {digest} {}\n", result.word()));
         let text = [HEADER.to_owned()].into_iter().chain(lines).collect();
         if let Some(save) = &mut self.save {
             save(text);

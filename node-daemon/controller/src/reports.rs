@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{
+    AlertFailure, AlertTest, DeadLink, DiskFailure, HealthCheck, Record, StuckAgent,
+};
 use cluster_incident::event::agent_text;
 use cluster_mailbox::{CibOperation, Delivery};
 
@@ -12,13 +14,13 @@ use crate::health_checks::HealthChecks;
 use crate::options::alerts::Alert;
 use crate::status::{delete_all, modify_status};
 
-const KINDS: [Kind; 6] = [
-    Kind::DeadLink,
-    Kind::StuckAgent,
-    Kind::DiskFailure,
-    Kind::AlertFailure,
-    Kind::AlertTest,
-    Kind::HealthCheck,
+const TAGS: [&str; 6] = [
+    DeadLink::TAG,
+    StuckAgent::TAG,
+    DiskFailure::TAG,
+    AlertFailure::TAG,
+    AlertTest::TAG,
+    HealthCheck::TAG,
 ];
 
 /// An alert's id, and one of its recipients.
@@ -101,31 +103,31 @@ pub fn delivered(cx: &mut Context, Delivery { alert, variables, error, .. }: Del
 
 pub fn write(cx: &mut Context) {
     let (Reports { dead_links, stuck_agents, failures, test, .. }, node) = (&cx.reports, &cx.name);
-    let agents = stuck_agents
-        .iter()
-        .map(|(resource, agent)| (Kind::StuckAgent, Record::new(resource, node, None, agent)));
-    let disk = (Kind::DiskFailure, Record::new("", node, None, ""));
+    let agents = stuck_agents.clone().into_iter().map(|(resource, description)| {
+        StuckAgent { resource, node: node.clone(), description }.stored()
+    });
     let links = dead_links
-        .iter()
-        .map(|(link, networks)| (Kind::DeadLink, Record::new(link, node, None, networks)));
-    let failures = failures.iter().map(|((alert, _), (time, reason))| {
-        (Kind::AlertFailure, Record::new(alert, node, Some(*time), reason))
+        .clone()
+        .into_iter()
+        .map(|(link, networks)| DeadLink { link, node: node.clone(), networks }.stored());
+    let failures = failures.clone().into_iter().map(|((alert, _), (time, reason))| {
+        AlertFailure { alert, node: node.clone(), time: Some(time), reason }.stored()
     });
     let completed = test.iter().filter(|(_, missing)| missing.is_empty());
-    let tests = completed.map(|(id, _)| {
-        (Kind::AlertTest, Record::new(&cx.options.alerts.len().to_string(), node, None, id))
-    });
-    let disk = cx.reports.is_disk_failing.then_some(disk);
-    let checks = cx.reports.health_checks.records(node).map(|it| (Kind::HealthCheck, it));
+    let recipients = Some(cx.options.alerts.len());
+    let tests = completed
+        .map(|(id, _)| AlertTest { recipients, node: node.clone(), id: id.clone() }.stored());
+    let disk = cx.reports.is_disk_failing.then(|| DiskFailure { node: node.clone() }.stored());
+    let checks = cx.reports.health_checks.records(node).map(|check| check.stored());
     let current =
         Vec::from_iter(links.chain(agents).chain(disk).chain(failures).chain(tests).chain(checks));
     // Unchanged records cause no patch.
-    let removals = KINDS.map(|kind| {
-        let own = current.iter().filter(|(other, _)| *other == kind);
-        let kept = String::from_iter(own.map(|(_, it)| format!("[@id!='{}']", kind.id(it))));
-        delete_all(format!("/cib/status/{}[@node='{node}']{kept}", kind.tag()))
+    let removals = TAGS.map(|tag| {
+        let own = current.iter().filter(|record| record.tag == tag);
+        let kept = String::from_iter(own.map(|record| format!("[@id!='{}']", record.id())));
+        delete_all(format!("/cib/status/{tag}[@node='{node}']{kept}"))
     });
-    let additions = current.iter().map(|(kind, record)| modify_status(kind.element(record)));
+    let additions = current.iter().map(|record| modify_status(record.element()));
     let updates = Vec::from_iter(removals.into_iter().chain(additions));
     *cx.reports.has_written.get_or_insert_default() |= !current.is_empty();
     cx.cib(CibOperation::Transaction(updates), None);

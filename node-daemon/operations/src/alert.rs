@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use cib_model::self_healing::{ALERT_TEST, Kind};
+use cib_model::records::{AlertFailure, AlertTest, Record};
+use cib_model::self_healing::ALERT_TEST;
 use cluster_client::Lifetime;
 use policy_engine::status::{NodeKind, NodeState};
 
@@ -24,9 +25,7 @@ pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error>
         let silent = |now: &Pipeline<'_>| {
             let mut nodes = members(now);
             nodes.retain(|node| {
-                !Kind::AlertTest
-                    .read(now.status.cib())
-                    .any(|test| test.node == *node && test.text == id)
+                !AlertTest::read(now.status.cib()).any(|test| test.node == *node && test.id == id)
             });
             nodes
         };
@@ -40,16 +39,16 @@ pub fn test(options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error>
         waited?;
 
         let (cib, nodes) = (pipeline.status.cib(), members(pipeline));
-        let failures = Kind::AlertFailure.read(cib).filter(|failure| nodes.contains(&failure.node));
+        let failures = AlertFailure::read(cib).filter(|failure| nodes.contains(&failure.node));
         let mut senders = BTreeMap::<_, Vec<_>>::new();
         for failure in failures {
-            senders.entry((failure.subject, failure.text)).or_default().push(failure.node);
+            senders.entry((failure.alert, failure.reason)).or_default().push(failure.node);
         }
         let mut problems = Vec::from_iter(senders.iter().map(|((alert, reason), nodes)| {
             format!("{alert} failed on {}: {reason}", nodes.join(", "))
         }));
         problems.extend(silent(pipeline).iter().map(|node| format!("{node} has not answered")));
-        if Kind::AlertTest.read(cib).any(|test| test.text == id && test.subject == "0") {
+        if AlertTest::read(cib).any(|test| test.id == id && test.recipients == Some(0)) {
             problems.push("no alert is configured and enabled".to_owned());
         }
         if problems.is_empty() {

@@ -22,11 +22,17 @@ enum Relation {
     StartsAfter,
     /// An ordering that is not mandatory.
     MayStartAfter,
+    /// The reverse of both.
+    Precedes,
+    /// Their actions may not overlap, or are ordered in another way.
+    TakesTurnsWith,
     MustRunWith,
     /// The reverse of `MustRunWith`.
     Hosts,
     MayFollow,
     MayEvade,
+    /// Either end of a negative colocation.
+    Rivals,
 }
 
 pub(crate) struct Dependencies<'c> {
@@ -53,12 +59,12 @@ impl<'c> Dependencies<'c> {
             };
             all.kinds.insert(&resource.base_id, kind);
             if let Some(launcher) = resource.launcher {
-                all.add(index.into(), Relation::StartsAfter, launcher);
+                all.start_after(index.into(), Relation::StartsAfter, launcher);
             }
             let Variant::Group(group) = &resource.variant else { continue };
             for pair in resource.children.windows(2) {
                 if group.ordered {
-                    all.add(pair[1], Relation::StartsAfter, pair[0]);
+                    all.start_after(pair[1], Relation::StartsAfter, pair[0]);
                 }
                 // A failure bans a cloned group as a whole.
                 let pulls = cluster.resource(pair[1]).flags.critical || resource.instance.is_some();
@@ -87,11 +93,24 @@ impl<'c> Dependencies<'c> {
         }
     }
 
+    fn add_mutual(&mut self, one: ResourceId, relation: Relation, other: ResourceId) {
+        self.add(one, relation, other);
+        self.add(other, relation, one);
+    }
+
+    fn start_after(&mut self, then: ResourceId, relation: Relation, first: ResourceId) {
+        self.add(then, relation, first);
+        self.add(first, Relation::Precedes, then);
+    }
+
     fn colocate(&mut self, dependent: ResourceId, primary: ResourceId, score: Score, pulls: bool) {
         let relation = if score < Score::ZERO { Relation::MayEvade } else { Relation::MayFollow };
         self.add(dependent, relation, primary);
         if pulls {
             self.add(primary, relation, dependent);
+        }
+        if score < Score::ZERO {
+            self.add_mutual(dependent, Relation::Rivals, primary);
         }
         if score == Score::INFINITY {
             self.add(dependent, Relation::MustRunWith, primary);
@@ -106,7 +125,10 @@ impl<'c> Dependencies<'c> {
                 let is_mandatory = kind == Kind::Mandatory;
                 let relation =
                     if is_mandatory { Relation::StartsAfter } else { Relation::MayStartAfter };
-                self.add(then, relation, first);
+                self.start_after(then, relation, first);
+            }
+            if kind == Kind::Serialize || !(activates(before) && activates(after)) {
+                self.add_mutual(then, Relation::TakesTurnsWith, first);
             }
         };
         let sets = match &ordering.ordered {
@@ -117,11 +139,17 @@ impl<'c> Dependencies<'c> {
             for pair in set.members.windows(2).filter(|_| set.sequential) {
                 order(set.kind, (pair[0], set.task), (pair[1], set.task));
             }
-            let Some(next) = sets.get(index + 1).filter(|_| set.require_all) else { continue };
+            let Some(next) = sets.get(index + 1) else { continue };
+            // Any one member may be enough.
+            let kind = if set.require_all || ordering.kind == Kind::Serialize {
+                ordering.kind
+            } else {
+                Kind::Optional
+            };
             for first in &set.members {
                 next.members
                     .iter()
-                    .for_each(|then| order(ordering.kind, (*first, set.task), (*then, next.task)));
+                    .for_each(|then| order(kind, (*first, set.task), (*then, next.task)));
             }
         }
     }
@@ -166,17 +194,42 @@ impl<'c> Dependencies<'c> {
         self.closure([id], &[Relation::MustRunWith])
     }
 
+    /// The primitive, and those on whose node it has to be.
+    pub fn hosts(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::Hosts])
+    }
+
+    /// The primitive, and those that it starts after or has to run with.
+    pub fn needs(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::Precedes, Relation::Hosts])
+    }
+
+    /// The primitives that avoid its node, or whose node it avoids.
+    pub fn rivals(&self, id: &'c str) -> Primitives<'c> {
+        let hosts = self.hosts(id).into_iter();
+        hosts
+            .filter_map(|host| self.edges.get(&(host, Relation::Rivals)))
+            .flatten()
+            .copied()
+            .collect()
+    }
+
+    /// The primitive, and those whose actions must not overlap with its own.
+    pub fn serialized_with(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::TakesTurnsWith])
+    }
+
+    /// The primitive, and those that follow it to a node.
+    pub fn placed_with(&self, id: &'c str) -> Primitives<'c> {
+        self.closure([id], &[Relation::MayFollow])
+    }
+
     /// The primitive, and those that its move may interrupt.
     pub fn moved_with(&self, id: &'c str) -> Primitives<'c> {
         self.closure(
             self.closure([id], &[Relation::MayFollow, Relation::MayEvade]),
             &[Relation::StartsAfter],
         )
-    }
-
-    /// The same for a move to a node that has none of the resources that they avoid.
-    pub fn taken_along(&self, id: &'c str) -> Primitives<'c> {
-        self.closure(self.closure([id], &[Relation::MayFollow]), &[Relation::StartsAfter])
     }
 
     pub fn is_service(&self, id: &str) -> bool {

@@ -48,7 +48,7 @@ use cib_model::settings::ClusterOption;
 use cib_model::{DateTime, Document, Element, Score};
 use foldhash::{HashMap, HashMapExt};
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A failed operation, as listed under "Failed Resource Actions".
 #[derive(Debug, Clone, Copy)]
@@ -171,6 +171,10 @@ pub struct Cluster<'d> {
     /// The `op_defaults` element, if the CIB has exactly one.
     pub operation_defaults: Option<Element<'d>>,
     pub counts: Counts,
+    /// The primitives that have reached the default `migration-threshold` of self-healing on some node, with a finite
+    /// fail count. Placement decides whether that moves them.
+    pub crashing: BTreeSet<ResourceId>,
+    records: input::self_healing::Records,
     /// What reading history leaves for later steps.
     history: history::Memory<'d>,
     /// Indexes over the document and the resources.
@@ -251,6 +255,8 @@ impl<'d> Cluster<'d> {
             resource_defaults: None,
             operation_defaults: None,
             counts: Counts::default(),
+            crashing: BTreeSet::new(),
+            records: input::self_healing::Records::read(document),
             history: Default::default(),
             lookups: input::Lookups::new(document, generated),
             operation_rules: false,

@@ -145,11 +145,14 @@ fn runs<'s>(subject: &'s Subject, state: &Forecast) -> Evidence<'s> {
     if let Some(harm) = state.basis.harm.as_ref().filter(|_| !state.basis.damage.is_harm_limited) {
         return Evidence::Broken { observed: harm.clone(), resources: Vec::new() };
     }
+    if let Some(reason) = state.basis.unknown.clone().filter(|_| state.end == End::Limit) {
+        return Evidence::Unknown(reason);
+    }
     if let Some((member, lacks)) = subject.missing(&state.after, &state.basis.damage) {
         return Evidence::Broken { observed: format!("{member} {lacks}"), resources: vec![member] };
     }
     match state.end {
-        End::Loop { .. } | End::Limit => {
+        End::Loop { .. } => {
             let observed = format!("the cluster does not become stable ({})", state.end);
             Evidence::Broken { observed, resources: Vec::new() }
         }

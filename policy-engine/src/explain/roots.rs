@@ -427,7 +427,10 @@ fn why_not_on(
         Some(step) if candidate.score < Score::ZERO => {
             let source = super::source::of_step(graph, step.cause, r, node);
             let kind = match step.cause {
-                Cause::FailLimit | Cause::Failure | Cause::MaskedProbe => Kind::Failure,
+                Cause::FailLimit
+                | Cause::DefaultThreshold(_)
+                | Cause::Failure
+                | Cause::MaskedProbe => Kind::Failure,
                 Cause::ShutdownLock => Kind::Node,
                 _ => Kind::Configuration,
             };

@@ -108,7 +108,7 @@ pub fn of_step(graph: &Graph<'_, '_>, cause: Cause, r: ResourceId, node: NodeId)
         Cause::NotManaged => plain("unmanaged", format!("unmanaged and active on {name}")),
         Cause::ColocationWith(c) => colocation(graph, c, true),
         Cause::DependentPreference(c) => colocation(graph, c, false),
-        Cause::FailLimit => {
+        Cause::FailLimit | Cause::DefaultThreshold(_) => {
             plain("failures", format!("migration-threshold reached by failures on {name}"))
         }
         Cause::Failure => plain("failures", format!("a recorded failure bans {id} from {name}")),
@@ -141,6 +141,9 @@ pub fn of_rank(graph: &Graph<'_, '_>, cause: RankCause, instance: ResourceId) ->
         ),
         RankCause::TargetRole => plain("target-role", format!("{id} may not be promoted")),
         RankCause::MustPromote => plain("target-role", format!("{id} has to be promoted")),
+        RankCause::DefaultThreshold(_) => {
+            plain("failures", "migration-threshold reached by failures on the node")
+        }
         RankCause::NoNode => plain("placement", format!("{id} has no node")),
         RankCause::Location(l) => location(graph, l, graph.assigned_node(instance)),
         RankCause::Colocation(c) => colocation(graph, c, true),

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::self_healing::Record;
+use cib_model::records::{Names, RetryState};
+use serde::{Deserialize, Serialize};
 
 use super::cleanup::{self, Places};
 use super::view::{Change, Verb, View};
 use super::{SHORT_PAUSE, Step};
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Attempt {
     /// Those that it has probed, less those that serve by now.
     pub places: Places,
@@ -20,7 +21,7 @@ pub(super) struct Attempt {
     /// The nodes whose failures it has cleared.
     cleared: Vec<String>,
     /// Whether it only adds an instance to a clone that is up.
-    is_optional: bool,
+    pub is_optional: bool,
     probed_at: Duration,
     is_confirmed: bool,
 }
@@ -40,29 +41,31 @@ impl Attempt {
         }
     }
 
-    pub fn record(&self, id: &str) -> Record {
-        let nodes =
-            self.places.iter().filter(|(primitive, _)| primitive == id).map(|(_, node)| &**node);
-        Record::new(id, "", Some(self.epoch), &Vec::from_iter(nodes).join(" "))
+    pub fn state(&self, id: &str) -> RetryState {
+        let own = self.places.iter().filter(|(primitive, _)| primitive == id);
+        RetryState::Running {
+            since: self.epoch,
+            nodes: own.map(|(_, node)| node.clone()).collect(),
+        }
     }
 
-    pub fn resume(view: &View<'_>, record: &Record) -> Attempt {
-        let places = record.text.split(' ').map(|node| (record.subject.clone(), node.to_owned()));
-        let cleared = record
-            .text
-            .split(' ')
-            .filter(|node| view.online_node(node).is_some())
-            .map(str::to_owned)
-            .collect();
-        Attempt { cleared, ..Attempt::new(view, &record.subject, &[], places.collect()) }
+    /// Continues the attempt of an earlier DC.
+    pub fn resume(view: &View<'_>, id: &str, nodes: &Names) -> Attempt {
+        let places = nodes.iter().map(|node| (id.to_owned(), node.clone()));
+        let cleared =
+            nodes.iter().filter(|node| view.online_node(node).is_some()).cloned().collect();
+        Attempt { cleared, ..Attempt::new(view, id, &[], places.collect()) }
     }
 
     pub fn observe<'c>(&mut self, view: &View<'c>, id: &'c str) -> Vec<Step> {
-        let mut steps = self.adopt(view, id);
-        steps.extend(self.probe_before_next_start(view));
+        let mut steps = self.probe_before_next_start(view);
         self.places.retain(|(id, node)| {
             !(view.serves(id) && view.instances_on(id, node).any(|part| view.runs(part)))
         });
+        if view.instances(id).all(|instance| view.runs(instance)) && view.is_up(id) {
+            // It has succeeded. If it has to move now, it needs those nodes.
+            self.cleared.clear();
+        }
         steps.extend(self.give_way(view, id));
         steps
     }
@@ -71,7 +74,7 @@ impl Attempt {
         now >= self.probed_at + SHORT_PAUSE
     }
 
-    /// Call it while no related resource has an action. Returns when to call again, unless the attempt is over.
+    /// Call it while the primitive is not [busy](View::is_busy). Returns when to call again, unless the attempt is over.
     pub fn finish(&mut self, view: &View<'_>, id: &str, steps: &mut Vec<Step>) -> Option<Duration> {
         // The last steps may not have reached the CIB yet.
         if self.has_old_probes(view.now.elapsed) {
@@ -91,8 +94,9 @@ impl Attempt {
         Some(self.probed_at + SHORT_PAUSE)
     }
 
-    /// Keeps a copy that a probe has found from moving to a node where it has failed, unless others would have to follow.
-    fn adopt(&self, view: &View<'_>, id: &str) -> Vec<Step> {
+    /// The bans that keep a copy which a probe has found from moving to a node where it has failed. Call it before
+    /// [`Attempt::observe`].
+    pub fn adopt(&self, view: &View<'_>, id: &str) -> Vec<Step> {
         let found = self.places.iter().find(|(primitive, node)| {
             primitive == id
                 && view
@@ -105,13 +109,11 @@ impl Attempt {
         else {
             return Vec::new();
         };
-        let bans =
-            self.cleared.iter().filter(|other| *other != node).map(|other| cleanup::ban(id, other));
-        let steps = Vec::from_iter(bans.chain(cleanup::clear(view, id, node)));
-        let changes = view.changes_after(&steps);
-        let helps = !changes.iter().any(is_stop)
-            && !changes.difference(view.scheduled()).any(|change| view.is_harm(change));
-        if helps { steps } else { Vec::new() }
+        self.cleared
+            .iter()
+            .filter(|other| *other != node)
+            .map(|other| cleanup::ban(id, other))
+            .collect()
     }
 
     /// Someone may have started a copy during a slow start or stop, so the starts that follow one need new probes.

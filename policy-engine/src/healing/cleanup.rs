@@ -1,6 +1,9 @@
 //! Which failures may be cleared, and the steps that clear them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::Score;
+use cib_model::records::{NoFailback, Records};
 
 use super::view::View;
 use super::{Decision, Failure, Step, holds, per_node};
@@ -29,9 +32,10 @@ pub(super) fn is_clearable(view: &View<'_>, id: &str, node: &str) -> bool {
             .any(|instance| instance.flags.managed && instance.reconnect_interval_ms == 0)
 }
 
-pub(super) fn ban(resource: &str, node: &str) -> Step {
+/// Has the effect of a failed start.
+pub fn ban(resource: &str, node: &str) -> Step {
     let name = format!("fail-count-{resource}#start_0");
-    Step::SetAttribute { node: node.to_owned(), name, value: Some("INFINITY") }
+    Step::SetAttribute { node: node.to_owned(), name, value: Some("INFINITY".to_owned()) }
 }
 
 pub(super) fn remove(failure: &Failure<'_>) -> Step {
@@ -60,10 +64,28 @@ pub(super) fn forget(view: &View<'_>, id: &str, node: &str) -> Vec<Step> {
     steps
 }
 
+/// Clears the infinite fail counts on the nodes where a primitive runs all the same, so that its next crash is not
+/// treated as a failed start.
+pub(super) fn outdated_bans(view: &View<'_>) -> Vec<Step> {
+    let places = view.failures.iter().flat_map(|(id, nodes)| nodes.iter().map(move |it| (id, it)));
+    let outdated = places.filter(|(id, (node, failures))| {
+        let mut counts = failures.attributes.iter().filter(|it| it.name.starts_with("fail-count-"));
+        counts.any(|count| Score::parse(count.value).is_ok_and(Score::is_infinity))
+            && view.instances_on(id, node).any(|instance| view.runs(instance))
+            // The instances of a globally unique clone have their own fail counts.
+            && view.instances(id).all(|instance| !instance.flags.unique || view.runs(instance))
+            && is_clearable(view, id, node)
+    });
+    outdated.flat_map(|(id, (node, _))| forget(view, id, node)).collect()
+}
+
 /// Has the scheduler probe these places, as far as nothing is active there. Except in the `allowed` ones, a ban by a hard
 /// error becomes a fail count, because it would go with the history.
 pub(super) fn probe(view: &View<'_>, places: &Places, allowed: &Places) -> Vec<Step> {
     let mut steps = Vec::new();
+    if places.is_empty() {
+        return steps;
+    }
     for (node, history) in per_node(view.cib, "lrm_resource") {
         let text = |name| history.attribute(name).unwrap_or_default().to_owned();
         let name = text("id");
@@ -111,9 +133,37 @@ fn may_follow<'c>(view: &View<'c>, id: &str) -> impl Iterator<Item = &'c str> {
     })
 }
 
-/// The steps that allow a primitive on these nodes again, and the places that they probe. The primitives that start or
-/// move with it are included, unless they serve.
-pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<Step>, Places) {
+/// What one or more retries change.
+#[derive(Default)]
+pub(super) struct Cleanup {
+    /// Their failures are cleared.
+    pub allowed: Places,
+    pub probed: Places,
+    pub holds: Vec<NoFailback>,
+}
+
+impl Cleanup {
+    pub fn add(&mut self, other: &Cleanup) {
+        self.allowed.extend(other.allowed.iter().cloned());
+        self.probed.extend(other.probed.iter().cloned());
+        self.holds.extend(other.holds.iter().cloned());
+    }
+
+    pub fn steps(&self, view: &View<'_>) -> Vec<Step> {
+        let mut steps = probe(view, &self.probed, &self.allowed);
+        if !self.holds.is_empty() {
+            let all = holds::current(view).into_iter().chain(self.holds.iter().cloned());
+            let latest =
+                BTreeMap::from_iter(all.map(|it| ((it.resource.clone(), it.node.clone()), it)));
+            steps.push(Step::Record(Records::of(latest.into_values())));
+        }
+        steps.extend(self.allowed.iter().flat_map(|(id, node)| clear(view, id, node)));
+        steps
+    }
+}
+
+/// Allows a primitive on these nodes again. The primitives that start or move with it are included, unless they serve.
+pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> Cleanup {
     let (mut allowed, mut probed, own) =
         (Places::new(), Places::new(), view.dependencies.dependents(id));
     for member in
@@ -140,8 +190,5 @@ pub(super) fn retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> (Vec<St
             view.cluster.nodes.iter().map(|node| (other.to_owned(), node.name.to_string())),
         );
     }
-    let mut steps = probe(view, &probed, &allowed);
-    steps.extend(holds::for_retry(view, id, nodes));
-    steps.extend(allowed.iter().flat_map(|(member, node)| clear(view, member, node)));
-    (steps, probed)
+    Cleanup { allowed, probed, holds: holds::for_retry(view, id, nodes) }
 }

@@ -1,5 +1,6 @@
 //! The failed operations and the fail counts in a CIB.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -129,6 +130,12 @@ pub fn failure_attributes(cib: &Document) -> impl Iterator<Item = FailureAttribu
             element: pair.id(),
         })
     })
+}
+
+/// The primitives that a failed start bans from some node.
+pub fn failed_to_start(cib: &Document) -> BTreeSet<String> {
+    let starts = failure_attributes(cib).filter(|count| count.name.ends_with("#start_0"));
+    starts.map(|count| count.primitive.to_owned()).collect()
 }
 
 #[cfg(test)]

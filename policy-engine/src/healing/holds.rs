@@ -3,20 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{NoFailback, Record};
 
-use super::Step;
 use super::view::View;
 use crate::cluster::situation::Situation;
 use crate::model::role::Role;
 
 /// The holds whose resource has not moved.
-pub(super) fn current(view: &View<'_>) -> BTreeSet<Record> {
-    Kind::NoFailback.read(view.cib).filter_map(|hold| with_lead(view, hold)).collect()
+pub(super) fn current(view: &View<'_>) -> BTreeSet<NoFailback> {
+    NoFailback::read(view.cib).filter_map(|hold| with_lead(view, hold)).collect()
 }
 
 /// Holds the primaries that a retry of a primitive may move against their replicas on these nodes.
-pub(super) fn for_retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> Option<Step> {
+pub(super) fn for_retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> Vec<NoFailback> {
     let instances = view.dependencies.moved_with(id).into_iter().flat_map(|id| view.instances(id));
     let homes = BTreeMap::from_iter(instances.filter_map(|instance| {
         let home =
@@ -24,15 +23,15 @@ pub(super) fn for_retry<'c>(view: &View<'c>, id: &'c str, nodes: &[&str]) -> Opt
         let top = view.cluster.resource(view.cluster.top(instance.parent?));
         Some((&*top.id, &*view.cluster.node(*home).name))
     }));
-    let mut holds = current(view);
+    let mut holds = Vec::new();
     for (top, home) in &homes {
         // A primary that only has the broken resource as a dependent is not concerned.
         for node in nodes.iter().filter(|node| lacks_replica(view, top, node)) {
-            holds.retain(|hold| (&*hold.subject, &*hold.node) != (top, node));
-            holds.extend(with_lead(view, Record::new(top, node, None, home)));
+            let [resource, node, home] = [top, node, home].map(|text| (*text).to_owned());
+            holds.extend(with_lead(view, NoFailback { resource, node, home, lead: None }));
         }
     }
-    (holds != current(view)).then_some(Step::Record(Kind::NoFailback, holds))
+    holds
 }
 
 fn lacks_replica(view: &View<'_>, top: &str, node: &str) -> bool {
@@ -43,7 +42,7 @@ fn lacks_replica(view: &View<'_>, top: &str, node: &str) -> bool {
         .any(|id| view.instances_on(id, node).next().is_none())
 }
 
-fn with_lead(view: &View<'_>, mut hold: Record) -> Option<Record> {
+fn with_lead(view: &View<'_>, mut hold: NoFailback) -> Option<NoFailback> {
     let (top, home) = view.cluster.held_resource(&hold)?;
     let node = view.cluster.find_node(None, Some(&hold.node))?;
     if hold.lead.is_none() && view.cluster.resource(top).flags.promotable {

@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::self_healing::{Kind, Record, dead_links};
+use cib_model::records::{LinkBan, Record, Records};
+use cib_model::self_healing::dead_links;
+use serde::{Deserialize, Serialize};
 
 use super::view::{Verb, View};
 use super::{Decision, INCIDENT, LONG_PAUSE, Review, SHORT_PAUSE, Step, cleanup};
 
 /// The links that are down or have just returned, by their bans.
-#[derive(Debug, Default)]
-pub(super) struct Links(BTreeMap<Record, Link>);
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Links(BTreeMap<LinkBan, Link>);
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct Link {
     /// `None` once it has returned.
     name: Option<String>,
@@ -35,13 +37,13 @@ impl Links {
     }
 
     pub fn review(&mut self, view: &View<'_>, review: &mut Review) {
-        let (now, present) = (view.now.elapsed, BTreeSet::from_iter(Kind::LinkBan.read(view.cib)));
+        let (now, present) = (view.now.elapsed, BTreeSet::from_iter(LinkBan::read(view.cib)));
         self.observe(view, &present, review);
-        let is_in_use = |ban: &Record| view.instances_on(&ban.subject, &ban.node).next().is_some();
+        let is_in_use = |ban: &LinkBan| view.instances_on(&ban.address, &ban.node).next().is_some();
         let reasons = BTreeMap::from_iter(self.0.iter().filter_map(|(ban, link)| {
             // The ports of a switch return one by one, so the address waits for its own.
             let was_down_together = self.0.iter().any(|(other, used)| {
-                other.subject == ban.subject
+                other.address == ban.address
                     && is_in_use(other)
                     && used.name.is_some()
                     && used.since < link.since
@@ -57,30 +59,43 @@ impl Links {
             Some((ban.clone(), reason))
         }));
         let bans = harmless(view, reasons.clone());
+        let mut stuck = Vec::new();
         for (ban, link) in
             self.0.iter_mut().filter(|(ban, _)| reasons.get(ban) == Some(&Reason::MustLeave))
         {
             if bans.contains(ban) && !present.contains(ban) {
-                let (resource, node) = (ban.subject.clone(), ban.node.clone());
+                let (resource, node) = (ban.address.clone(), ban.node.clone());
                 let link = link.name.clone().unwrap_or_default();
                 review.steps.push(Step::Report(Decision::LeaveLink { resource, node, link }));
             } else if !bans.contains(ban) && now >= link.next_cleanup && !view.is_on_trial() {
-                let steps = clear_the_way(view, ban, &reasons);
-                link.next_cleanup = if steps.is_empty() { now } else { now + INCIDENT };
-                review.steps.extend(steps);
+                stuck.push((ban, link, failures_in_the_way(view, ban, &reasons)));
             }
         }
-        review.record(view.cib, Kind::LinkBan, bans);
+        stuck.retain(|(.., steps)| !steps.is_empty());
+        if !stuck.is_empty() {
+            let steps = Vec::from_iter(stuck.iter().flat_map(|(.., steps)| steps).cloned());
+            let own =
+                reasons.keys().filter(|it| stuck.iter().any(|(ban, ..)| ban.address == it.address));
+            let losses = losses(view, &steps, own.cloned().collect());
+            for (ban, link, steps) in stuck {
+                if !losses.iter().any(|id| view.are_related(id, &ban.address)) {
+                    link.next_cleanup = now + INCIDENT;
+                    review.steps.extend(steps);
+                }
+            }
+        }
+        review.record(view.cib, Records::of(bans));
     }
 
-    fn observe(&mut self, view: &View<'_>, present: &BTreeSet<Record>, review: &mut Review) {
+    fn observe(&mut self, view: &View<'_>, present: &BTreeSet<LinkBan>, review: &mut Review) {
         let now = view.now.elapsed;
         let dead = dead_links(view.cib, view.now.date)
             .into_iter()
             .filter(|(_, link)| view.online_node(&link.node).is_some());
-        let dead = BTreeMap::from_iter(
-            dead.map(|(id, link)| (Record::new(id, &link.node, None, ""), link.subject)),
-        );
+        let dead =
+            BTreeMap::from_iter(dead.map(|(id, link)| {
+                (LinkBan { address: id.to_owned(), node: link.node }, link.link)
+            }));
         for ban in present.iter().chain(dead.keys()) {
             self.0.entry(ban.clone()).or_insert(Link { name: None, since: now, next_cleanup: now });
         }
@@ -98,33 +113,31 @@ impl Links {
     }
 }
 
-/// Forgets the old failures that keep an address from the nodes with a working link, if that lets it leave.
-fn clear_the_way(view: &View<'_>, ban: &Record, reasons: &BTreeMap<Record, Reason>) -> Vec<Step> {
+/// The steps that forget the old failures which may keep an address from the nodes with a working link.
+fn failures_in_the_way(
+    view: &View<'_>,
+    ban: &LinkBan,
+    reasons: &BTreeMap<LinkBan, Reason>,
+) -> Vec<Step> {
     let moving =
-        view.primitive(&ban.subject).into_iter().flat_map(|id| view.dependencies.moved_with(id));
+        view.primitive(&ban.address).into_iter().flat_map(|id| view.dependencies.moved_with(id));
     let places = moving
         .filter(|id| view.is_up(id))
         .flat_map(|id| view.failures_of(id).map(move |(node, _)| (id, node)));
     let places = places.filter(|(id, node)| {
-        !reasons.contains_key(&Record::new(&ban.subject, node, None, ""))
+        !reasons.contains_key(&LinkBan { address: ban.address.clone(), node: (*node).to_owned() })
             && cleanup::is_clearable(view, id, node)
     });
-    let steps = Vec::from_iter(places.flat_map(|(id, node)| cleanup::forget(view, id, node)));
-    let own = reasons.keys().filter(|other| other.subject == ban.subject);
-    if steps.is_empty() || !losses(view, &steps, own.cloned().collect()).is_empty() {
-        Vec::new()
-    } else {
-        steps
-    }
+    places.flat_map(|(id, node)| cleanup::forget(view, id, node)).collect()
 }
 
 /// For each set of related resources, the most bans with which no less runs than without any.
-fn harmless(view: &View<'_>, mut open: BTreeMap<Record, Reason>) -> BTreeSet<Record> {
+fn harmless(view: &View<'_>, mut open: BTreeMap<LinkBan, Reason>) -> BTreeSet<LinkBan> {
     let mut chosen = BTreeSet::new();
     while let Some(weakest) = open.values().copied().min() {
         let losses = losses(view, &[], chosen.iter().chain(open.keys()).cloned().collect());
         open.retain(|ban, reason| {
-            let is_harmful = losses.iter().any(|id| view.are_related(id, &ban.subject));
+            let is_harmful = losses.iter().any(|id| view.are_related(id, &ban.address));
             chosen.extend((!is_harmful).then(|| ban.clone()));
             is_harmful && *reason > weakest
         });
@@ -133,10 +146,10 @@ fn harmless(view: &View<'_>, mut open: BTreeMap<Record, Reason>) -> BTreeSet<Rec
 }
 
 /// The primitives that would have fewer instances or primaries after these steps and bans than without any.
-fn losses(view: &View<'_>, steps: &[Step], bans: BTreeSet<Record>) -> Vec<String> {
+fn losses(view: &View<'_>, steps: &[Step], bans: BTreeSet<LinkBan>) -> Vec<String> {
     let mut balance = BTreeMap::<_, i32>::new();
     for (steps, bans, sign) in [(steps, bans, 1), (&[], BTreeSet::new(), -1)] {
-        for change in view.changes_after(&[steps, &[Step::Record(Kind::LinkBan, bans)]].concat()) {
+        for change in view.changes_after(&[steps, &[Step::Record(Records::of(bans))]].concat()) {
             let gain = if change.activates() { sign } else { -sign };
             *balance
                 .entry((change.subject, matches!(change.verb, Verb::Promote | Verb::Demote)))

@@ -1,17 +1,18 @@
 //! The steps of self-healing, and their effect on a CIB.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::Records;
 use cib_model::{Document, Element};
+use serde::{Deserialize, Serialize};
 
 use super::{failure_attributes, failures, per_node};
 use crate::transition::{ActionResource, GraphAction};
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Step {
-    /// Replace all records of a kind.
-    Record(Kind, BTreeSet<Record>),
+    /// Replace all records of a type.
+    Record(Records),
     /// Erase a resource's history on a node, so that the scheduler probes it there.
     Probe {
         resource: ActionResource,
@@ -26,49 +27,53 @@ pub enum Step {
     SetAttribute {
         node: String,
         name: String,
-        value: Option<&'static str>,
+        value: Option<String>,
     },
     RepeatStop(GraphAction),
     /// Log the reason for the other steps.
     Report(Decision),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decision {
     Retry { resource: String, nodes: Vec<String>, attempt: u32 },
     Forget { resource: String, node: String },
     LeaveLink { resource: String, node: String, link: String },
 }
 
-impl Step {
-    /// Edits a copy of the CIB as the step would, if probes find nothing new and a stop fails again.
-    pub fn apply(&self, cib: &mut Document) {
-        match self {
-            Step::Record(kind, records) => kind.write(cib, records),
+/// Edits a copy of the CIB as the steps would, if probes find nothing new and a stop fails again.
+pub fn apply(steps: &[Step], cib: &mut Document) {
+    let (mut cleared, mut values) = (BTreeSet::new(), BTreeMap::new());
+    for step in steps {
+        match step {
+            Step::Record(records) => records.write(cib),
             Step::Probe { resource: ActionResource { id: resource, .. }, node }
-            | Step::RemoveFailure { resource, node } => {
-                let own = failures(cib)
-                    .filter(|failure| failure.resource == resource && failure.node == node);
-                for entry in Vec::from_iter(own.map(|failure| failure.element)) {
-                    cib.remove(entry);
-                }
-            }
+            | Step::RemoveFailure { resource, node } => _ = cleared.insert((&**resource, &**node)),
             Step::SetAttribute { node, name, value } => {
-                let old = failure_attributes(cib).find(|old| old.node == node && old.name == name);
-                if let Some(pair) = old.map(|old| old.element) {
-                    cib.remove(pair);
-                }
-                let set = per_node(cib, "instance_attributes").find(|(on, _)| on == node);
-                if let Some((set, value)) = set.map(|(_, set)| Element::id(set)).zip(*value) {
-                    let pair = cib.append_element(set, "nvpair");
-                    for (key, text) in
-                        [("id", &*format!("{node}-{name}")), ("name", name), ("value", value)]
-                    {
-                        cib.set_attribute(pair, key, text);
-                    }
-                }
+                _ = values.insert((&**node, &**name), value)
             }
             Step::RepeatStop(_) | Step::Report(_) => {}
+        }
+    }
+    if cleared.is_empty() && values.is_empty() {
+        return;
+    }
+    let entries = failures(cib).filter(|it| cleared.contains(&(it.resource, it.node)));
+    let pairs = failure_attributes(cib).filter(|it| values.contains_key(&(it.node, it.name)));
+    for old in Vec::from_iter(entries.map(|it| it.element).chain(pairs.map(|it| it.element))) {
+        cib.remove(old);
+    }
+    let sets =
+        per_node(cib, "instance_attributes").map(|(node, set)| (node.to_owned(), Element::id(set)));
+    let sets = BTreeMap::from_iter(sets);
+    for ((node, name), value) in values {
+        if let Some((set, value)) = sets.get(node).zip(value.as_deref()) {
+            let pair = cib.append_element(*set, "nvpair");
+            for (key, text) in
+                [("id", &*format!("{node}-{name}")), ("name", name), ("value", value)]
+            {
+                cib.set_attribute(pair, key, text);
+            }
         }
     }
 }

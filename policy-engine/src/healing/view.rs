@@ -11,7 +11,6 @@ use super::{Failure, FailureAttribute, Moment, Occasion, Step, failure_attribute
 use crate::cluster::dependencies::Dependencies;
 use crate::cluster::node::Node;
 use crate::cluster::resource::Resource;
-use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, Switches, input};
 use crate::model::role::Role;
 use crate::plan::{Options, plan_live};
@@ -170,9 +169,7 @@ impl<'c> View<'c> {
     }
 
     pub fn runs(&self, instance: &Resource<'_>) -> bool {
-        !instance.flags.failed
-            && instance.pending.is_none_or(|action| !matches!(action.task, "start" | "stop"))
-            && instance.active_on.iter().any(|node| self.cluster.presence(*node).is_sound())
+        self.cluster.runs_well(instance)
     }
 
     /// Whether it belongs to a promotable clone, and is not promoted.
@@ -245,13 +242,23 @@ impl<'c> View<'c> {
         in_flight.into_iter().flatten()
     }
 
+    /// Whether the primitive, something that it needs or something that may move with it has an action in flight or due.
+    /// The `retried` ones count only if it depends on them or they on it, since their actions may never end.
+    pub fn is_busy(&self, id: &'c str, retried: &BTreeSet<String>) -> bool {
+        let mut near = self.dependencies.moved_with(id);
+        near.retain(|other| !retried.contains(*other));
+        near.extend(&self.dependencies.needs(id) | &self.dependencies.dependents(id));
+        self.in_flight().any(|other| near.contains(&**other))
+            || self.scheduled().iter().any(|change| near.contains(&*change.subject))
+    }
+
     pub fn scheduled(&self) -> &BTreeSet<Change> {
         self.scheduled.get_or_init(|| self.changes_after(&[]))
     }
 
     pub fn changes_after(&self, steps: &[Step]) -> BTreeSet<Change> {
         let mut cib = self.cib.clone();
-        steps.iter().for_each(|step| step.apply(&mut cib));
+        super::apply(steps, &mut cib);
         let transition = plan_live(&cib, self.now.date, &Options::default()).transition;
         transition.synapses().iter().filter_map(|synapse| Change::of(&synapse.action)).collect()
     }

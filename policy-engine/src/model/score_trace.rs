@@ -20,6 +20,8 @@ pub enum Cause {
     DependentPreference(ColocationId),
     /// Fail count reached `migration-threshold`.
     FailLimit,
+    /// This primitive keeps failing on the node, and self-healing has found a better one.
+    DefaultThreshold(ResourceId),
     /// A recorded failure bans the node (failed stop, hard error, `on-fail`).
     Failure,
     /// A probe found the agent or one of its dependencies missing, which bans the resource from the node.

@@ -76,7 +76,9 @@ fn follow_host(placement: &mut Placement<'_, '_>, connection: ResourceId, host: 
 
 /// Allows the inner instance only on the node of its replica.
 fn bind_child(placement: &mut Placement<'_, '_>, child: ResourceId, own: NodeId) {
-    let worn_out = placement.cluster.reached_migration_threshold(child, own);
+    let worn_out = placement.cluster.reached_migration_threshold(child, own)
+        && (!placement.cluster.crashing.contains(&child)
+            || placement.cluster.counted_failures(child, own).is_infinity());
     let nodes: Vec<NodeId> = placement.table(child).iter().map(|(n, _)| n).collect();
     for node in nodes {
         let score = match node == own {

@@ -13,6 +13,7 @@ mod bundle;
 mod clone;
 mod colocation;
 mod compatible;
+mod default_threshold;
 mod group;
 mod hash_order;
 mod instance_order;
@@ -43,9 +44,11 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
 use crate::model::score_line::ScoreLine;
+use crate::model::score_trace::Cause;
 use crate::model::table::NodeTable;
 use cib_model::Score;
 use colocation::attribute::AttributeClasses;
+use default_threshold::Ban;
 use position::Position;
 use trace::Trace;
 
@@ -64,6 +67,7 @@ pub struct Placement<'c, 'd> {
     /// Colocations that follow from where something was placed; their ids continue the cluster's.
     colocations: Vec<Colocation<'d>>,
     attribute_classes: AttributeClasses,
+    role_bans: Vec<Ban>,
     pub score_lines: Vec<ScoreLine>,
     pub trace: Trace,
     pub notes: Notes,
@@ -71,6 +75,15 @@ pub struct Placement<'c, 'd> {
 
 /// Places all resources of a cluster that was read [for planning](Cluster::for_planning).
 pub fn assign<'c, 'd>(cluster: &'c Cluster<'d>) -> Placement<'c, 'd> {
+    match cluster.crashing.is_empty() {
+        true => assign_with(cluster, Vec::new()),
+        false => default_threshold::assign(cluster),
+    }
+}
+
+fn assign_with<'c, 'd>(cluster: &'c Cluster<'d>, bans: Vec<Ban>) -> Placement<'c, 'd> {
+    let (role_bans, bans): (Vec<_>, Vec<_>) =
+        bans.into_iter().partition(|ban| cluster.resource(ban.resource).is_clone());
     let mut placement = Placement {
         cluster,
         order: cluster.order.clone(),
@@ -79,10 +92,14 @@ pub fn assign<'c, 'd>(cluster: &'c Cluster<'d>) -> Placement<'c, 'd> {
         loads: Load::none(&cluster.nodes),
         colocations: Vec::new(),
         attribute_classes: AttributeClasses::default(),
+        role_bans,
         score_lines: Vec::new(),
         trace: Trace { scores: cluster.trace.clone(), ..Trace::default() },
         notes: Notes::default(),
     };
+    for Ban { resource, node, cause } in bans {
+        placement.add_score(resource, node, Score::MINUS_INFINITY, Cause::DefaultThreshold(cause));
+    }
     sequence::place_all(&mut placement);
     placement
 }

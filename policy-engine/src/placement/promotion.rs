@@ -84,6 +84,15 @@ fn set_priority(placement: &mut Placement<'_, '_>, c: ResourceId, instance: Reso
             placement.trace.ranked(instance, after, RankCause::Location(id));
         }
     }
+    if let Some(ban) = placement.role_bans.iter().find(|ban| (ban.resource, ban.node) == (c, node))
+    {
+        placement.trace.ranked(
+            instance,
+            Score::MINUS_INFINITY,
+            RankCause::DefaultThreshold(ban.cause),
+        );
+        placement.of_mut(instance).priority = Score::MINUS_INFINITY;
+    }
     for colocation in lists::this_with(placement, instance) {
         let primary = placement.colocation(colocation).primary;
         let before = placement.priority(instance);

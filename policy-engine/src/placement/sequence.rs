@@ -8,6 +8,7 @@ use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::merge_sort::merge_sort;
 use crate::model::role::Role;
+use crate::model::score_trace::Cause;
 use crate::model::table::NodeTable;
 use crate::placement::Placement;
 use cib_model::Score;
@@ -92,4 +93,31 @@ fn sort_resources(placement: &mut Placement<'_, '_>) {
         })
     });
     placement.order = positions.into_iter().map(|i| order[i]).collect();
+    order_retries(placement);
+}
+
+/// A retry gets only the capacity that is left, so that no attempt displaces another resource. Once its start is in
+/// flight, it keeps that capacity, since others would have to wait for its stop.
+fn order_retries(placement: &mut Placement<'_, '_>) {
+    let cluster = placement.cluster;
+    let (mut first, mut others, mut last) = (Vec::new(), Vec::new(), Vec::new());
+    for top in std::mem::take(&mut placement.order) {
+        let leaves = cluster.leaves(top);
+        let is_up = leaves.iter().any(|leaf| cluster.runs_well(cluster.resource(*leaf)));
+        let retried =
+            Vec::from_iter(leaves.into_iter().filter(|it| !is_up && cluster.is_retried(*it)));
+        let starts = retried.iter().filter_map(|leaf| {
+            Some((*leaf, cluster.resource(*leaf).pending.filter(|it| it.task == "start")?.node))
+        });
+        let starts = Vec::from_iter(starts);
+        for (leaf, node) in &starts {
+            placement.rescore(*leaf, *node, Cause::Stickiness, |score| score + Score::INFINITY);
+        }
+        match (retried.is_empty(), starts.is_empty()) {
+            (true, _) => others.push(top),
+            (false, true) => last.push(top),
+            (false, false) => first.push(top),
+        }
+    }
+    placement.order = [first, others, last].concat();
 }

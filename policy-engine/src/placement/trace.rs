@@ -88,6 +88,8 @@ pub enum RankCause {
     MustPromote,
     /// The instance has no node, which lowers its promotion priority to −INFINITY.
     NoNode,
+    /// This primitive keeps failing on the node.
+    DefaultThreshold(ResourceId),
     /// A location constraint for the promoted role.
     Location(LocationId),
     /// A colocation that applies to the promoted role.

@@ -149,6 +149,7 @@ impl Run {
         observe: &mut dyn FnMut(Turn<'_, '_>),
     ) -> (Simulation, Membership) {
         self.membership.basis.damage.begin(&before);
+        self.healing.begin(self.working.document(), &before);
         let (ending, mut after) = match injected {
             Err(error) => (Ending::Invalid(error.to_string()), before.clone()),
             Ok(()) => loop {
@@ -158,6 +159,15 @@ impl Run {
                 }
             },
         };
+        if let Some(id) = &self.healing.assumed_start {
+            let reason =
+                format!("{id} returns only if a retry starts it where its start has failed before");
+            self.membership.basis.unknown.get_or_insert(reason);
+        }
+        if ending.is_bound() {
+            let reason = "the simulation reached its limit before the cluster was stable";
+            self.membership.basis.unknown = Some(reason.to_owned());
+        }
         for places in after.running.values_mut() {
             places.retain(|place| !self.lost_remote_nodes.contains(&place.node));
         }
@@ -197,7 +207,10 @@ impl Run {
         let summary = Summary::of(graph);
         if let Some(ending) = self.ending(&snapshot, actions, bounds) {
             let is_idle = matches!(ending, Ending::Stable | Ending::Stuck);
-            if is_idle && cluster.options.self_healing && self.healing.wait(&mut self.working) {
+            if is_idle
+                && cluster.options.self_healing
+                && self.healing.wait(&mut self.working, &places)
+            {
                 return None;
             }
             observe(Turn {

@@ -75,6 +75,13 @@ pub enum Ending {
     Invalid(String),
 }
 
+impl Ending {
+    /// Whether the simulation was cut short, so that its last state is no result.
+    pub fn is_bound(&self) -> bool {
+        matches!(self, Ending::TransitionBound(_) | Ending::ActionBound(_))
+    }
+}
+
 /// One transition of a simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct Round {

@@ -179,6 +179,9 @@ impl Judge<'_, '_> {
         let serves = |instance: &&Instance<'_>| instance.is_promoted || !needs_promotion;
         let Some(first) = was.iter().find(serves) else { return };
         let successor = is.iter().find(serves);
+        if ending.is_bound() && service.id.is_none_or(|id| self.harm(id, service).is_none()) {
+            return;
+        }
         let is_accepted = self.services.is_accepted(first.name);
         let pin = self.services.pinned.get(first.name).filter(|pin| !after.up.contains(&pin.node));
         if successor.is_none() {
@@ -198,10 +201,7 @@ impl Judge<'_, '_> {
 
         let is_served_throughout = was.iter().filter(serves).any(|it| self.keeps_role(it, &is));
         let kept = was.iter().filter(|instance| self.keeps_running(instance, &is)).count();
-        let settles = !matches!(
-            ending,
-            Ending::Loop { .. } | Ending::TransitionBound(_) | Ending::ActionBound(_)
-        );
+        let settles = !matches!(ending, Ending::Loop { .. });
         let harm = self.harm(id, service).or_else(|| self.blockage(id, successor?));
         let (impact, reason) = match (&harm, successor, pin) {
             (Some(harm), ..) => (Impact::Down, harm.clone()),

@@ -113,6 +113,9 @@ impl Controller {
             ToController::TestAlerts(id) => reports::test_alerts(&mut self.cx, id),
             ToController::DcTerminates => crate::recorder::dc_terminates(&mut self.cx, from.node),
             ToController::Tolerance(time) => self.cx.tolerance = time,
+            ToController::Reviewed(answer) => {
+                self.as_leader(|leader, cx| leader.reviewed(cx, *answer))
+            }
             ToController::SchedulerStarted => {
                 self.as_leader(|leader, cx| leader.scheduler_started(cx))
             }

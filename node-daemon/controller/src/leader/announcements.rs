@@ -7,7 +7,8 @@ use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::self_healing::{Kind, Record, dead_links};
+use cib_model::records::{Announced, DeadLink, Record, Records};
+use cib_model::self_healing::dead_links;
 use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use cluster_incident::event::{Failure, agent_text};
@@ -120,13 +121,18 @@ impl Announcements {
             new.filter(|failure| failure.counts && failure.on_fail(&view.settings) != "ignore"),
         );
         let mut announced = BTreeMap::from_iter(
-            Kind::Announced.read(view.cib).map(|record| (record.subject.clone(), record)),
+            Announced::read(view.cib).map(|record| (record.resource.clone(), record)),
         );
         let (mut earlier, mut records) = (std::mem::take(&mut self.resources), BTreeSet::new());
         let dead = dead_links(view.cib, view.date);
         for resource in view.status.resources().filter(|resource| is_watched(view, resource)) {
             let (id, state) = (&resource.id, state(resource, &dead));
-            let first = || Record::new(id, "", None, if state == DOWN { "" } else { &state });
+            let record = |time, state: &str| Announced {
+                resource: id.clone(),
+                time,
+                state: state.to_owned(),
+            };
+            let first = || record(None, if state == DOWN { "" } else { &state });
             let (mut last, mut watched) = (
                 announced.remove(id).unwrap_or_else(first),
                 earlier.remove(id).unwrap_or_default(),
@@ -137,28 +143,28 @@ impl Announcements {
                 resource.instances().any(|part| part.primitive == failure.primitive)
                     && (!is_clone
                         || state == DOWN
-                        || nodes(&last.text).any(|node| node == failure.node))
+                        || nodes(&last.state).any(|node| node == failure.node))
             });
             watched.observe(view.now, &state, failure.is_some());
-            if watched.cause.is_none() && (failure.is_some() || state != last.text) {
+            if watched.cause.is_none() && (failure.is_some() || state != last.state) {
                 let related =
                     || new.iter().find(|failure| view.set_of(failure.primitive) == view.set_of(id));
                 let failure = failure.or_else(related).map(|failure| describe(view, failure));
-                watched.cause = failure.or_else(|| node_cause(cx, view, id, &last.text));
+                watched.cause = failure.or_else(|| node_cause(cx, view, id, &last.state));
             }
-            if watched.announce(cx, view, resource, &last.text) {
-                last = Record::new(id, "", Some(view.date.epoch()), &watched.state);
+            if watched.announce(cx, view, resource, &last.state) {
+                last = record(Some(view.date.epoch()), &watched.state);
             }
             records.insert(last);
             self.resources.insert(id.clone(), watched);
         }
         // A resource that was stopped for its repair is still announced when it is back.
         records.extend(
-            announced
-                .into_values()
-                .filter(|last| last.text == DOWN && view.status.resource(&last.subject).is_some()),
+            announced.into_values().filter(|last| {
+                last.state == DOWN && view.status.resource(&last.resource).is_some()
+            }),
         );
-        publish(cx, view.cib, Kind::Announced, &records);
+        publish(cx, view.cib, &Records::of(records));
     }
 }
 
@@ -260,7 +266,7 @@ fn is_watched(view: &View<'_>, resource: &Resource) -> bool {
         && !resource.instances().any(|part| part.maintenance && !part.is_running())
 }
 
-fn state(resource: &Resource, dead_links: &[(&str, Record)]) -> String {
+fn state(resource: &Resource, dead_links: &[(&str, DeadLink)]) -> String {
     let serves = |part: &&Instance| {
         let is_replica =
             part.role == Role::Unpromoted && part.target_role != Some(Role::Unpromoted);
@@ -322,7 +328,7 @@ fn node_cause(cx: &Context, view: &View<'_>, id: &str, last: &str) -> Option<Str
                 let (_, link) = links.find(|(address, link)| {
                     link.node == name && view.set_of(address) == view.set_of(id)
                 })?;
-                format!("link {} of {name} is down", link.subject)
+                format!("link {} of {name} is down", link.link)
             }
         })
     })

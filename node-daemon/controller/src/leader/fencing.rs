@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{FencingRetry, Record};
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
 use policy_engine::healing::backoff;
@@ -155,7 +155,7 @@ pub(super) fn count_failure(
     }
     let next = seconds.map(|seconds| cx.now.epoch().saturating_add_unsigned(seconds));
     cx.change_history(modify_status(
-        Kind::FencingRetry.element(&Record::new("", target, next, "")),
+        FencingRetry { node: target.to_owned(), next_attempt: next }.stored().element(),
     ));
     pause
 }

@@ -1,17 +1,23 @@
-//! Calls [`policy_engine::healing::review`], and executes its steps.
+//! Has the scheduler subsystem run [`policy_engine::healing::review`], and executes its steps.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_model::Document;
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{Announced, Record, Records, Retry, Stored};
 use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{ActionRequest, AgentName, CibOperation, Scope, ToController};
-use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Moment, Occasion, Step};
+use cluster_mailbox::{
+    ActionRequest, AgentName, CibOperation, ReviewAnswer, ReviewRequest, Scope, SharedDocument,
+    ToController, ToScheduler,
+};
+use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Step};
 use policy_engine::transition::{ActionResource, GraphAction};
 
 use super::announcements::Announcements;
 use super::run::{base, fence_target, node, task};
+use super::schedule::PATIENCE;
+use super::stage::{Planning, Stage};
+use super::start_waits::may_wait;
 use super::{Leader, Timer};
 use crate::context::{Call, Context};
 use crate::requests::host_of;
@@ -23,18 +29,35 @@ pub(super) const SOON: Duration = Duration::from_secs(1);
 /// The time for changed fail counts to pass through the ring. After that, scheduling knows to wait for them.
 const DELIVERY: Duration = Duration::from_millis(100);
 
+/// The time for the nodes to erase a history. A later erasure only repeats the probe, and a recovery may be waiting.
+const ERASURE: Duration = Duration::from_millis(20);
+
 #[derive(Default)]
 pub(super) struct Healing {
     memory: Memory,
+    /// As of the scheduler's last input.
+    failed_to_start: BTreeSet<String>,
     announcements: Announcements,
     /// The time for which [`Timer::Review`] was last armed.
     due: Duration,
+    /// The token and the CIB of the routine review that the scheduler has, while [`Timer::Reviewing`] is armed.
+    routine: Option<(u64, SharedDocument)>,
 }
 
 impl Healing {
+    /// The start of a primitive that has failed to start elsewhere counts too, since it may fail as slowly.
     pub fn is_part_of_retry(&self, action: &GraphAction) -> bool {
         let place = base(action).zip(node(&action.head));
         self.memory.attempts().any(|(id, node)| place == Some((id, node)))
+            || task(action) == Task::Start
+                && base(action).is_some_and(|id| self.failed_to_start.contains(id))
+    }
+
+    /// Whether the start only adds an instance to a clone that is up, and cannot be cancelled.
+    pub fn is_optional(&self, action: &GraphAction) -> bool {
+        task(action) == Task::Start
+            && !may_wait(action)
+            && base(action).is_some_and(|id| self.memory.adds_instance(id))
     }
 
     /// Whether a retry may have to probe again before the starts that follow this action.
@@ -61,22 +84,60 @@ impl Leader {
         cx.cib(CibOperation::Query { scope: Scope::All, children: true }, Some(Call::Review));
     }
 
-    /// Reviews the scheduler's input, and updates its records. Returns false if other steps have outdated it.
-    pub(super) fn review_input(&mut self, cx: &mut Context, cib: &mut Document) -> bool {
+    /// Continues with [`Leader::plan_reviewed`], after a review of the scheduler's input if it needs one.
+    pub(super) fn review_input(&mut self, cx: &mut Context, cib: Document) {
         self.review_soon(cx);
         if !cx.has_summaries() {
-            publish(cx, cib, Kind::Announced, &BTreeSet::new());
+            publish(cx, &cib, &Records::none::<Announced>());
         }
-        let steps = self.heal(cx, cib, Occasion::BeforeScheduling);
-        steps.iter().for_each(|step| step.apply(cib));
-        steps.iter().all(|step| matches!(step, Step::Record(..)))
+        self.healing.failed_to_start =
+            if cx.self_healing { healing::failed_to_start(&cib) } else { BTreeSet::new() };
+        let cib = SharedDocument::new(cib);
+        match self.ask_for_review(cx, &cib, None) {
+            Some(token) => self.enter(cx, Stage::Planning(Planning::Reviewing { token, cib })),
+            None => self.plan_reviewed(cx, cib.into_document()),
+        }
+    }
+
+    /// The token of the request, or `None` if there is nothing to review.
+    fn ask_for_review(
+        &self,
+        cx: &mut Context,
+        cib: &SharedDocument,
+        in_flight: Option<BTreeSet<String>>,
+    ) -> Option<u64> {
+        let (cib, elapsed) = (cib.clone(), cx.now.elapsed);
+        let mut request =
+            ReviewRequest { token: 0, cib, memory: Memory::default(), elapsed, in_flight };
+        if !healing::needs_review(&request.cib, request.moment(cx.date()), &self.healing.memory) {
+            return None;
+        }
+        let token = cx.token();
+        (request.token, request.memory) = (token, self.healing.memory.clone());
+        cx.out.send(ToScheduler::Review(Box::new(request)));
+        Some(token)
+    }
+
+    /// Whether the CIB shows the whole cluster, and no half of a cleanup.
+    fn is_cib_complete(&self, cx: &Context) -> bool {
+        self.stage.is_joined() && cx.is_ring_settled() && !self.timers.is_armed(&Timer::Cleanup)
+    }
+
+    /// Discards the answer to the routine review that the scheduler has, if there is one, and repeats that review.
+    pub(super) fn abandon_review(&mut self, cx: &Context) {
+        if self.healing.routine.take().is_some() {
+            self.timers.cancel(&Timer::Reviewing);
+            self.review_in(cx, CONTINUATION);
+        }
     }
 
     pub fn review(&mut self, cx: &mut Context, cib: Option<Document>) {
-        let is_complete = self.stage.is_joined()
-            && cx.is_ring_settled()
-            && !self.timers.is_armed(&Timer::Cleanup);
-        let Some(mut cib) = cib.filter(|_| is_complete && !cx.calls.any_awaited()) else {
+        let is_complete = self.is_cib_complete(cx);
+        // Each review needs the memory of the one before, and a calculation goes first.
+        let is_free = !cx.calls.any_awaited()
+            && self.healing.routine.is_none()
+            && !matches!(&self.stage, Stage::Planning(step) if !matches!(step, Planning::Waiting));
+        let Some(mut cib) = cib.filter(|_| is_complete && is_free) else {
             return self.review_in(cx, if is_complete { CONTINUATION } else { SOON });
         };
         if cib_model::schema::upgrade(&mut cib).is_err() {
@@ -92,26 +153,59 @@ impl Leader {
             .iter()
             .chain(&self.failover.overtaken)
             .flat_map(|run| run.executor.under_way());
-        let in_flight = &actions
+        let in_flight = actions
             .filter_map(|action| base(action).or(fence_target(action)))
             .map(str::to_owned)
             .collect();
-        let steps = self.heal(cx, &cib, Occasion::Routine { in_flight });
-        if steps
-            .iter()
-            .any(|step| !matches!(step, Step::Record(Kind::Retry, _) | Step::RepeatStop(_)))
+        let cib = SharedDocument::new(cib);
+        if let Some(token) = self.ask_for_review(cx, &cib, Some(in_flight)) {
+            self.healing.routine = Some((token, cib));
+            self.timers.arm(Timer::Reviewing, cx.now.elapsed + PATIENCE);
+        }
+    }
+
+    pub fn reviewed(&mut self, cx: &mut Context, answer: ReviewAnswer) {
+        if let Stage::Planning(Planning::Reviewing { token, cib }) = &self.stage
+            && *token == answer.token
         {
+            let cib = cib.clone();
+            self.enter(cx, Stage::Planning(Planning::Waiting));
+            if !cx.is_ring_settled() {
+                return self.want_calculation();
+            }
+            let steps = self.heal(cx, &cib, answer);
+            // Other steps outdate the input.
+            if !steps.iter().all(|step| matches!(step, Step::Record(_))) {
+                return self.want_calculation();
+            }
+            let mut cib = cib.into_document();
+            healing::apply(&steps, &mut cib);
+            return self.plan_reviewed(cx, cib);
+        }
+        if !self.is_cib_complete(cx) {
+            return self.abandon_review(cx);
+        }
+        let Some((_, cib)) = self.healing.routine.take_if(|(token, _)| *token == answer.token)
+        else {
+            return;
+        };
+        self.timers.cancel(&Timer::Reviewing);
+        let affects_scheduling = |step: &Step| match step {
+            Step::Record(records) => records.tag != Retry::TAG,
+            step => !matches!(step, Step::RepeatStop(_)),
+        };
+        if self.heal(cx, &cib, answer).iter().any(affects_scheduling) {
             self.failover.is_active = true;
             self.restart_transition(cx, "Self-healing");
         }
     }
 
-    fn heal(&mut self, cx: &mut Context, cib: &Document, occasion: Occasion<'_>) -> Vec<Step> {
-        let (date, elapsed) = (cx.date(), cx.now.elapsed);
-        let review =
-            healing::review(cib, Moment { date, elapsed, occasion }, &mut self.healing.memory);
+    fn heal(&mut self, cx: &mut Context, cib: &Document, answer: ReviewAnswer) -> Vec<Step> {
+        let ReviewAnswer { review, memory, .. } = answer;
+        self.failover.ranks.retried = memory.attempts().map(|(id, _)| id.clone()).collect();
+        self.healing.memory = memory;
         if let Some(deadline) = review.deadline {
-            self.review_in(cx, deadline.saturating_sub(elapsed));
+            self.review_in(cx, deadline.saturating_sub(cx.now.elapsed));
         }
         // Scheduling waits for this write, so nothing starts without its probes, however slow the other nodes are.
         let erased = Vec::from_iter(review.steps.iter().filter_map(|step| match step {
@@ -127,12 +221,14 @@ impl Leader {
 
     fn execute_step(&mut self, cx: &mut Context, cib: &Document, step: &Step) {
         match step {
-            Step::Record(kind, records) => publish(cx, cib, *kind, records),
+            Step::Record(records) => publish(cx, cib, records),
             Step::Probe { resource, node } => {
                 let ActionResource { id, class, provider, agent: kind, .. } = resource.clone();
                 let agent = Some(AgentName { class, provider, kind });
                 invoke(cx, ActionRequest { agent, ..history_action("delete", &id, node) });
-                self.timers.arm(Timer::Pace, cx.now.elapsed + DELIVERY);
+                if !self.timers.is_armed(&Timer::Pace) {
+                    self.timers.arm(Timer::Pace, cx.now.elapsed + ERASURE);
+                }
             }
             Step::RemoveFailure { resource, node } => {
                 let mut action = history_action("clear_failcount", resource, node);
@@ -141,7 +237,7 @@ impl Leader {
                 invoke(cx, action);
             }
             Step::SetAttribute { node, name, value } => {
-                crate::attributes::restore(cx, node, name, *value);
+                crate::attributes::restore(cx, node, name, value.as_deref());
                 self.timers.arm(Timer::Pace, cx.now.elapsed + DELIVERY);
             }
             Step::RepeatStop(stop) => {
@@ -169,13 +265,11 @@ impl Leader {
     }
 }
 
-/// Makes `wanted` the CIB's records of this kind.
-pub(super) fn publish(cx: &mut Context, cib: &Document, kind: Kind, wanted: &BTreeSet<Record>) {
-    let present = BTreeSet::from_iter(kind.read(cib));
-    let removal =
-        |record| delete_all(format!("/cib/status/{}[@id='{}']", kind.tag(), kind.id(record)));
-    let additions = wanted.difference(&present).map(|record| modify_status(kind.element(record)));
-    let updates = Vec::from_iter(present.difference(wanted).map(removal).chain(additions));
+/// Makes these the CIB's only records of their type.
+pub(super) fn publish(cx: &mut Context, cib: &Document, records: &Records) {
+    let (removed, added) = records.changes(cib);
+    let additions = added.iter().map(Stored::element).map(modify_status);
+    let updates = Vec::from_iter(removed.iter().map(Stored::path).map(delete_all).chain(additions));
     if !updates.is_empty() {
         cx.write(updates, Call::Write { what: "state of self-healing" });
     }

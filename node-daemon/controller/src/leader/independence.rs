@@ -2,14 +2,19 @@
 //!
 //! The scheduler orders nothing after a pending operation, and misreads the history that the operation hides. So a set
 //! of related resources gets either all of its actions or none, and none unless it is shown to be independent.
+//!
+//! The actions of [retries](super::retries) hold up less.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_mailbox::SharedDocument;
+use policy_engine::status::without_number;
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 
 use super::passes::redefined::{self, Active, subject};
 use super::passes::without;
+use super::retries::Retries;
 use super::run::{base, connection, fence_target, is_probe, node, notified_of_stop, task};
 use crate::task::Task;
 
@@ -31,6 +36,7 @@ pub(super) struct InFlight {
     pub cib: SharedDocument,
     /// See [`policy_engine::related_resources`].
     pub sets: BTreeMap<String, usize>,
+    pub retries: Retries,
     /// Whether the input shows a rejoined node as lost, which affects the placement of every resource.
     pub hides_member: bool,
 }
@@ -40,6 +46,8 @@ enum Part {
     /// Every resource. It stands in for a relation that is unknown.
     All,
     Set(usize),
+    /// See [`Retries::groups`].
+    Group(usize),
     Action(u32),
 }
 
@@ -52,28 +60,56 @@ pub(super) struct Waiting<'f> {
 impl InFlight {
     /// A remote node has the name of its connection resource.
     fn set(&self, id: &str) -> Option<Part> {
-        self.sets.get(id.split(':').next()?).copied().map(Part::Set)
+        self.sets.get(without_number(id)).copied().map(Part::Set)
     }
 
-    /// The sets whose resources an action is about. A pseudo-action names its resource only in its key.
-    fn sets_of(&self, action: &GraphAction) -> Vec<Part> {
-        if let Some(id) = base(action).or(fenced_guest(action)) {
-            return Vec::from_iter(self.set(id));
-        }
+    /// The resources that an action is about. A pseudo-action names its resource only in its key.
+    fn subjects<'a>(&self, action: &'a GraphAction) -> Vec<&'a str> {
         let key = &action.head.operation_key;
         let splits = key.match_indices('_').map(|(at, _)| (&key[..at], &key[at + 1..]));
         let is_task = |rest: &str| rest.matches('_').count() == 1 || rest.contains("_notify_");
-        splits.filter(|(_, rest)| is_task(rest)).filter_map(|(id, _)| self.set(id)).collect()
+        let ids = match base(action).or(fenced_guest(action)) {
+            Some(id) => vec![id],
+            None => splits.filter(|(_, rest)| is_task(rest)).map(|(id, _)| id).collect(),
+        };
+        ids.into_iter().map(without_number).filter(|id| self.sets.contains_key(*id)).collect()
     }
 
-    /// For each part, the parts that must wait if it does.
-    fn dependents(&self, transition: &Transition) -> BTreeMap<Part, Vec<Part>> {
+    fn sets_of(&self, action: &GraphAction) -> Vec<Part> {
+        self.subjects(action).into_iter().filter_map(|id| self.set(id)).collect()
+    }
+
+    fn group(&self, id: &str) -> Option<Part> {
+        self.retries.groups.get(without_number(id)).copied().map(Part::Group)
+    }
+
+    /// The action of a retry on which a resource depends.
+    fn retry_before(&self, id: &str) -> Option<&Unfinished> {
+        self.actions.iter().find(|work| self.retries.blocks(work, id))
+    }
+
+    /// For each part, the parts that must wait if it does, behind a retry or behind another action.
+    fn dependents(&self, transition: &Transition, is_retry: bool) -> BTreeMap<Part, Vec<Part>> {
         let mut edges: BTreeMap<Part, Vec<Part>> = BTreeMap::new();
         let mut link = |from, to| edges.entry(from).or_default().push(to);
         let (mut fenced, mut fenced_guests) = (BTreeSet::new(), BTreeSet::new());
         let actions = transition.synapses().iter().map(|step| &step.action);
         let reconnected: BTreeSet<_> =
             actions.filter(|action| task(action) == Task::Start).filter_map(connection).collect();
+        // A start that does not depend on a retried resource follows its start only by an optional ordering.
+        let is_retried = |action: &GraphAction| {
+            self.subjects(action).iter().any(|id| self.retry_before(id).is_some())
+        };
+        let retried_starts =
+            transition.synapses().iter().map(|step| &step.action).filter(|action| {
+                is_retry
+                    && matches!(
+                        &*action.head.operation,
+                        "start" | "running" | "promote" | "promoted"
+                    )
+                    && is_retried(action)
+            });
+        let retried_starts = BTreeSet::from_iter(retried_starts.map(|action| action.head.id));
         for step in transition.synapses() {
             let (action, part) = (&step.action, Part::Action(step.action.head.id));
             if let Some(target) = fence_target(action) {
@@ -84,11 +120,21 @@ impl InFlight {
             }
             fenced_guests.extend(fenced_guest(action));
             link(Part::All, part);
-            step.inputs.iter().for_each(|input| link(Part::Action(input.id), part));
+            let is_optional =
+                |number| task(action) == Task::Start && retried_starts.contains(number);
+            step.inputs
+                .iter()
+                .filter(|input| !is_optional(&input.id))
+                .for_each(|input| link(Part::Action(input.id), part));
             nodes(action).filter_map(|node| self.set(node)).for_each(|remote| link(remote, part));
-            for set in self.sets_of(action) {
+            for id in self.subjects(action) {
+                let Some(set) = self.set(id) else { continue };
                 link(set, part);
-                link(part, set);
+                let whole = self.group(id).filter(|_| is_retry).unwrap_or(set);
+                link(whole, part);
+                if !is_retry || self.retry_before(id).is_none() {
+                    link(part, whole);
+                }
             }
             // A reconnection erases the node's history, so no later transition would notify its instances.
             if let Some(node) = notified_of_stop(action).and(node(&action.head))
@@ -113,40 +159,66 @@ impl InFlight {
     }
 
     pub fn waiting(&self, transition: &Transition) -> Waiting<'_> {
-        let dependents = self.dependents(transition);
+        let dependents = [false, true]
+            .map(|is_retry| LazyCell::new(move || self.dependents(transition, is_retry)));
         let actions = || transition.synapses().iter().map(|step| &step.action);
         let fences: Vec<_> =
             actions().filter_map(|fence| Some((fence.head.id, fence_target(fence)?))).collect();
-        let shutdowns = actions().filter(|action| task(action) == Task::ShutDown);
-        let mut open: Vec<_> = shutdowns.map(|action| Part::Action(action.head.id)).collect();
+        let shutdowns = Vec::from_iter(actions().filter(|action| task(action) == Task::ShutDown));
         // While a dead remote node is being reconnected, the scheduler would place the waiting resources on it.
-        open.extend(fences.iter().filter_map(|(_, target)| self.set(target)));
+        let mut open = Vec::from_iter(fences.iter().filter_map(|(_, target)| self.set(target)));
         open.extend(self.hides_member.then_some(Part::All));
+        let subjects = actions()
+            .flat_map(|action| self.subjects(action).into_iter().map(move |id| (action, id)));
+        let subjects = Vec::from_iter(subjects);
         let mut causes = BTreeMap::new();
-        for work @ Unfinished { action, has_same_configuration, .. } in &self.actions {
+        // A part is visited once, so the actions that hold up more come first.
+        let (retries, others): (Vec<_>, Vec<_>) =
+            self.actions.iter().partition(|work| self.retries.covers(work));
+        for work @ Unfinished { action, has_same_configuration, .. } in
+            others.into_iter().chain(retries)
+        {
             let own = self.sets_of(action).pop();
+            let in_conflict = self.retries.covers(work).then(|| {
+                let others =
+                    subjects.iter().filter(|(other, id)| self.retries.collides(work, other, id));
+                Vec::from_iter(others.map(|it| it.0))
+            });
             // An edit may replace a resource by another, which must wait for its stop. Retries never end, so they hold up
             // all resources only if they do delay a stop.
-            let delays_stop = || {
-                actions().any(|other| {
-                    matches!(task(other), Task::Stop | Task::Demote)
-                        && self.sets_of(other).pop() == own
-                })
+            let is_stop = |other: &&GraphAction| matches!(task(other), Task::Stop | Task::Demote);
+            let delays_stop = || match &in_conflict {
+                Some(others) => others.iter().any(is_stop),
+                None => actions().filter(is_stop).any(|other| self.sets_of(other).pop() == own),
             };
             let is_harmless = *has_same_configuration
                 || work.is_retry && task(action) == Task::Start && !delays_stop();
-            open.push(own.filter(|_| is_harmless).unwrap_or(Part::All));
+            match &in_conflict {
+                _ if !is_harmless => open.push(Part::All),
+                Some(others) => open.extend(others.iter().map(|other| Part::Action(other.head.id))),
+                None => open.push(own.unwrap_or(Part::All)),
+            }
             open.extend(nodes(action).filter_map(|node| self.set(node)));
+            let route = [node(&action.head), action.head.router_node.as_deref()];
+            // If the DC leaves before a retry has ended elsewhere, its successor adopts that action.
+            let is_held = |shutdown: &&&GraphAction| {
+                in_conflict.is_none() || route.contains(&node(&shutdown.head))
+            };
+            open.extend(shutdowns.iter().filter(is_held).map(|it| Part::Action(it.head.id)));
             // The reason for such fencing may pass: an old failure whose recovery a pending entry hides, or a
             // connection that cannot be placed yet. A lost node has no unfinished actions.
-            let route = [node(&action.head), action.head.router_node.as_deref()];
             let premature = fences.iter().filter(|(_, target)| {
                 route.contains(&Some(target)) || own.is_some() && own == self.set(target)
             });
             open.extend(premature.map(|(number, _)| Part::Action(*number)));
             while let Some(part) = open.pop() {
                 causes.entry(part).or_insert_with(|| {
-                    open.extend(dependents.get(&part).into_iter().flatten());
+                    open.extend(
+                        dependents[usize::from(in_conflict.is_some())]
+                            .get(&part)
+                            .into_iter()
+                            .flatten(),
+                    );
                     work
                 });
             }
@@ -162,8 +234,11 @@ impl Waiting<'_> {
 
     /// The action that a resource waits for.
     pub fn cause(&self, resource: &str) -> Option<&Unfinished> {
-        let parts = self.in_flight.set(resource).into_iter().chain([Part::All]);
-        parts.filter_map(|part| self.causes.get(&part)).copied().next()
+        let parts = [self.in_flight.set(resource), self.in_flight.group(resource), Some(Part::All)]
+            .into_iter()
+            .flatten();
+        let cause = parts.filter_map(|part| self.causes.get(&part)).copied().next();
+        cause.or_else(|| self.in_flight.retry_before(without_number(resource)))
     }
 
     /// The resources that would start or be promoted, by a description of the action that they wait for.

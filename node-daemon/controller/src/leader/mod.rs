@@ -18,6 +18,7 @@ mod removals;
 mod repeated_starts;
 mod reprobes;
 mod results;
+mod retries;
 mod run;
 mod schedule;
 mod stage;
@@ -100,6 +101,8 @@ enum Timer {
     ControllerReturn,
     /// Self-healing is due to read the CIB.
     Review,
+    /// The scheduler has a routine review, whose steps must precede the next calculation.
+    Reviewing,
     /// Starts that hold up other work may still be in flight.
     CancelWaits,
     /// The pause after failed fencing.
@@ -191,6 +194,7 @@ impl Leader {
 
     /// Takes note of the configuration, which may change again before the scheduler can run.
     pub fn configured(&mut self, cx: &mut Context, configuration: &Document) {
+        self.abandon_review(cx);
         write_leader_options(cx);
         self.watch_trial(cx, configuration);
         self.reprobes.observe(cx, configuration);
@@ -254,6 +258,7 @@ impl Leader {
             Some(Timer::Released) => self.schedule_released(cx),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Review) => self.request_review(cx),
+            Some(Timer::Reviewing) => self.abandon_review(cx),
             Some(Timer::CancelWaits) => self.cancel_waits(cx),
             Some(Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
             Some(Timer::Trial) => self.poll_trial(cx),
@@ -282,7 +287,9 @@ impl Leader {
             Stage::Integration(_) => Some(cx.options.integration_timeout),
             Stage::Finalization(_) => Some(cx.options.finalization_timeout),
             Stage::Planning(Planning::Gathering { .. }) => Some(schedule::TOLD_WITHIN),
-            Stage::Planning(Planning::Calculating { .. }) => Some(schedule::PATIENCE),
+            Stage::Planning(Planning::Reviewing { .. } | Planning::Calculating { .. }) => {
+                Some(schedule::PATIENCE)
+            }
             Stage::Idle => self.recheck_after(cx),
             Stage::Contested
             | Stage::Planning(Planning::Waiting | Planning::Syncing { .. })
@@ -300,7 +307,7 @@ impl Leader {
             Stage::Integration(_) => return join::go_on_without_the_silent(cx),
             Stage::Finalization(_) => self.offer_to_all(cx),
             Stage::Planning(Planning::Gathering { token, .. }) => schedule::query_cib(cx, token),
-            Stage::Planning(Planning::Calculating { .. }) => {
+            Stage::Planning(Planning::Reviewing { .. } | Planning::Calculating { .. }) => {
                 log::error!(
                     "controller: timeout waiting for the scheduler; restarting the controller"
                 );

@@ -12,7 +12,7 @@ use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionK
 
 use super::independence::{Unfinished, fenced_guest};
 use super::repeated_starts::RepeatedStarts;
-use super::run::{Budget, Run, base, task};
+use super::run::{Budget, Ranks, Run, base, task};
 use super::stage::{Planning, Stage};
 use super::start_waits::{StartWaits, may_wait};
 use super::{Leader, Timer};
@@ -34,8 +34,7 @@ pub(super) struct Failover {
     pub start_waits: StartWaits,
     /// The transitions with nothing else in flight that were to send the notifications about a saved state.
     pub recovery_attempts: u32,
-    /// The resources that were active on the lost nodes.
-    displaced: BTreeSet<String>,
+    pub ranks: Ranks,
     /// The remote connections whose failure was counted before their fencing began.
     pub failed_connections: BTreeSet<String>,
 }
@@ -83,11 +82,11 @@ impl Failover {
         let pseudo = heads.filter(|head| head.kind == ActionKind::Pseudo);
         let ids =
             pseudo.filter_map(|it| it.operation_key.strip_suffix("_stop_0")?.split(':').next());
-        self.displaced.extend(ids.map(str::to_owned));
+        self.ranks.displaced.extend(ids.map(str::to_owned));
     }
 
     pub fn budget(&self, current: &Run) -> Option<Budget<'_>> {
-        self.is_active.then(|| Budget::new(self.overtaken.iter().chain([current]), &self.displaced))
+        self.is_active.then(|| Budget::new(self.overtaken.iter().chain([current]), &self.ranks))
     }
 }
 
@@ -163,7 +162,10 @@ impl Leader {
             self.check_scores(cx);
         }
         // The scheduler's input must have this result, and the attributes that its agent has set.
-        if matches!(self.stage, Stage::Planning(Planning::Gathering { .. })) {
+        if matches!(
+            self.stage,
+            Stage::Planning(Planning::Gathering { .. } | Planning::Reviewing { .. })
+        ) {
             self.want_calculation();
         }
         was_in_flight
@@ -178,13 +180,13 @@ impl Leader {
 
     /// Continues the overtaken transitions, and drops the finished ones. A node refuses actions while it joins.
     pub(super) fn finish_overtaken(&mut self, cx: &mut Context) {
-        let Failover { overtaken, displaced, .. } = &mut self.failover;
+        let Failover { overtaken, ranks, .. } = &mut self.failover;
         let may_act =
             cx.is_ring_settled() && self.stage.is_joined() && !self.timers.is_armed(&Timer::Scores);
         if overtaken.is_empty() || !may_act {
             return;
         }
-        let mut budget = Budget::new(overtaken.iter().chain(&self.run), displaced);
+        let mut budget = Budget::new(overtaken.iter().chain(&self.run), ranks);
         overtaken.retain_mut(|run| {
             let (progress, _) = run.fire(cx, Some(&mut budget));
             if progress != Progress::Pending {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{Record, Records, Replaced, StopsAfter};
 use policy_engine::StartRules;
 use policy_engine::transition::{ActionKind, GraphAction, Transition};
 
@@ -39,15 +39,6 @@ pub(super) struct Remnants {
     failed: Ids,
 }
 
-fn ids(list: &str) -> Ids {
-    list.split_whitespace().map(str::to_owned).collect()
-}
-
-fn record(subject: &Ids, text: &Ids) -> Record {
-    let [subject, text] = [subject, text].map(|ids| Vec::from_iter(ids.iter().cloned()).join(" "));
-    Record::new(&subject, "", None, &text)
-}
-
 fn all_followers(direct: &Followers, id: &str) -> Ids {
     let (mut found, mut open) = (Ids::new(), vec![id]);
     while let Some(id) = open.pop() {
@@ -62,7 +53,7 @@ impl Removals {
     pub fn review(&mut self, cx: &mut Context, cib: &Document, rules: &StartRules) -> Remnants {
         let digest = cx.handover.digest();
         let has_changed = self.configured.as_ref().is_none_or(|(known, _)| known != digest);
-        if !has_changed && Kind::Replaced.read(cib).next().is_none() {
+        if !has_changed && Replaced::read(cib).next().is_none() {
             return Remnants::default();
         }
         let active = Vec::from_iter(
@@ -74,11 +65,8 @@ impl Removals {
         };
         let removed = bases(&|history| !rules.contains(history.base()));
         let mut remnants = Remnants {
-            replacements: Kind::Replaced
-                .read(cib)
-                .map(|it| (ids(&it.subject), ids(&it.text)))
-                .collect(),
-            stops_after: Kind::StopsAfter.read(cib).map(|it| (it.subject, ids(&it.text))).collect(),
+            replacements: Replaced::read(cib).map(|it| (it.removed, it.added)).collect(),
+            stops_after: StopsAfter::read(cib).map(|it| (it.primitive, it.earlier)).collect(),
             failed: &removed
                 & &bases(&|history| history.has_failed_stop() || history.element.is_empty()),
         };
@@ -109,11 +97,18 @@ impl Removals {
             .stops_after
             .retain(|id, earlier| removed.contains(id) || !earlier.is_disjoint(&removed));
 
-        let replaced = remnants.replacements.iter().map(|(old, new)| record(old, new));
-        publish(cx, cib, Kind::Replaced, &replaced.collect());
-        let order =
-            remnants.stops_after.iter().map(|(id, earlier)| record(&[id.clone()].into(), earlier));
-        publish(cx, cib, Kind::StopsAfter, &order.collect());
+        let replaced = remnants.replacements.clone().into_iter();
+        publish(
+            cx,
+            cib,
+            &Records::of(replaced.map(|(removed, added)| Replaced { removed, added })),
+        );
+        let order = remnants.stops_after.clone().into_iter();
+        publish(
+            cx,
+            cib,
+            &Records::of(order.map(|(primitive, earlier)| StopsAfter { primitive, earlier })),
+        );
         remnants
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cib_model::self_healing::Kind;
+use cib_model::records::{ProbeRequest, Record, Records};
 use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
 use cib_model::{Document, Element};
 use lrm::outcome::OcfExit;
@@ -44,7 +44,7 @@ pub(super) struct Reprobes {
 impl Reprobes {
     /// Takes note of a CIB or its `configuration`.
     pub fn observe(&mut self, cx: &Context, cib: &Document) {
-        let is_requested = Kind::ProbeRequest.read(cib).next().is_some();
+        let is_requested = ProbeRequest::read(cib).next().is_some();
         let unmanaged =
             if is_requested { Unmanaged::default() } else { Unmanaged::at(cib, cx.date()) };
         if !unmanaged.without(&self.unmanaged).is_empty() {
@@ -71,13 +71,13 @@ impl Reprobes {
         self.unprobed.add(Unmanaged::recorded(cib));
         let mut due = self.unprobed_places(cx, cib);
         if due.is_empty() {
-            let is_requested = Kind::ProbeRequest.read(cib).next().is_some();
+            let is_requested = ProbeRequest::read(cib).next().is_some();
             let unmanaged =
                 if is_requested { Unmanaged::at(cib, cx.date()) } else { self.unmanaged.clone() };
             *self = Reprobes { unprobed: unmanaged.clone(), unmanaged, ..Reprobes::default() };
-            publish(cx, cib, Kind::ProbeRequest, &BTreeSet::new());
+            publish(cx, cib, &Records::none::<ProbeRequest>());
         }
-        publish(cx, cib, Kind::Unmanaged, &self.unprobed.records());
+        publish(cx, cib, &self.unprobed.records());
         for work in in_flight.iter().filter(|work| is_probe(&work.action)) {
             subject(&work.action).map(|place| due.remove(&place));
         }

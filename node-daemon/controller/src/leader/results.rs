@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cib_model::elements::TransitionKey;
 use cib_model::patch::{Change, Content};
+use cib_model::records::{DeadLink, ProbeRequest, Record};
 use cib_model::{Document, Element};
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::recent::WRITTEN_WITHIN;
@@ -102,7 +103,7 @@ impl Leader {
                 attributes::write_anew(cx);
             }
         }
-        let link = cib_model::self_healing::Kind::DeadLink.tag();
+        let link = DeadLink::TAG;
         if patch.changes.iter().any(|change| change.path().contains(link) || creates(change, link))
         {
             self.review_in(cx, Duration::ZERO);
@@ -128,7 +129,7 @@ impl Leader {
                 let reason = format!("Configuration change {by}: {}", describe(change));
                 return self.restart_transition(cx, &reason);
             }
-            if creates(change, cib_model::self_healing::Kind::ProbeRequest.tag()) {
+            if creates(change, ProbeRequest::TAG) {
                 return self.restart_transition(cx, "Probes requested");
             }
             if path.contains("/tickets") || creates(change, "tickets") {

@@ -300,18 +300,38 @@ fn add_job(jobs: &mut Jobs, action: &GraphAction) {
     }
 }
 
-/// The actions of all transitions that count against the limits during a failover: those that began after the loss.
-/// The resources of the lost node compete only with each other.
+/// Which primitives go first when the limits on concurrent actions are reached.
+#[derive(Default)]
+pub(super) struct Ranks {
+    /// Those that were active on the lost nodes.
+    pub displaced: BTreeSet<String>,
+    /// Those that a retry is acting on.
+    pub retried: BTreeSet<String>,
+}
+
+impl Ranks {
+    const COUNT: usize = 3;
+
+    fn of(&self, action: &GraphAction) -> usize {
+        match base(action).filter(|_| !is_migration(action)) {
+            Some(id) if self.retried.contains(id) => 2,
+            Some(id) if self.displaced.contains(id) => 0,
+            _ => 1,
+        }
+    }
+}
+
+/// The actions of all transitions that count against the limits during a failover: those that began after the loss. An
+/// action competes only with those of its own rank or a better one.
 pub(super) struct Budget<'b> {
-    displaced: &'b BTreeSet<String>,
-    /// Each with the number of actions in the whole cluster.
-    all: (Jobs, usize),
-    urgent: (Jobs, usize),
+    ranks: &'b Ranks,
+    /// For each rank, its competitors by node, and their number in the whole cluster.
+    competitors: [(Jobs, usize); Ranks::COUNT],
 }
 
 impl<'b> Budget<'b> {
-    pub fn new<'r>(runs: impl Iterator<Item = &'r Run>, displaced: &'b BTreeSet<String>) -> Self {
-        let mut budget = Budget { displaced, all: Default::default(), urgent: Default::default() };
+    pub fn new<'r>(runs: impl Iterator<Item = &'r Run>, ranks: &'b Ranks) -> Self {
+        let mut budget = Budget { ranks, competitors: Default::default() };
         for run in runs {
             for action in run.executor.under_way() {
                 if !run.before_loss.contains(&action.head.id) || is_migration(action) {
@@ -322,13 +342,8 @@ impl<'b> Budget<'b> {
         budget
     }
 
-    fn is_urgent(&self, action: &GraphAction) -> bool {
-        !is_migration(action) && base(action).is_some_and(|id| self.displaced.contains(id))
-    }
-
     fn add(&mut self, action: &GraphAction) {
-        let urgent = self.is_urgent(action).then_some(&mut self.urgent);
-        for (jobs, total) in urgent.into_iter().chain([&mut self.all]) {
+        for (jobs, total) in &mut self.competitors[self.ranks.of(action)..] {
             add_job(jobs, action);
             *total += usize::from(!burdens_nobody(action));
         }
@@ -357,8 +372,7 @@ impl Driver for Collector<'_, '_> {
     fn allowed(&mut self, action: &GraphAction) -> bool {
         let (jobs, must_wait) = match &self.failover {
             Some((budget, batch)) => {
-                let (jobs, total) =
-                    if budget.is_urgent(action) { &budget.urgent } else { &budget.all };
+                let (jobs, total) = &budget.competitors[budget.ranks.of(action)];
                 (jobs, *batch > 0 && total >= batch)
             }
             None => (&*self.jobs, false),

@@ -18,6 +18,7 @@ use quorum::election::FeatureSet;
 
 use super::independence::InFlight;
 use super::passes::{self, InputFacts, redefined};
+use super::retries::Retries;
 use super::run::{Run, task};
 use super::stage::{Planning, Stage};
 use super::{Leader, Timer, projection, stale_history, unrecovered};
@@ -68,7 +69,11 @@ impl Leader {
 
     /// Repeats the request that a crashed scheduler has lost.
     pub fn scheduler_started(&mut self, cx: &Context) {
-        if matches!(self.stage, Stage::Planning(Planning::Calculating { .. })) {
+        self.abandon_review(cx);
+        if matches!(
+            self.stage,
+            Stage::Planning(Planning::Reviewing { .. } | Planning::Calculating { .. })
+        ) {
             self.want_calculation();
             self.timers.arm(Timer::Pace, cx.now.elapsed + PAUSE_AFTER_CRASH);
         }
@@ -103,6 +108,7 @@ impl Leader {
             Timer::Rewritten,
             Timer::Cleanup,
             Timer::ControllerReturn,
+            Timer::Reviewing,
         ];
         if !self.wanted || !may || busy || pauses.iter().any(|pause| self.timers.is_armed(pause)) {
             return;
@@ -142,14 +148,17 @@ impl Leader {
         }
     }
 
-    /// Adds state that only the controller knows to a copy of the CIB, and sends that copy to the scheduler.
-    pub fn plan(&mut self, cx: &mut Context, number: u64, mut cib: Document) {
+    /// Handles the CIB that was read for the next calculation.
+    pub fn plan(&mut self, cx: &mut Context, number: u64, cib: Document) {
         let Stage::Planning(Planning::Gathering { token, recent }) = &self.stage else { return };
         if *token != number {
             return;
         }
         if !cx.is_ring_settled() {
             // Whether there is quorum is not known, and a plan without it would stop everything.
+            return self.want_calculation();
+        }
+        if self.timers.is_armed(&Timer::Reviewing) {
             return self.want_calculation();
         }
         if !recent.are_in(&cib) {
@@ -164,9 +173,11 @@ impl Leader {
         if self.pause_for_trial(cx, &cib) {
             return;
         }
-        if !self.review_input(cx, &mut cib) {
-            return self.want_calculation();
-        }
+        self.review_input(cx, cib);
+    }
+
+    /// Adds state that only the controller knows to a copy of the CIB, and sends that copy to the scheduler.
+    pub(super) fn plan_reviewed(&mut self, cx: &mut Context, mut cib: Document) {
         let rules = self.start_rules(cx, &cib);
         cx.tenures.startup_fencing = rules.startup_fencing();
         self.refusals.read_nodes(&cib);
@@ -191,15 +202,13 @@ impl Leader {
         redefined::probe_deleted(cx, &cib);
         unrecovered::restore(cx, &mut cib);
         self.failover.repeated_starts.request(cx, &mut cib);
+        let retries =
+            Retries::prepare(&mut cib, cx.date(), &actions, |it| self.healing.is_optional(it));
         let cib = SharedDocument::new(cib);
         let in_flight = (!actions.is_empty()).then(|| {
-            let sets = related_resources(&cib, cx.date());
-            InFlight {
-                actions,
-                cib: cib.clone(),
-                sets,
-                hides_member: unrecovered::hides_member(cx),
-            }
+            let (sets, hides_member) =
+                (related_resources(&cib, cx.date()), unrecovered::hides_member(cx));
+            InFlight { actions, cib: cib.clone(), sets, retries, hides_member }
         });
         let input = InputFacts::read(cx, &cib, in_flight, remnants);
         self.calculate(cx, cib, rules, input);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::schema::Schema;
 use cluster_mailbox::recent::Recent;
-use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId};
+use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId, SharedDocument};
 use policy_engine::StartRules;
 
 use crate::context::{Call, Context, Phase};
@@ -131,6 +131,8 @@ pub(super) enum Planning {
     Syncing { token: u64 },
     /// Asks for the attributes that have just changed, then for the CIB.
     Gathering { token: u64, recent: Recent },
+    /// The scheduler reviews the CIB for self-healing.
+    Reviewing { token: u64, cib: SharedDocument },
     /// The scheduler has the CIB.
     Calculating { token: u64, rules: Arc<StartRules>, input: Box<super::passes::InputFacts> },
 }

@@ -1,9 +1,7 @@
 //! Delays the fencing of nodes that were never seen, for as long as it could only disturb a host that is still booting or
 //! being installed. Such a node stays unclean, so all that needs its fencing waits too.
 
-use std::collections::BTreeSet;
-
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{Record, Records, StartupReason, StartupWait};
 use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{Document, Element};
 use policy_engine::transition::{Synapse, Transition};
@@ -16,38 +14,30 @@ use crate::context::Context;
 use crate::status::{delete_all, modify_status};
 use crate::task::Task;
 
-const NEW: &str = "new";
-
 /// Returns the nodes whose fencing waits, and records them for `status` and for the next DC.
 pub(super) fn review(cx: &mut Context, cib: &Document) -> Vec<String> {
-    let recorded = BTreeSet::from_iter(Kind::StartupWait.read(cib));
     let mut nodes = unseen_nodes(cx);
     let reason = if nodes.is_empty() || !cx.tenures.startup_fencing {
         None
-    } else if is_new(cib, &recorded) {
-        Some(NEW)
+    } else if is_new(cib) {
+        Some(StartupReason::NewCluster)
     } else {
         Settings::at(cib, cx.date())
             .options()
             .flag(ClusterOption::StopAllResources)
-            .then_some("stopped")
+            .then_some(StartupReason::AllStopped)
     };
     nodes.retain(|_| reason.is_some());
-    let wanted = BTreeSet::from_iter(
-        nodes.iter().map(|node| Record::new("", node, None, reason.unwrap_or_default())),
-    );
-    for old in recorded.difference(&wanted) {
-        let (tag, id) = (Kind::StartupWait.tag(), Kind::StartupWait.id(old));
-        cx.change_history(delete_all(format!("/cib/status/{tag}[@id='{id}']")));
-    }
-    for new in wanted.difference(&recorded) {
-        cx.change_history(modify_status(Kind::StartupWait.element(new)));
-    }
+    let waits =
+        nodes.iter().filter_map(|node| Some(StartupWait { node: node.clone(), reason: reason? }));
+    let (removed, added) = Records::of(waits).changes(cib);
+    removed.iter().for_each(|old| cx.change_history(delete_all(old.path())));
+    added.iter().for_each(|new| cx.change_history(modify_status(new.element())));
     nodes
 }
 
 /// A cluster is new from a CIB without resources until the first activity of one that is no fence device.
-fn is_new(cib: &Document, recorded: &BTreeSet<Record>) -> bool {
+fn is_new(cib: &Document) -> bool {
     let configured = cib.root().child("configuration").and_then(|it| it.child("resources"));
     let status = cib.root().child("status").into_iter().flat_map(Element::descendants);
     let histories =
@@ -57,7 +47,7 @@ fn is_new(cib: &Document, recorded: &BTreeSet<Record>) -> bool {
             || matches!(entry.attribute("rc-code"), Some("0" | "8"))
     };
     let is_empty = configured.is_none_or(|section| section.children().next().is_none());
-    (is_empty || recorded.iter().any(|record| record.text == NEW))
+    (is_empty || StartupWait::read(cib).any(|wait| wait.reason == StartupReason::NewCluster))
         && !histories.flat_map(Element::children).any(is_activity)
 }
 

@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use cib_model::self_healing::{Kind, OPTION, Record, dead_links};
+use cib_model::records::{
+    AlertFailure, DiskFailure, FailedStop, FencingRetry, NoFailback, Record, Retry, RetryState,
+    StuckAgent,
+};
+use cib_model::self_healing::{OPTION, dead_links};
 use cib_model::settings::ClusterOption;
 use policy_engine::status::{NodeState, Resource, without_number};
 
@@ -41,21 +45,23 @@ fn next_attempt(cluster: &Cluster<'_>, time: i64) -> String {
 
 /// What follows the failed fencing of a node, as a sentence with a leading space.
 pub(super) fn fencing_retry(cluster: &Cluster<'_>, node: &str) -> Option<String> {
-    let retry = Kind::FencingRetry.read(cluster.cib).find(|retry| retry.node == node)?;
+    let retry = FencingRetry::read(cluster.cib).find(|retry| retry.node == node)?;
     let limit = || {
         Some(format!(
             " The cluster has stopped trying, because of {}.",
             cluster.options.configured(ClusterOption::FencingMaxAttempts.name())?.0
         ))
     };
-    retry.time.map(|time| next_attempt(cluster, time)).or_else(limit)
+    retry.next_attempt.map(|time| next_attempt(cluster, time)).or_else(limit)
 }
 
 fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
-    let mut records = Kind::FailedStop.read(cluster.cib);
-    if let Some(record) = records.find(|record| record.subject == without_number(&finding.subject))
+    let mut records = FailedStop::read(cluster.cib);
+    if let Some(record) =
+        records.find(|record| record.primitive == without_number(&finding.subject))
     {
-        finding.reason += match (cluster.status.facts.fencing_enabled, record.text.is_empty()) {
+        finding.reason += match (cluster.status.facts.fencing_enabled, record.retried_on.is_empty())
+        {
             (false, _) => "",
             (true, true) => {
                 " Its node is not fenced yet, because a related stop has just failed too, so all nodes may share the fault."
@@ -69,39 +75,43 @@ fn add_stop_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
 fn add_retry(cluster: &Cluster<'_>, finding: &mut Finding) {
     let parts = cluster.typed.resource(&finding.subject).into_iter().flat_map(Resource::instances);
     let waiting = parts.filter(|part| part.managed);
-    let retries = Kind::Retry
-        .read(cluster.cib)
-        .filter(|retry| waiting.clone().any(|part| part.primitive == retry.subject));
-    let Some(retry) = retries.min_by_key(|retry| retry.time.unwrap_or(i64::MAX)) else { return };
-    match retry.time {
-        Some(_) if finding.code == Code::OperationFailed => {}
-        Some(_) if !retry.text.is_empty() => {
+    let retries = Retry::read(cluster.cib)
+        .filter(|retry| waiting.clone().any(|part| part.primitive == retry.primitive));
+    let time = |retry: &Retry| match retry.state {
+        RetryState::Waiting { until: time } | RetryState::Running { since: time, .. } => time,
+        RetryState::Prevented { .. } => i64::MAX,
+    };
+    let Some(retry) = retries.min_by_key(time) else { return };
+    match &retry.state {
+        RetryState::Prevented { obstacle } => {
+            finding.reason += &format!(" The failures are kept, because {obstacle}.")
+        }
+        _ if finding.code == Code::OperationFailed => {}
+        RetryState::Running { .. } => {
             if finding.code == Code::ResourceStopped {
                 finding.severity = Critical;
             }
             finding.reason += " It has failed before, and is being retried.";
-            finding
-                .reason
-                .extend(last_failure(cluster, &retry.subject).map(|failure| format!(" {failure}")));
-        }
-        Some(time) => {
-            // The scheduler's reason is only that failures ban the resource.
-            finding.reason = last_failure(cluster, &retry.subject)
-                .unwrap_or(std::mem::take(&mut finding.reason))
-                + &next_attempt(cluster, time);
-            *finding = finding.clone().fix(
-                "To try at once",
-                &[cluster.facts.program, "resource", "cleanup", &retry.subject],
+            finding.reason.extend(
+                last_failure(cluster, &retry.primitive).map(|failure| format!(" {failure}")),
             );
         }
-        None => finding.reason += &format!(" The failures are kept, because {}.", retry.text),
+        RetryState::Waiting { until } => {
+            // The scheduler's reason is only that failures ban the resource.
+            finding.reason = last_failure(cluster, &retry.primitive)
+                .unwrap_or(std::mem::take(&mut finding.reason))
+                + &next_attempt(cluster, *until);
+            *finding = finding.clone().fix(
+                "To try at once",
+                &[cluster.facts.program, "resource", "cleanup", &retry.primitive],
+            );
+        }
     }
 }
 
 fn holds(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let holds =
-        Kind::NoFailback.read(cluster.cib).filter(|hold| hold.lead.is_none_or(|lead| lead > 0));
-    let all = BTreeMap::from_iter(holds.map(|hold| (hold.subject, hold.text)));
+    let holds = NoFailback::read(cluster.cib).filter(|hold| hold.lead.is_none_or(|lead| lead > 0));
+    let all = BTreeMap::from_iter(holds.map(|hold| (hold.resource, hold.home)));
     all.into_iter().map(|(id, node)| {
         let reason = "After failures on another node, it does not move back by itself. `resource move` moves it.";
         Finding::new(Note, Code::OperationFailed, &id, format!("Resource {id} stays on {node}"), reason)
@@ -117,7 +127,7 @@ fn links(cluster: &Cluster<'_>) -> Vec<Finding> {
         .into_iter()
         .filter(|(_, link)| is_online(cluster, &link.node));
     let findings = dead.filter_map(|(id, link)| {
-        let (node, name) = (&link.node, &link.subject);
+        let (node, name) = (&link.node, &link.link);
         let mut instances = cluster.typed.resource(id)?.instances().filter(|instance| !instance.is_disabled()).peekable();
         instances.peek()?;
         let (severity, reason) = match (instances.any(|instance| instance.nodes.contains(node)), cluster.options.flag(ClusterOption::SelfHealing)) {
@@ -132,19 +142,19 @@ fn links(cluster: &Cluster<'_>) -> Vec<Finding> {
 }
 
 fn stuck_agents(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let stuck = Kind::StuckAgent.read(cluster.cib).filter(|agent| is_online(cluster, &agent.node));
-    stuck.map(|Record { subject, node, text, .. }| {
-        let title = format!("An agent of {subject} on {node} cannot be killed");
+    let stuck = StuckAgent::read(cluster.cib).filter(|agent| is_online(cluster, &agent.node));
+    stuck.map(|StuckAgent { resource, node, description }| {
+        let title = format!("An agent of {resource} on {node} cannot be killed");
         let reason =
-            format!("Its {text} was killed, but waits in the kernel, usually for storage.");
-        Finding::new(Critical, Code::AgentStuck, &subject, title, reason)
+            format!("Its {description} was killed, but waits in the kernel, usually for storage.");
+        Finding::new(Critical, Code::AgentStuck, &resource, title, reason)
             .fix(format!("On {node}, see what it waits for"), &["ps", "-eo", "pid,stat,wchan,args"])
     })
 }
 
 fn disks(cluster: &Cluster<'_>) -> impl Iterator<Item = Finding> {
-    let failing = Kind::DiskFailure.read(cluster.cib).filter(|disk| is_online(cluster, &disk.node));
-    failing.map(|Record { node, .. }| {
+    let failing = DiskFailure::read(cluster.cib).filter(|disk| is_online(cluster, &disk.node));
+    failing.map(|DiskFailure { node }| {
         let title = format!("Node {node} cannot save the configuration");
         let reason = "Its state disk is full, read-only or does not respond. Changes that are requested there fail.";
         Finding::new(Warning, Code::DiskFailing, &node, title, reason)
@@ -156,15 +166,14 @@ fn alerts(cluster: &Cluster<'_>) -> Vec<Finding> {
     let configured = cluster.configured("alerts").filter(|element| element.name() == "alert");
     let findings = configured.filter_map(|alert| {
         let id = alert.xml_id()?;
-        let failures = Kind::AlertFailure
-            .read(cluster.cib)
-            .filter(|failure| failure.subject == id && is_online(cluster, &failure.node));
+        let failures = AlertFailure::read(cluster.cib)
+            .filter(|failure| failure.alert == id && is_online(cluster, &failure.node));
         let failures = Vec::from_iter(failures);
         let latest = failures.iter().max_by_key(|failure| failure.time)?;
         let nodes = listed(&Vec::from_iter(failures.iter().map(|failure| &failure.node)));
         let (title, reason) = (
             format!("Alert {id} was not delivered"),
-            format!("It has failed on {nodes}: {}.", latest.text),
+            format!("It has failed on {nodes}: {}.", latest.reason),
         );
         Some(
             Finding::new(Warning, Code::AlertFailed, id, title, reason)

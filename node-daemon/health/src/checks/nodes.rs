@@ -1,6 +1,6 @@
 //! Nodes that cannot run resources.
 
-use cib_model::self_healing::Kind;
+use cib_model::records::{Record, StartupReason, StartupWait};
 use cib_model::settings::hold::Holder;
 use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::report::snapshot::NodeStatus;
@@ -83,10 +83,10 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
             .fix(format!("Read the log on {name}"), &JOURNAL);
     }
     let program = cluster.facts.program;
-    if let Some(wait) = Kind::StartupWait.read(cluster.cib).find(|wait| wait.node == name) {
-        let cause = match &*wait.text {
-            "new" => "this new cluster has never started anything",
-            _ => "stop-all-resources is set",
+    if let Some(wait) = StartupWait::read(cluster.cib).find(|wait| wait.node == name) {
+        let cause = match wait.reason {
+            StartupReason::NewCluster => "this new cluster has never started anything",
+            StartupReason::AllStopped => "stop-all-resources is set",
         };
         let reason = format!(
             "It has not been seen since the cluster started, and is not fenced while {cause}. No resource starts until it \

@@ -74,6 +74,8 @@ enum Positions {
     #[serde(skip)]
     ToObserver(ToObserver),
     #[serde(skip)]
+    ToScheduler(ToScheduler),
+    #[serde(skip)]
     ToWatchdog(ToWatchdog),
 }
 
@@ -152,6 +154,8 @@ enum Wire {
     SelfHealing(bool),
     Units(ManagedUnits, BTreeMap<String, ManagedUnits>),
     NodeTolerance(Duration),
+    Review(Box<ReviewRequest>),
+    Reviewed(Box<ReviewAnswer>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -240,6 +244,7 @@ impl ToController {
             | Self::Tolerance(_)
             | Self::SchedulerStarted => sender == Room::Messaging,
             Self::DiskFailing(_) => sender == Room::Cib,
+            Self::Reviewed(_) => sender == Room::Scheduler,
             Self::FencerReady => sender == Room::Fencer,
             Self::OperationRefused { .. }
             | Self::DeadLinks(_)
@@ -303,6 +308,7 @@ impl Wire {
                 ToController::DcState(state) => Wire::DcState(state),
                 ToController::Tolerance(time) => Wire::Tolerance(time),
                 ToController::SchedulerStarted => Wire::SchedulerStarted,
+                ToController::Reviewed(answer) => Wire::Reviewed(answer),
                 ToController::FencerReady => Wire::FencerReady,
                 ToController::DeadLinks(links) => Wire::DeadLinks(links),
                 ToController::Alerted(delivery) => Wire::Alerted(delivery),
@@ -345,6 +351,9 @@ impl Wire {
             Body::ToObserver(message) => match message.clone() {
                 ToObserver::Events(message) => Wire::Events(message.encode()),
             },
+            Body::ToScheduler(message) => match message.clone() {
+                ToScheduler::Review(request) => Wire::Review(request),
+            },
             Body::ToWatchdog(message) => Wire::Watchdog(message.clone()),
             _ => return None,
         })
@@ -380,6 +389,8 @@ impl Wire {
             Wire::DcState(state) => ToController::DcState(state).into(),
             Wire::Tolerance(time) => ToController::Tolerance(time).into(),
             Wire::SchedulerStarted => ToController::SchedulerStarted.into(),
+            Wire::Review(request) => ToScheduler::Review(request).into(),
+            Wire::Reviewed(answer) => ToController::Reviewed(answer).into(),
             Wire::FencerReady => ToController::FencerReady.into(),
             Wire::DeadLinks(links) => ToController::DeadLinks(links).into(),
             Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),

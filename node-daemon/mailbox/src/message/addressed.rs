@@ -14,7 +14,10 @@ use lrm::systemd::ManagedUnits;
 use serde::{Deserialize, Serialize};
 
 use super::tenure::{TenureRequest, Terms};
-use super::{ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation};
+use super::{
+    ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation, ReviewAnswer,
+    ReviewRequest,
+};
 use crate::{NodeId, Outputs, Room, SharedDocument};
 
 /// A message whose type names its receiver, so that it cannot be misaddressed.
@@ -46,6 +49,7 @@ receivers! {
     ToFencer => Fencer,
     ToMessaging => Messaging,
     ToObserver => Observer,
+    ToScheduler => Scheduler,
     ToWatchdog => Watchdog,
 }
 
@@ -53,6 +57,11 @@ receivers! {
 pub enum ToAttributes {
     /// The peers on these nodes have exited, but the nodes are still members. Precedes the group view without them.
     PeersExited(Vec<NodeId>),
+}
+
+#[derive(Debug, Clone)]
+pub enum ToScheduler {
+    Review(Box<ReviewRequest>),
 }
 
 #[derive(Debug, Clone)]
@@ -93,6 +102,8 @@ pub enum ToController {
     Tolerance(Duration),
     /// The local scheduler has started, and knows of no earlier request.
     SchedulerStarted,
+    /// From the scheduler.
+    Reviewed(Box<ReviewAnswer>),
     /// The local fencer has started and has its devices. It knows of no earlier request.
     FencerReady,
     /// From the executor: the node's links that are down, each with its networks. Sent on each change.

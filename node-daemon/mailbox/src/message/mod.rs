@@ -38,7 +38,7 @@ pub use hidden::{HiddenText, HiddenValues};
 pub use membership::{GroupView, Membership, NodeName, Stable};
 pub use relay::{RelayAnswer, RelayedClient};
 pub use remote::{ExecutorPlace, RemoteEvent, RemoteNews, RemoteOrder, RemoteRequest};
-pub use scheduler::{ScheduleAnswer, ScheduleRequest};
+pub use scheduler::{ReviewAnswer, ReviewRequest, ScheduleAnswer, ScheduleRequest};
 pub use watchdog::{HealthAnswer, HealthQuestion};
 
 macro_rules! bodies {
@@ -134,6 +134,8 @@ bodies! {
     ToMessaging(ToMessaging),
     /// To an observer.
     ToObserver(ToObserver),
+    /// To the scheduler.
+    ToScheduler(ToScheduler),
     /// To the supervisor's watchdog thread.
     ToWatchdog(ToWatchdog),
 }

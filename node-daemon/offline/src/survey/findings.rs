@@ -78,7 +78,7 @@ impl Findings {
         self.reasons.extend((!basis.reasons.is_empty()).then(|| (name(), basis.reasons)));
         self.affected.extend((!basis.affected.is_empty()).then(|| (name(), basis.affected)));
         let survives = outcome.is_harmless() && self.down(&outcome).next().is_none();
-        if let Some(cause) = basis.unknown.filter(|_| survives) {
+        if let Some(cause) = basis.unknown.filter(|_| survives || outcome.ending.is_bound()) {
             self.not_checked.insert(name(), cause);
         } else if survives && !basis.conditions.is_empty() {
             self.not_checked

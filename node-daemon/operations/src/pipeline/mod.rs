@@ -19,7 +19,7 @@ use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_numb
 use cluster_infrastructure::Environment;
 use cluster_policy::{Prediction, Simulation};
 use policy_engine::forecast::{self, Forecast};
-use policy_engine::healing::retried;
+use policy_engine::healing::{self, retried};
 use policy_engine::nearest;
 use policy_engine::status::{self, Node, Resource};
 
@@ -97,6 +97,8 @@ pub(crate) struct Pipeline<'p> {
     failures: Vec<cluster_client::Failure>,
     /// What has happened since the announcement.
     pub account: Option<Account>,
+    /// The cleanups that forecasts take for done.
+    pub assumed: Vec<healing::Step>,
     /// Whether a change is in effect.
     pub has_changed: bool,
 }
@@ -124,6 +126,7 @@ pub(crate) fn run(
             busy: BTreeSet::new(),
             failures: Vec::new(),
             account: None,
+            assumed: Vec::new(),
             has_changed: false,
         };
         pipeline.wait_for_dc()?;
@@ -199,6 +202,7 @@ impl Pipeline<'_> {
     fn predict_for(&self, cib: Document) -> Result<Prediction, Error> {
         let mut cib = upgraded(cib)?;
         complete_pending(&mut cib);
+        healing::apply(&self.assumed, &mut cib);
         let cluster = Simulation::new(cib, now(), self.options.environment.clone());
         Ok(cluster.settle().map_err(forecast::Error::from)?)
     }

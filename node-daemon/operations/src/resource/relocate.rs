@@ -5,8 +5,9 @@ use std::time::Instant;
 use cib_model::Element;
 use cib_model::settings::Settings;
 use cluster_client::edit::{self, Edit, location};
-use cluster_client::{Constraint, without_number};
+use cluster_client::{Cleanup, Constraint, without_number};
 use policy_engine::forecast::{ChangeKind, Event, Forecast};
+use policy_engine::healing::obstacles;
 use policy_engine::status::{InstanceKind, NodeState, Resource};
 
 use super::{describe, primitives, subject, temporary};
@@ -45,12 +46,22 @@ pub fn relocate(
             return Err(Error::WouldReturn { resource: id.clone(), node: to.clone(), reason });
         }
         let forecast = Forecast::from(moved.followed_by(released));
+        pipeline.assumed.clear();
+        if !plan.failed.is_empty() {
+            pipeline.note(format!(
+                "the earlier failures of {} on {to} are cleared",
+                plan.failed.join(", ")
+            ));
+        }
         if !pipeline.announce(&forecast)? {
             return Ok(Outcome::DryRun);
         }
         let earlier = moves(pipeline, id);
         let departure = temporary::scope(pipeline, id, &constraints, end, |pipeline| {
             if from != to {
+                for primitive in &plan.failed {
+                    pipeline.cluster.cleanup(Cleanup::resource(primitive).on(to))?;
+                }
                 pipeline.commit(&push)?;
                 pipeline.reach(&goal)?;
             }
@@ -86,6 +97,8 @@ struct Move {
     is_switchover: bool,
     from: String,
     to: String,
+    /// The primitives whose failures on a node that the user has named are in the way.
+    failed: Vec<String>,
 }
 
 impl Move {
@@ -103,7 +116,12 @@ impl Move {
             }
             _ => return Err(Error::NotMovable(id.to_owned())),
         };
-        let mut plan = Move { resource, is_switchover, from, to: String::new() };
+        let named = to.iter().filter(|to| to.name != from);
+        let (failed, steps): (_, Vec<_>) = named
+            .flat_map(|to| obstacles(status.cib(), cluster_client::now(), id, &to.name))
+            .unzip();
+        pipeline.assumed = steps.concat();
+        let mut plan = Move { resource, is_switchover, from, to: String::new(), failed };
         // Bans show whether a node is eligible. An infinite preference would also override a negative promotion score,
         // with which the agent marks a replica as outdated, and the default of an opt-in cluster.
         let others = status.typed().nodes().iter().filter(|it| match &to {

@@ -68,7 +68,7 @@ impl Prediction {
                 .all(|old| (&old.node, &old.attribute) != (&new.node, &new.attribute))
         });
         let is_down = self.down().next().is_some();
-        let is_unstable = *self.ending() != Ending::Stable
+        let is_unstable = *self.ending() != Ending::Stable && !self.ending().is_bound()
             || !after.uncertain.is_empty()
             || !self.skipped().is_empty();
         let causes = [

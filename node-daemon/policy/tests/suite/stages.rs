@@ -2,7 +2,7 @@
 
 use cib_model::Document;
 use cib_model::configuration::stage::Stage;
-use cib_model::self_healing::{Kind, Record};
+use cib_model::records::{Records, Retry, RetryState};
 use cluster_policy::{Error, Plan};
 use policy_engine::healing::Step;
 
@@ -78,10 +78,15 @@ fn a_retry_that_fails_between_the_stages_does_not_undo_a_rename() {
     fn fail(cluster: &mut Cluster, time: Option<i64>) {
         for node in ["a", "b"] {
             let name = "fail-count-bad#start_0".to_owned();
-            Step::SetAttribute { node: node.into(), name, value: Some("INFINITY") }
-                .apply(&mut cluster.cib);
+            let ban =
+                Step::SetAttribute { node: node.into(), name, value: Some("INFINITY".into()) };
+            policy_engine::healing::apply(&[ban], &mut cluster.cib);
         }
-        Kind::Retry.write(&mut cluster.cib, [&Record::new("bad", "", time, "")]);
+        let state = time.map_or(RetryState::Prevented { obstacle: String::new() }, |until| {
+            RetryState::Waiting { until }
+        });
+        Records::of([Retry { primitive: "bad".into(), state, longest_start: None }])
+            .write(&mut cluster.cib);
     }
     let file = format!("{STACK}resource.bad.agent = 'lsb:bad'");
     let events: [fn(&mut Cluster); 2] =

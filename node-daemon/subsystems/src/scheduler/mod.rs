@@ -15,8 +15,8 @@ use cib_model::DateTime;
 use cib_model::settings::{ClusterOption, Settings};
 use cluster_mailbox::mutation::{Mutation, planted};
 use cluster_mailbox::{
-    Body, Ending, Envelope, Now, Outputs, Room, ScheduleAnswer, ScheduleRequest, SharedTransition,
-    Subsystem,
+    Body, Ending, Envelope, Now, Outputs, ReviewAnswer, Room, ScheduleAnswer, ScheduleRequest,
+    SharedTransition, Subsystem, ToController, ToScheduler,
 };
 use policy_engine::transition::Transition;
 
@@ -164,6 +164,13 @@ impl Subsystem for Scheduler {
             Body::ScheduleRequest(request) => {
                 let answer = self.plan(now, request);
                 out.reply(envelope.from, answer);
+            }
+            Body::ToScheduler(ToScheduler::Review(mut request)) => {
+                let mut memory = std::mem::take(&mut request.memory);
+                let moment = request.moment(self.zone.at(now.epoch()));
+                let review = policy_engine::healing::review(&request.cib, moment, &mut memory);
+                let answer = ReviewAnswer { token: request.token, review, memory };
+                out.reply(envelope.from, ToController::Reviewed(Box::new(answer)));
             }
             Body::Stop => out.end(Ending::Done),
             _ => {}

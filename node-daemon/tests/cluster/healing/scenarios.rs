@@ -334,6 +334,135 @@ fn a_stop_that_fails_in_a_retry_causes_fencing_only_for_another_service() {
 }
 
 #[test]
+fn a_service_that_has_just_returned_can_leave_a_node_that_shuts_down() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        scene.outage("d", ALL);
+        scene.run(20.0);
+        scene.world.mend();
+        scene.until("a start", |world| {
+            ALL.iter().any(|node| world.reality.lock().unwrap().runs(id(*node), "d", Role::Active))
+        });
+        scene.run(1.2);
+        let node = scene.place("d");
+        scene.world.fault(Fault::Shutdown(node));
+        scene.run(1.0);
+        assert_ne!(scene.place("d"), node);
+    });
+}
+
+#[test]
+fn a_primary_that_keeps_crashing_tries_each_broken_replica_once() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        let primary = scene.promoted()[0];
+        let replicas = Vec::from_iter(ALL.iter().copied().filter(|node| *node != primary.get()));
+        scene.breaks("s", &["promote"], &replicas, 1);
+        for _ in 0..10 {
+            scene.reality().failing.insert((primary, "s".into()));
+            scene.run(15.0);
+            assert_eq!(scene.promoted(), [primary]);
+        }
+        assert_eq!(scene.did("s", "promote").iter().filter(|node| **node != primary).count(), 2);
+    });
+}
+
+#[test]
+fn the_crashes_of_a_replica_do_not_change_which_one_is_promoted() {
+    each_seed(|seed| {
+        let mut scene = start(&bed(&["app"]), seed);
+        let primary = scene.promoted()[0];
+        let best = ALL.iter().copied().map(id).find(|node| *node != primary).unwrap();
+        scene.reality().scores.insert(best, 8);
+        for _ in 0..3 {
+            scene.reality().failing.insert((best, "s".into()));
+            scene.run(15.0);
+        }
+        scene.world.fault(Fault::Standby(primary, true));
+        scene.run(5.0);
+        assert_eq!(scene.promoted(), [best]);
+    });
+}
+
+/// `app` runs on node1 with the clone of `web`, whose instance on node3 is broken.
+fn with_broken_instance(seed: u64) -> Scene {
+    let clone = format!("<clone id='webs'>{}</clone>", primitive("web", "Dummy", ""));
+    let mut bed = bed(&["app"]).resource(&clone);
+    bed.constraints += "<rsc_order id='o' first='webs' then='shop'/><rsc_location id='l' rsc='shop' node='node1' score='50'/>\
+        <rsc_colocation id='c' rsc='shop' with-rsc='webs' score='INFINITY'/>";
+    let mut scene = start(&bed, seed);
+    scene.outage("web", &[3]);
+    scene.run(20.0);
+    scene
+}
+
+impl Scene {
+    /// Makes the starts of a broken resource slow, and runs until one has just begun.
+    fn begin_slow_retry(&mut self, resource: &str) {
+        let key = (resource.to_owned(), "start".to_owned());
+        self.reality().slow.insert(key.clone(), Duration::from_secs(18));
+        self.until("an attempt", |world| {
+            world.reality.lock().unwrap().pending.iter().any(|it| it.1 == resource)
+        });
+        self.run(0.5);
+        self.reality().slow.remove(&key);
+    }
+
+    #[track_caller]
+    fn assert_restarts_at_once(&mut self, resource: &str, node: u32) {
+        self.reality().dies(id(node), resource);
+        self.run(6.0);
+        assert!(self.reality().runs(id(node), resource, Role::Active), "{:?}", self.changes());
+    }
+}
+
+#[test]
+fn the_retry_of_an_instance_delays_nothing_on_other_nodes() {
+    each_seed(|seed| {
+        let mut scene = with_broken_instance(seed);
+        scene.begin_slow_retry("web");
+        scene.assert_restarts_at_once("app", 1);
+        scene.assert_restarts_at_once("web", 2);
+        scene.world.mend();
+        scene.run(40.0);
+        assert_eq!(scene.places("web").len(), 3);
+        crate::assert_sound(&scene.world);
+    });
+}
+
+#[test]
+fn the_failed_stop_of_a_retried_instance_gets_no_node_fenced_for_a_restart_elsewhere() {
+    each_seed(|seed| {
+        let mut scene = with_broken_instance(seed);
+        scene.breaks("web", &["stop"], &[3], 1);
+        scene.run(30.0);
+        scene.assert_restarts_at_once("app", 1);
+        assert_eq!(scene.fenced(), [""; 0]);
+    });
+}
+
+#[test]
+fn a_retry_delays_no_service_by_an_optional_ordering_or_a_stop_of_their_clone() {
+    each_seed(|seed| {
+        let clone = format!("<clone id='webs'>{}</clone>", primitive("web", "Dummy", ""));
+        let mut bed = bed(&["app"]).resource(&clone);
+        bed.constraints += "<rsc_order id='o1' first='webs' then='shop'/><rsc_order id='o2' first='webs' then='d'/>\
+            <rsc_order id='o3' first='d' then='shop' kind='Optional'/><rsc_location id='l' rsc='shop' node='node1' score='50'/>";
+        let mut scene = start(&bed, seed);
+        scene.outage("d", ALL);
+        scene.run(20.0);
+        scene.begin_slow_retry("d");
+        scene.assert_restarts_at_once("app", 1);
+        scene.world.fault(Fault::Standby(id(2), true));
+        scene.assert_restarts_at_once("app", 1);
+        assert!(scene.places("web").contains(&id(2)));
+        scene.run(20.0);
+        assert!(!scene.places("web").contains(&id(2)));
+        crate::assert_sound(&scene.world);
+    });
+}
+
+#[test]
 fn a_new_dc_continues_a_retry() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);

@@ -573,7 +573,12 @@ impl World {
                 self.refused.push((operation.action.clone(), operation.resource.clone()));
             }
             let mut envelope = Envelope { from, to, body };
-            if self.encode_all {
+            if self.encode_all
+                || matches!(
+                    envelope.body,
+                    Body::ToController(cluster_mailbox::ToController::Reviewed(_))
+                )
+            {
                 envelope = Envelope::decode(&encode(&envelope).unwrap()).unwrap();
             }
             match to {

@@ -1,7 +1,6 @@
 //! Computes the node scores that are known before any resource is placed. Reordering the steps in this module changes
 //! the result.
 
-mod default_threshold;
 mod discovery;
 pub(super) mod locations;
 mod locks;
@@ -14,6 +13,9 @@ use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
 use crate::model::score_trace::Cause;
 use cib_model::Score;
+use cib_model::self_healing::has_default_threshold;
+use cib_model::settings::Settings;
+use std::cell::LazyCell;
 use std::ops::Bound;
 
 pub(super) fn apply(cluster: &mut Cluster<'_>) {
@@ -21,15 +23,17 @@ pub(super) fn apply(cluster: &mut Cluster<'_>) {
         locks::apply(cluster);
     }
     locations::apply_all(cluster);
-    default_threshold::apply(cluster);
     stickiness::apply(cluster);
     let is_exclusive = |top: &ResourceId| cluster.resource(*top).flags.exclusive_discovery;
     let exclusive: Vec<ResourceId> = cluster.order.iter().copied().filter(is_exclusive).collect();
+    let (document, now) = (cluster.document, cluster.now);
+    let settings = LazyCell::new(|| Settings::at(document, now));
+    let has_default = |id: &str| has_default_threshold(&settings, id);
     for i in 0..cluster.node_order.len() {
         let node = cluster.node_order[i];
         if has_fail_counts(cluster, node) {
             for j in 0..cluster.order.len() {
-                ban_failed(cluster, cluster.order[j], node);
+                ban_failed(cluster, cluster.order[j], node, has_default);
             }
         }
         for top in &exclusive {
@@ -46,15 +50,30 @@ pub fn has_fail_counts(cluster: &Cluster<'_>, node: NodeId) -> bool {
 }
 
 /// Bans resources from a node on which their fail count has reached `migration-threshold`.
-fn ban_failed(cluster: &mut Cluster<'_>, top: ResourceId, node: NodeId) {
+fn ban_failed(
+    cluster: &mut Cluster<'_>,
+    top: ResourceId,
+    node: NodeId,
+    has_default_threshold: impl Fn(&str) -> bool,
+) {
     for leaf in cluster.leaves(top) {
         let cleared = cluster.history.cleared.contains(&(leaf, node));
         if cleared || !cluster.has_migration_threshold(leaf) {
             continue;
         }
         cluster.check_failure_timeout(leaf, node, None);
-        note_fail_count(cluster, leaf, node);
-        if cluster.reached_migration_threshold(leaf, node) {
+        let mut is_banned = cluster.reached_migration_threshold(leaf, node);
+        if is_banned && cluster.options.self_healing {
+            if cluster.counted_failures(leaf, node).is_infinity() {
+                // Someone has repaired and started it since.
+                is_banned = cluster.running_on(leaf, node).is_none();
+            } else if has_default_threshold(&cluster.resource(leaf).base_id) {
+                cluster.crashing.insert(leaf);
+                is_banned = false;
+            }
+        }
+        note_fail_count(cluster, leaf, node, is_banned);
+        if is_banned {
             let unique = cluster.resource(leaf).flags.unique;
             let banned = if unique { leaf } else { cluster.top(leaf) };
             cluster.add_score(banned, node, Score::MINUS_INFINITY, Cause::FailLimit);
@@ -62,7 +81,7 @@ fn ban_failed(cluster: &mut Cluster<'_>, top: ResourceId, node: NodeId) {
     }
 }
 
-fn note_fail_count(cluster: &mut Cluster<'_>, leaf: ResourceId, node: NodeId) {
+fn note_fail_count(cluster: &mut Cluster<'_>, leaf: ResourceId, node: NodeId, is_banned: bool) {
     let count = cluster.counted_failures(leaf, node);
     if count == Score::ZERO {
         return;
@@ -75,7 +94,7 @@ fn note_fail_count(cluster: &mut Cluster<'_>, leaf: ResourceId, node: NodeId) {
         resource.id.split(':').next().unwrap_or_default()
     };
     let threshold = resource.migration_threshold;
-    let text = if count >= threshold {
+    let text = if is_banned {
         format!(
             "{id} cannot run on {name}: its fail count {count} has reached migration-threshold {threshold}; \
              `crm_resource --cleanup` allows it again"

@@ -87,14 +87,28 @@ impl<'d> Cluster<'d> {
         let launched = r.launched.iter().filter(|_| !r.flags.in_bundle);
         [resource].iter().chain(launched).map(|r| self.fail_count(*r, node, None).count).sum()
     }
+
+    /// The part of the recorded fail count that comes from one operation without an interval.
+    pub(crate) fn failures_of_operation(
+        &self,
+        resource: ResourceId,
+        node: NodeId,
+        name: &str,
+    ) -> Score {
+        let suffix = format!("#{name}_0");
+        let own = attributes(self, resource, node, "fail-count-")
+            .filter(|(key, _)| key.ends_with(&suffix));
+        own.filter_map(|(_, value)| Score::parse(value).ok()).sum()
+    }
 }
 
+/// The names, without the prefix, and the values.
 fn attributes<'c>(
     cluster: &'c Cluster<'_>,
     resource: ResourceId,
     node: NodeId,
     prefix: &'static str,
-) -> impl Iterator<Item = &'c str> {
+) -> impl Iterator<Item = (&'c str, &'c str)> {
     let r = cluster.resource(resource);
     let unique = r.flags.unique;
     let name = if unique { r.history_name() } else { without_number(r.history_name()) };
@@ -104,7 +118,6 @@ fn attributes<'c>(
         .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
         .map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, &**value)))
         .filter(move |(key, _)| names(key, name, unique))
-        .map(|(_, value)| value)
 }
 
 /// Whether `text`, the suffix of a fail count attribute name, refers to `resource`: it must match
@@ -138,12 +151,12 @@ fn sum_attributes(
     node: NodeId,
     prefix: &'static str,
 ) -> Score {
-    attributes(cluster, resource, node, prefix).filter_map(|v| Score::parse(v).ok()).sum()
+    attributes(cluster, resource, node, prefix).filter_map(|(_, v)| Score::parse(v).ok()).sum()
 }
 
 fn latest_attribute(cluster: &Cluster<'_>, resource: ResourceId, node: NodeId) -> i64 {
     attributes(cluster, resource, node, "last-failure-")
-        .filter_map(parse_integer)
+        .filter_map(|(_, value)| parse_integer(value))
         .max()
         .unwrap_or(0)
 }

@@ -1,16 +1,19 @@
 //! What self-healing and health checks add to the scheduler's input. Without their settings, nothing here has an effect.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use cib_model::records::{FailedStop, HealthCheck, LinkBan, NoFailback, Record, Retry};
 use cib_model::scalar::parse_timeout_ms;
-use cib_model::self_healing::{Kind, Record, UNIT_LIMIT, health_check_digest};
+use cib_model::self_healing::{UNIT_LIMIT, health_check_digest};
 use cib_model::settings::MetaAttribute;
-use cib_model::{Element, Score};
+use cib_model::{Document, Element, Score};
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
 use crate::cluster::dependencies::Dependencies;
 use crate::cluster::history::matching::without_number;
+use crate::cluster::resource::Resource;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Notes;
@@ -26,17 +29,33 @@ const TIMEOUT: (MetaAttribute, i64) = (MetaAttribute::HealthCheckTimeout, 5_000)
 const STARTUP: (MetaAttribute, i64) = (MetaAttribute::HealthCheckStartup, 60_000);
 const LONGEST_STARTUP: i64 = UNIT_LIMIT.as_millis() as i64;
 
+/// The records that are consulted for many resources, by primitive.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct Records {
+    retries: BTreeMap<String, Retry>,
+    failed_stops: BTreeMap<String, FailedStop>,
+}
+
+impl Records {
+    pub fn read(cib: &Document) -> Records {
+        Records {
+            retries: Retry::read(cib).map(|it| (it.primitive.clone(), it)).collect(),
+            failed_stops: FailedStop::read(cib).map(|it| (it.primitive.clone(), it)).collect(),
+        }
+    }
+}
+
 pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
     if !cluster.options.self_healing {
         return;
     }
-    let bans = Kind::LinkBan.read(cluster.document).filter_map(|ban| {
+    let bans = LinkBan::read(cluster.document).filter_map(|ban| {
         let (address, node) =
-            (cluster.resource_named(&ban.subject)?, cluster.find_node(None, Some(&ban.node))?);
+            (cluster.resource_named(&ban.address)?, cluster.find_node(None, Some(&ban.node))?);
         Some((DEAD_LINK, cluster.top(address), node, Score::MINUS_INFINITY))
     });
     // A stored hold of 0.4.0 gives the present node as much as the fixed preference for the other one.
-    let holds = Kind::NoFailback.read(cluster.document).filter_map(|hold| {
+    let holds = NoFailback::read(cluster.document).filter_map(|hold| {
         let (top, home) = cluster
             .held_resource(&hold)
             .filter(|(top, _)| !cluster.resource(*top).flags.promotable)?;
@@ -62,10 +81,10 @@ pub(super) fn add_locations(cluster: &mut Cluster<'_>) {
 }
 
 impl<'d> Cluster<'d> {
-    /// The resource and the node of a [`Kind::NoFailback`], unless the resource or its primary has moved.
-    pub(crate) fn held_resource(&self, hold: &Record) -> Option<(ResourceId, NodeId)> {
+    /// The resource and the node of a hold, unless the resource or its primary has moved.
+    pub(crate) fn held_resource(&self, hold: &NoFailback) -> Option<(ResourceId, NodeId)> {
         let (top, home) =
-            (self.resource_named(&hold.subject)?, self.find_node(None, Some(&hold.text))?);
+            (self.resource_named(&hold.resource)?, self.find_node(None, Some(&hold.home))?);
         let leaves = self.leaves(top).into_iter().map(|leaf| self.resource(leaf));
         let located =
             leaves.filter(|leaf| leaf.instance.is_none() || leaf.current_role == Role::Promoted);
@@ -105,7 +124,7 @@ impl<'d> Cluster<'d> {
 
     /// Whether a retry has brought this replica back to the node, and the constraints favour it no more than then.
     pub(crate) fn is_held_back(&self, instance: ResourceId, node: NodeId) -> bool {
-        let mut holds = Kind::NoFailback.read(self.document);
+        let mut holds = NoFailback::read(self.document);
         holds.any(|hold| {
             hold.node == self.node(node).name
                 && self.held_resource(&hold).is_some_and(|(top, home)| {
@@ -119,12 +138,31 @@ impl<'d> Cluster<'d> {
 
     /// Without a stickiness, each attempt to start a broken resource would move healthy ones, to balance the nodes.
     pub(super) fn stickiness(&self, configured: Option<Score>) -> Score {
-        let is_retrying = || Kind::Retry.read(self.document).any(|retry| retry.time.is_some());
+        let is_retrying = || self.records.retries.values().any(Retry::is_active);
         match configured {
             _ if !self.options.self_healing => configured.unwrap_or(Score::ZERO),
             Some(score) if score != Score::ZERO || !is_retrying() => score,
             _ => Score::from(1),
         }
+    }
+
+    /// Whether a retry of this primitive is running or planned.
+    pub(crate) fn is_retried(&self, leaf: ResourceId) -> bool {
+        self.options.self_healing
+            && self.records.retries.get(&*self.resource(leaf).base_id).is_some_and(Retry::is_active)
+    }
+
+    /// Whether a primitive is active on a sound node, has not failed, and is neither starting nor stopping.
+    pub(crate) fn runs_well(&self, leaf: &Resource<'_>) -> bool {
+        !leaf.flags.failed
+            && leaf.pending.is_none_or(|action| !matches!(action.task, "start" | "stop"))
+            && leaf.active_on.iter().any(|node| self.presence(*node).is_sound())
+    }
+
+    /// The primitive or its instance on a node, if it [runs well](Self::runs_well) there.
+    pub(crate) fn running_on(&self, leaf: ResourceId, node: NodeId) -> Option<&Resource<'d>> {
+        let mut active = self.node(node).active.iter().map(|other| self.resource(*other));
+        active.find(|other| other.base_id == self.resource(leaf).base_id && self.runs_well(other))
     }
 
     /// Whether a start may wait for a health check or a unit. The DC can cancel that wait.
@@ -138,9 +176,11 @@ impl<'d> Cluster<'d> {
     pub(in crate::cluster) fn spares_node(&self, resource: ResourceId, node: NodeId) -> bool {
         let (id, node) = (&*self.resource(resource).base_id, &*self.node(node).name);
         self.options.self_healing
-            && Kind::FailedStop
-                .read(self.document)
-                .any(|first| first.subject == id && first.node != node)
+            && self
+                .records
+                .failed_stops
+                .get(id)
+                .is_some_and(|stop| stop.target.as_deref() != Some(node))
     }
 
     pub(crate) fn heals_unit(&self, resource: ResourceId) -> bool {
@@ -186,30 +226,29 @@ impl<'d> Cluster<'d> {
             meta.insert("health-check-late".into(), "degraded".into());
         }
         let digest = health_check_digest(&resource.base_id, target, timeout.unwrap_or(TIMEOUT.1));
-        let records = Kind::HealthCheck.read(self.document).filter(|it| it.subject == digest);
-        // "passed" sorts after "failing".
-        if let Some(record) = records.map(|it| it.text).max() {
-            meta.insert("health-check-record".into(), record.into());
+        let checks = HealthCheck::read(self.document).filter(|it| it.digest == digest);
+        if let Some(best) = checks.map(|it| it.result).max() {
+            meta.insert("health-check-record".into(), best.word().into());
         }
         // A service may need longer than the starts that have failed were given.
         let startup = startup.unwrap_or_else(|| {
             let longest = self.longest_failed_start(&resource.base_id);
-            longest.saturating_mul(2).clamp(STARTUP.1, LONGEST_STARTUP)
+            (longest.min(UNIT_LIMIT).as_millis() as i64 * 2).clamp(STARTUP.1, LONGEST_STARTUP)
         });
         meta.insert(TIMEOUT.0.name().into(), timeout.unwrap_or(TIMEOUT.1).to_string().into());
         meta.insert(STARTUP.0.name().into(), startup.to_string().into());
         if task == "start" { startup } else { 0 }
     }
 
-    /// In milliseconds, on any node. A retry erases the history, so its record has the earlier ones.
-    pub(crate) fn longest_failed_start(&self, primitive: &str) -> i64 {
+    /// On any node. A retry erases the history, so its record has the earlier ones.
+    pub(crate) fn longest_failed_start(&self, primitive: &str) -> Duration {
         let entries = self.failed_operations.iter().map(|failed| failed.element).filter(|entry| {
             entry.attribute("operation") == Some("start")
                 && entry.parent().and_then(Element::xml_id).map(without_number) == Some(primitive)
         });
-        let retries = Kind::Retry.read(self.document).filter(|retry| retry.subject == primitive);
         let times = entries.filter_map(|entry| entry.attribute("exec-time")?.parse().ok());
-        times.chain(retries.filter_map(|retry| retry.lead)).max().unwrap_or(0)
+        let recorded = self.records.retries.get(primitive).and_then(|retry| retry.longest_start);
+        times.map(Duration::from_millis).chain(recorded).max().unwrap_or_default()
     }
 
     /// A parameter with the digest of the settings that decide when a recurring monitor has failed, if it has any. The

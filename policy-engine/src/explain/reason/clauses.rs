@@ -76,6 +76,10 @@ impl Decider<'_, '_> {
                 format!("{} has failed too often on ", self.failing(r)),
                 &format!(" ({})", self.failure_limit(r)),
             ),
+            Cause::DefaultThreshold(failed) => around(
+                format!("{} has failed too often on ", graph.resource(failed).printable_id()),
+                &format!(" ({})", self.failure_limit(failed)),
+            ),
             Cause::Failure if graph.cluster.switches.replay => {
                 around(format!("{} is banned from ", self.failing(r)), " by a failure")
             }

@@ -208,6 +208,7 @@ impl<'t> Decider<'t, '_> {
         for step in &self.roles.steps[choice.instance.index()] {
             let cause = match step.cause {
                 RankCause::Attribute => Cause::Promotion,
+                RankCause::DefaultThreshold(failed) => Cause::DefaultThreshold(failed),
                 RankCause::Location(l) => Cause::Location(l),
                 RankCause::Colocation(c) => Cause::ColocationWith(c),
                 RankCause::TargetRole | RankCause::MustPromote | RankCause::NoNode => {

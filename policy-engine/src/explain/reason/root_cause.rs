@@ -96,7 +96,11 @@ impl Decider<'_, '_> {
         let dependent = graph.cluster.top(graph.placement.colocation(id).dependent);
         graph.leaves(dependent).into_iter().find_map(|leaf| {
             let cause = self.chains.ban(leaf, node, usize::MAX)?.cause;
-            matches!(cause, Cause::Location(_) | Cause::FailLimit | Cause::Failure).then(|| {
+            matches!(
+                cause,
+                Cause::Location(_) | Cause::FailLimit | Cause::DefaultThreshold(_) | Cause::Failure
+            )
+            .then(|| {
                 let ban = self.against(cause, leaf, node, graph.resource(leaf).printable_id());
                 format!(": {}", ban.text(&[self.name(node)]))
             })

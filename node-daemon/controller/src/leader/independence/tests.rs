@@ -14,9 +14,13 @@ struct Recovery {
 
 impl Recovery {
     fn with(constraints: &str) -> Recovery {
+        Recovery::beside(constraints, false)
+    }
+
+    fn beside(constraints: &str, is_retry: bool) -> Recovery {
         let primitive =
             |id| format!("<primitive id='{id}' class='ocf' provider='heartbeat' type='Dummy'/>");
-        let cib = Document::parse(&format!(
+        let mut cib = Document::parse(&format!(
             "<cib validate-with='pacemaker-4.0' have-quorum='1' dc-uuid='2'><configuration><crm_config/>
              <nodes><node id='1' uname='n1'/><node id='2' uname='n2'/></nodes>
              <resources><primitive id='power' class='stonith' type='fence_x'/>{}</resources>
@@ -33,12 +37,13 @@ impl Recovery {
         let now = DateTime::from_epoch(1_800_000_000, 0);
         let transition = plan_live(&cib, now, &Options::default()).transition;
         let action = find(&transition, "slow_start_0").clone();
-        let start =
-            Unfinished { action, adopted: None, has_same_configuration: true, is_retry: false };
-        let (sets, cib) = (related_resources(&cib, now), SharedDocument::new(cib));
+        let start = Unfinished { action, adopted: None, has_same_configuration: true, is_retry };
+        let (actions, sets) = (vec![start], related_resources(&cib, now));
+        let retries = Retries::prepare(&mut cib, now, &actions, |_| false);
+        let cib = SharedDocument::new(cib);
         Recovery {
             transition,
-            in_flight: InFlight { actions: vec![start], cib, sets, hides_member: false },
+            in_flight: InFlight { actions, cib, sets, retries, hides_member: false },
         }
     }
 
@@ -102,9 +107,35 @@ fn what_is_unknown_counts_as_related() {
 
 #[test]
 fn a_retry_delays_nothing_else_even_after_an_edit() {
-    let mut recovery = Recovery::with("");
-    (recovery.unfinished().has_same_configuration, recovery.unfinished().is_retry) = (false, true);
+    let mut recovery = Recovery::beside("", true);
+    recovery.unfinished().has_same_configuration = false;
     assert_eq!(recovery.waits(), (false, false));
+}
+
+#[test]
+fn a_retry_delays_only_what_is_in_conflict_with_it() {
+    for (constraints, waits) in [
+        (
+            "<rsc_order id='c' first='third' then='web'/><rsc_order id='d' first='third' then='slow'/>",
+            false,
+        ),
+        (
+            "<rsc_colocation id='c' rsc='slow' with-rsc='third' score='INFINITY'/>\
+          <rsc_colocation id='d' rsc='web' with-rsc='third' score='INFINITY'/>",
+            false,
+        ),
+        ("<rsc_order id='c' first='slow' then='web' kind='Optional'/>", false),
+        ("<rsc_order id='c' first='web' then='slow'/>", true),
+        ("<rsc_order id='c' first='web' then='slow' kind='Serialize'/>", true),
+        ("<rsc_colocation id='c' rsc='web' with-rsc='slow' score='INFINITY'/>", true),
+        (
+            "<rsc_colocation id='c' rsc='slow' with-rsc='web' score='-1'/>\
+ <rsc_location id='d' rsc='slow' node='n2' score='10'/>",
+            true,
+        ),
+    ] {
+        assert_eq!(Recovery::beside(constraints, true).waits(), (false, waits), "{constraints}");
+    }
 }
 
 #[test]
