@@ -92,7 +92,8 @@ impl VirtualExecutor {
 
     fn spawn(&mut self, now: Duration, run: RunId, task: &Task) {
         let mut reality = self.reality.lock().unwrap();
-        let mut delay = Delay { before_ms: reality.random.u64(1..60), after_ms: 0 };
+        let random = reality.random.u64(1..60);
+        let mut delay = Delay { before_ms: reality.agent_ms.unwrap_or(random), after_ms: 0 };
         if reality.sluggish && reality.random.u8(0..8) == 0 {
             delay.before_ms *= 80;
         }

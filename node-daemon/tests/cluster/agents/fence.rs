@@ -109,7 +109,8 @@ impl VirtualFence {
 impl FenceAgents for VirtualFence {
     fn run(&mut self, now: Now, run: AgentRun) {
         let mut reality = self.reality.lock().unwrap();
-        let mut takes = Duration::from_millis(reality.random.u64(5..200));
+        let random = reality.random.u64(5..200);
+        let mut takes = Duration::from_millis(reality.agent_ms.unwrap_or(random));
         if WIRED.contains(&run.agent.as_str()) {
             takes += delay_of(&run).min(timeout_of(&run));
         } else if matches!(run.action, FenceAction::Off | FenceAction::Reboot) {

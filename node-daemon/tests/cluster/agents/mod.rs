@@ -100,12 +100,12 @@ pub struct Reality {
     pub delays: BTreeMap<(String, String), Delay>,
     /// When the last agent exits that `delays` has slowed down.
     pub delayed_until: Duration,
-    /// When the last start began to wait for a peer. It waits until its timeout.
-    pub peer_awaited_since: Option<Duration>,
     /// Actions that run until they are killed.
     pub endless: BTreeSet<(NodeId, String, String)>,
     /// One action in eight takes seconds.
     pub sluggish: bool,
+    /// The time of every agent that nothing else slows down, in place of a random one.
+    pub agent_ms: Option<u64>,
     pub fencing: FenceMode,
     /// How much longer than usual fence agents take to cut the power.
     pub fence_agent_delay: Duration,

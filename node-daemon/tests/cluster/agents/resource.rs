@@ -193,7 +193,6 @@ impl Reality {
             "start" | "monitor" if is_promoted => RUNNING_PROMOTED,
             "start" | "monitor" | "migrate_from" if is_running => SUCCESS,
             "start" if self.needs_peer.contains(resource) && self.places(resource).len() < 2 => {
-                self.peer_awaited_since = Some(at);
                 return None;
             }
             "start" => {

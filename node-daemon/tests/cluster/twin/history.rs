@@ -1,74 +1,8 @@
-//! The cluster of the twin test, and the histories that it plays.
+//! The histories that the twin test plays.
 
 use fastrand::Rng;
 
-use crate::scene::Bed;
-
-pub const NODES: &[u32] = &[1, 2, 3];
-
-/// Each service with the resources that it cannot run without. `s` stands for the primary of a promotable clone.
-pub const SERVICES: [(&str, &[&str]); 10] = [
-    ("app", &["disk"]),
-    ("db", &[]),
-    ("worker", &["db"]),
-    ("report", &["db"]),
-    ("api", &["db"]),
-    ("batch", &[]),
-    ("d", &[]),
-    ("store", &[]),
-    ("s", &[]),
-    ("client", &["s"]),
-];
-
-pub fn primitive(id: &str, agent: &str) -> String {
-    let check = format!(
-        "<meta_attributes id='{id}-meta'><nvpair id='{id}-check' name='health-check' value='8080'/></meta_attributes>"
-    );
-    let address = "<instance_attributes id='ip-p'><nvpair id='ip-ip' name='ip' value='192.0.2.10'/></instance_attributes>";
-    format!(
-        "<primitive id='{id}' class='ocf' provider='virtual' type='{agent}'>{}<operations>\
-         <op id='{id}-m' name='monitor' interval='5s' timeout='20s'/>\
-         <op id='{id}-s' name='start' interval='0' timeout='40s'/></operations></primitive>",
-        match id {
-            "report" | "api" => &check,
-            "ip" => address,
-            _ => "",
-        }
-    )
-}
-
-/// Every resource ranks all nodes, so that a healthy one has the same node in both twins.
-pub fn bed() -> Bed {
-    let [app, db, worker, report, api, batch, store, client] =
-        ["app", "db", "worker", "report", "api", "batch", "store", "client"]
-            .map(|id| primitive(id, "Dummy"));
-    let (disk, ip) = (primitive("disk", "Filesystem"), primitive("ip", "IPaddr2"));
-    let mut bed = Bed { meta: Vec::new(), ..Bed::three() }.resource(&format!(
-        "<group id='files'>{disk}{app}{ip}</group><group id='shop'>{db}{worker}</group>\
-         {report}{api}{batch}<clone id='stores'>{store}</clone>{client}"
-    ));
-    bed.constraints += "<rsc_order id='o1' first='db' then='report'/><rsc_order id='o2' first='db' then='api'/>\
-        <rsc_colocation id='c' rsc='client' with-rsc='s-clone' with-rsc-role='Promoted' score='INFINITY'/>\
-        <rsc_order id='o3' first='s-clone' first-action='promote' then='client' then-action='start'/>";
-    let homes = [
-        ("files", 1),
-        ("shop", 1),
-        ("report", 2),
-        ("api", 3),
-        ("batch", 3),
-        ("d", 2),
-        ("s-clone", 3),
-    ];
-    for (id, home) in homes {
-        let role = if id == "s-clone" { "role='Promoted'" } else { "" };
-        for (node, score) in [(home, 200), (home % 3 + 1, 100)] {
-            bed.constraints += &format!(
-                "<rsc_location id='{id}-{node}' rsc='{id}' {role} node='node{node}' score='{score}'/>"
-            );
-        }
-    }
-    bed
-}
+use super::layout::{CROWD, Layout, NODES};
 
 /// A fault that a restart does not cure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +24,10 @@ pub enum Event {
     Crash(&'static str),
     /// The monitor and the stop fail until the node is reset.
     Hang(&'static str),
+    /// The whole crowd has this defect on all nodes, for so many seconds.
+    SharedFault(Defect, u64),
+    /// The monitors and stops of the whole crowd fail on all nodes, for so many seconds.
+    LostStorage(u64),
     /// The node boots again by itself, as it does after a shutdown.
     PowerLoss(u32),
     Shutdown(u32),
@@ -108,8 +46,14 @@ pub enum Event {
     Stumble(&'static str),
 }
 
-/// Events, each with the seconds until the next.
-pub type History = Vec<(Event, u64)>;
+/// Events, each with the seconds until the next. Both twins begin it with every healthy service on the same node.
+pub type Episode = Vec<(Event, u64)>;
+
+#[derive(Debug)]
+pub struct History {
+    pub layout: Layout,
+    pub episodes: Vec<Episode>,
+}
 
 pub fn pick<T: Copy>(random: &mut Rng, choices: &[T]) -> T {
     choices[random.usize(..choices.len())]
@@ -124,44 +68,85 @@ fn defect(random: &mut Rng, service: &str) -> Defect {
     }
 }
 
+/// How many seconds a defect lasts. It outlasts the first slow starts, of which so many wait for each other. Otherwise
+/// chance would decide in which twin one of them ends just after the repair.
+fn duration(random: &mut Rng, defect: Defect, queue: u64) -> u64 {
+    let first_starts =
+        if let Defect::SlowFailedStart(seconds) = defect { 3 * queue * seconds } else { 0 };
+    first_starts + random.u64(8..60)
+}
+
+/// A defect and its end.
+fn passing_fault(random: &mut Rng, service: &'static str) -> Episode {
+    let nodes = pick(random, &[NODES, NODES, NODES, &[1], &[2], &[3]]);
+    let defect = match service {
+        // Their return after a failed start would move or restart other services, so it needs a cleanup.
+        "fs" | "cache" => Defect::CrashLoop,
+        _ => defect(random, service),
+    };
+    // If all its instances crash, chance decides in either twin whether the first to restart still finds a peer.
+    let nodes = if (service, defect) == ("store", Defect::CrashLoop) { &nodes[..1] } else { nodes };
+    let mut episode = vec![
+        (Event::Break(service, defect, nodes), duration(random, defect, 1)),
+        (Event::Repair(service, NODES), 0),
+    ];
+    // Nobody starts it by hand while the cluster is doing so.
+    let is_slow = matches!(defect, Defect::SlowFailedStart(_));
+    if matches!(service, "app" | "batch" | "d") && random.bool() && !is_slow {
+        let started = if service == "app" { "disk" } else { service };
+        episode.push((Event::StartByHand(started, pick(random, NODES)), 0));
+    }
+    episode
+}
+
 /// One service breaks on all nodes and stays broken, while other faults pass and an administrator works.
 pub fn draw(seed: u64) -> History {
     let random = &mut Rng::with_seed(seed);
-    let broken = pick(random, &["batch", "report", "report", "worker", "app"]);
-    let others = Vec::from_iter(SERVICES.map(|(id, _)| id).into_iter().filter(|id| *id != broken));
-    let mut history =
-        vec![(Event::Break(broken, defect(random, broken), NODES), random.u64(20..200))];
+    let is_crowded = seed.is_multiple_of(3);
+    let (layout, broken, base) = match is_crowded {
+        true => (
+            Layout::Crowded { counts_capacity: random.bool() },
+            pick(random, &CROWD),
+            pick(random, &["fs", "cache"]),
+        ),
+        false => {
+            (Layout::Mixed, pick(random, &["batch", "report", "report", "worker", "app"]), "db")
+        }
+    };
+    let others = Vec::from_iter(layout.primitives().into_iter().filter(|id| *id != broken));
+    let lasting = match is_crowded && random.bool() {
+        true => Defect::SlowFailedStart(random.u64(20..40)),
+        false => defect(random, broken),
+    };
+    let mut episodes = vec![vec![(Event::Break(broken, lasting, NODES), random.u64(20..150))]];
     for _ in 0..random.u8(2..=4) {
         let (service, node) = (pick(random, &others), pick(random, NODES));
-        let event = match random.u8(..12) {
+        let event = match random.u8(..14) {
             0..=3 => {
-                let nodes = pick(random, &[NODES, NODES, NODES, &[1], &[2], &[3]]);
-                history.push((
-                    Event::Break(service, defect(random, service), nodes),
-                    random.u64(8..70),
-                ));
-                if matches!(service, "app" | "batch" | "d") && random.bool() {
-                    history.push((Event::Repair(service, NODES), 0));
-                    Event::StartByHand(if service == "app" { "disk" } else { service }, node)
-                } else {
-                    Event::Repair(service, NODES)
-                }
+                let service = pick(random, &[service, service, base]);
+                episodes.push(passing_fault(random, service));
+                continue;
             }
-            4 => Event::Crash("db"),
+            4 => Event::Crash(base),
             5 => Event::Crash(service),
             6 => Event::Hang(service),
             7 => Event::PowerLoss(node),
             8 => Event::Shutdown(node),
             9 => Event::Drain(node),
-            10 => Event::Restart(pick(random, &["db", "d", broken])),
-            _ => pick(random, &[Event::AddResource, Event::Prefer(node)]),
+            10 => Event::Restart(pick(random, &[if is_crowded { "d" } else { "db" }, "d", broken])),
+            11 => pick(random, &[Event::AddResource, Event::Prefer(node)]),
+            12 if is_crowded => {
+                let defect = pick(
+                    random,
+                    &[Defect::CrashLoop, Defect::FailedStart, Defect::SlowFailedStart(4)],
+                );
+                Event::SharedFault(defect, duration(random, defect, 4))
+            }
+            _ if is_crowded => Event::LostStorage(random.u64(10..40)),
+            12 => Event::Unplug(pick(random, &[NODES, &[1], &[2], &[1, 2]]), random.u64(20..60)),
+            _ => Event::Stumble("api"),
         };
-        history.push((event, random.u64(10..60)));
+        episodes.push(vec![(event, random.u64(10..40))]);
     }
-    let last = match random.bool() {
-        true => Event::Unplug(pick(random, &[NODES, &[1], &[2], &[1, 2]]), random.u64(20..60)),
-        false => Event::Stumble("api"),
-    };
-    history.push((last, 30));
-    history
+    History { layout, episodes }
 }

@@ -4,10 +4,10 @@
 
 mod history;
 mod judge;
+mod layout;
 mod player;
 mod watchdog;
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use cib_model::Document;
@@ -16,11 +16,11 @@ use cib_model::configuration::initial;
 use crate::{chronicle, variable};
 use history::Defect::{CrashLoop, FailedStart, SlowFailedStart, Unhealthy};
 use history::Event::{
-    self, AddResource, Break, Crash, ExpiredMove, Hang, Prefer, Repair, Restart, Shutdown,
-    StartByHand, Stumble, Unplug,
+    self, AddResource, Break, Crash, ExpiredMove, Hang, LostStorage, PowerLoss, Prefer, Repair,
+    Restart, SharedFault, Shutdown, StartByHand, Stumble, Unplug,
 };
-use history::{History, NODES};
-use judge::Verdict;
+use history::History;
+use layout::{Layout, NODES};
 
 /// The `configuration` of each twin.
 struct Feature {
@@ -47,14 +47,12 @@ impl Feature {
         Feature { off: on.replace("</configuration>", &format!("{unset}</configuration>")), on }
     }
 
-    fn compare(&self, history: &History, seed: u64) -> Verdict {
-        let [on, off] = [&self.on, &self.off].map(|twin| player::play(history, seed, twin));
-        judge::judge(history, &on, &off)
+    fn harms(&self, history: &History, seed: u64) -> Vec<String> {
+        let (on, lengths) = player::play(history, seed, &self.on, None);
+        let (off, _) = player::play(history, seed, &self.off, Some(&lengths));
+        judge::harms(history, &on, &off)
     }
 }
-
-/// The seeds of `.ci/run` and `.ci/long`, with the number of their exceptions. A new fault may look like one of those.
-const EXCUSED: [(Range<u64>, usize); 2] = [(1..5, 1), (1..2001, 383)];
 
 fn seeds() -> Range<u64> {
     if let Some(seed) = variable("CLUSTER_SEED") {
@@ -67,37 +65,53 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn self_healing_harms_nothing_in_random_histories() {
-    let seeds = seeds();
-    let (mut harmful, mut exceptions) = (Vec::new(), BTreeMap::<_, Vec<u64>>::new());
-    for seed in seeds.clone() {
-        let history = history::draw(seed);
-        let verdict = Feature::self_healing().compare(&history, seed);
-        if !verdict.harms.is_empty() {
-            println!("seed {seed}: {history:?}\n  {}", verdict.harms.join("\n  "));
-            harmful.push(seed);
+    let harmful = seeds().filter(|seed| {
+        let history = history::draw(*seed);
+        let harms = Feature::self_healing().harms(&history, *seed);
+        if !harms.is_empty() {
+            println!("seed {seed}: {history:?}\n  {}", harms.join("\n  "));
         }
-        for reason in verdict.exceptions {
-            exceptions.entry(reason).or_default().push(seed);
-        }
-    }
-    println!(
-        "{} histories, {} with harm; seeds with exceptions: {exceptions:?}",
-        seeds.clone().count(),
-        harmful.len()
-    );
-    assert_eq!(harmful, [0; 0]);
-    let excused = exceptions.values().map(Vec::len).sum::<usize>();
-    if let Some((_, count)) = EXCUSED.iter().find(|(known, _)| *known == seeds) {
-        assert_eq!(excused, *count, "exceptions");
-    }
+        !harms.is_empty()
+    });
+    assert_eq!(Vec::from_iter(harmful), [0; 0]);
 }
 
 #[track_caller]
-fn assert_harmless(history: &[(Event, u64)]) {
+fn assert_harmless_in(layout: Layout, episodes: &[&[(Event, u64)]]) {
+    let history = History { layout, episodes: episodes.iter().map(|it| it.to_vec()).collect() };
     crate::scene::each_seed(|seed| {
-        let verdict = Feature::self_healing().compare(&history.to_vec(), seed);
-        assert!(verdict.harms.is_empty() && verdict.exceptions.is_empty(), "{verdict:?}");
+        assert_eq!(Feature::self_healing().harms(&history, seed), [""; 0])
     });
+}
+
+#[track_caller]
+fn assert_harmless(events: &[(Event, u64)]) {
+    assert_harmless_in(Layout::Mixed, &[events]);
+}
+
+#[test]
+fn a_service_that_fails_slowly_delays_none_that_shares_its_clone_or_the_capacity() {
+    let broken = [(Break("vm00", SlowFailedStart(35), NODES), 130)];
+    let episodes: [&[_]; 3] = [&broken, &[(Crash("vm03"), 10)], &[(PowerLoss(2), 10)]];
+    assert_harmless_in(Layout::Crowded { counts_capacity: true }, &episodes);
+}
+
+#[test]
+fn services_return_together_from_a_shared_fault() {
+    let episodes: [&[_]; 2] =
+        [&[(SharedFault(CrashLoop, 50), 5)], &[(SharedFault(FailedStart, 10), 5)]];
+    assert_harmless_in(Layout::Crowded { counts_capacity: false }, &episodes);
+}
+
+#[test]
+fn an_instance_that_keeps_crashing_is_restarted_at_once() {
+    let events = [(Break("cache", CrashLoop, &[1]), 40), (Repair("cache", NODES), 5)];
+    assert_harmless_in(Layout::Crowded { counts_capacity: false }, &[&events]);
+}
+
+#[test]
+fn many_failed_stops_delay_no_other_service() {
+    assert_harmless_in(Layout::Crowded { counts_capacity: false }, &[&[(LostStorage(20), 20)]]);
 }
 
 #[test]
@@ -118,8 +132,17 @@ fn a_wait_for_health_delays_no_recovery_and_no_command() {
     for event in
         [Crash("db"), Crash("api"), AddResource, Restart("report"), Shutdown(1), Shutdown(3)]
     {
-        assert_harmless(&[(Break("report", Unhealthy, NODES), 215), (event, 10)]);
+        assert_harmless_in(
+            Layout::Mixed,
+            &[&[(Break("report", Unhealthy, NODES), 215)], &[(event, 10)]],
+        );
     }
+}
+
+#[test]
+fn a_wait_for_health_delays_no_retry_of_a_neighbour() {
+    let passing = [(Break("worker", FailedStart, NODES), 30), (Repair("worker", NODES), 0)];
+    assert_harmless_in(Layout::Mixed, &[&[(Break("report", Unhealthy, NODES), 700)], &passing]);
 }
 
 #[test]
@@ -181,16 +204,18 @@ fn slow_retries_do_not_starve_a_shutdown() {
 
 #[test]
 fn a_retry_does_not_go_on_to_the_next_node_during_a_related_recovery() {
-    assert_harmless(&[(Break("report", SlowFailedStart(15), NODES), 97), (Hang("worker"), 40)]);
+    let broken = [(Break("report", SlowFailedStart(15), NODES), 97)];
+    assert_harmless_in(Layout::Mixed, &[&broken, &[(Hang("worker"), 40)]]);
 }
 
 #[test]
 fn a_health_check_interrupts_no_service_that_recovers_by_itself() {
     let feature = Feature::health_checks();
     assert_ne!(feature.on, feature.off);
+    let events = [Stumble("api"), Crash("api"), Stumble("api"), Crash("db")];
     let history =
-        vec![(Stumble("api"), 10), (Crash("api"), 10), (Stumble("api"), 10), (Crash("db"), 30)];
-    crate::scene::each_seed(|seed| assert_eq!(feature.compare(&history, seed).harms, [""; 0]));
+        History { layout: Layout::Mixed, episodes: events.map(|event| vec![(event, 30)]).into() };
+    crate::scene::each_seed(|seed| assert_eq!(feature.harms(&history, seed), [""; 0]));
 }
 
 #[test]

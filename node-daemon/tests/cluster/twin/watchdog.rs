@@ -5,7 +5,8 @@ use std::time::Duration;
 use cluster_mailbox::Room;
 use fastrand::Rng;
 
-use super::history::{NODES, pick};
+use super::history::pick;
+use super::layout::NODES;
 use crate::agents::Delay;
 use crate::scene::{Bed, Scene, with_init_defaults};
 use crate::world::{Command, Fault, id};
