@@ -40,6 +40,8 @@ pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>>
 pub struct Conflicts {
     /// The resources that depend on it, with all else in their groups and clones. None of their actions may run.
     pub dependents: BTreeSet<String>,
+    /// The primitives among them that do depend on it, including itself.
+    pub followers: BTreeSet<String>,
     /// None of their actions may run either.
     pub serialized: BTreeSet<String>,
     /// These may not stop or be demoted.
@@ -89,6 +91,7 @@ pub fn conflicts(
         };
         let conflicts = Conflicts {
             dependents,
+            followers: owned(dependencies.dependents(id)),
             is_separable: is_separable(&cluster, id),
             serialized: owned(dependencies.serialized_with(id)),
             clones: owned(needs.iter().copied().filter(is_local).collect()),

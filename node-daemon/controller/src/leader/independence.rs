@@ -96,20 +96,10 @@ impl InFlight {
         let actions = transition.synapses().iter().map(|step| &step.action);
         let reconnected: BTreeSet<_> =
             actions.filter(|action| task(action) == Task::Start).filter_map(connection).collect();
-        // A start that does not depend on a retried resource follows its start only by an optional ordering.
-        let is_retried = |action: &GraphAction| {
-            self.subjects(action).iter().any(|id| self.retry_before(id).is_some())
-        };
-        let retried_starts =
-            transition.synapses().iter().map(|step| &step.action).filter(|action| {
-                is_retry
-                    && matches!(
-                        &*action.head.operation,
-                        "start" | "running" | "promote" | "promoted"
-                    )
-                    && is_retried(action)
-            });
-        let retried_starts = BTreeSet::from_iter(retried_starts.map(|action| action.head.id));
+        let optional = transition.synapses().iter().map(|step| &step.action).filter(|action| {
+            is_retry && self.retries.is_optional_input(action, &self.subjects(action))
+        });
+        let optional = BTreeSet::from_iter(optional.map(|action| action.head.id));
         for step in transition.synapses() {
             let (action, part) = (&step.action, Part::Action(step.action.head.id));
             if let Some(target) = fence_target(action) {
@@ -120,12 +110,11 @@ impl InFlight {
             }
             fenced_guests.extend(fenced_guest(action));
             link(Part::All, part);
-            let is_optional =
-                |number| task(action) == Task::Start && retried_starts.contains(number);
-            step.inputs
-                .iter()
-                .filter(|input| !is_optional(&input.id))
-                .for_each(|input| link(Part::Action(input.id), part));
+            for input in &step.inputs {
+                if task(action) != Task::Start || !optional.contains(&input.id) {
+                    link(Part::Action(input.id), part);
+                }
+            }
             nodes(action).filter_map(|node| self.set(node)).for_each(|remote| link(remote, part));
             for id in self.subjects(action) {
                 let Some(set) = self.set(id) else { continue };

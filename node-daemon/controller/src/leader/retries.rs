@@ -66,6 +66,19 @@ impl Retries {
             .is_some_and(|it| it.dependents.contains(id))
     }
 
+    /// Whether a start that is ordered after this action need not wait for it. That holds if the action brings up a retried
+    /// resource or one of its followers: all that must start after those is [blocked](Self::blocks) anyway.
+    pub fn is_optional_input(&self, action: &GraphAction, subjects: &[&str]) -> bool {
+        let mut shown = self.conflicts.iter().filter(|(id, _)| !self.hidden.contains(*id));
+        shown.any(|(_, conflicts)| match (&*action.head.operation, base(action)) {
+            ("start" | "promote", Some(id)) => conflicts.followers.contains(id),
+            ("running" | "promoted", None) => {
+                subjects.iter().any(|id| conflicts.dependents.contains(*id))
+            }
+            _ => false,
+        })
+    }
+
     /// Whether `other`, an action of the resource `id`, must wait for this one.
     pub fn collides(&self, work: &Unfinished, other: &GraphAction, id: &str) -> bool {
         let Some((retried, conflicts)) =

@@ -463,6 +463,27 @@ fn a_retry_delays_no_service_by_an_optional_ordering_or_a_stop_of_their_clone() 
 }
 
 #[test]
+fn what_starts_after_a_database_waits_with_it_for_the_retry_of_its_worker() {
+    each_seed(|seed| {
+        let mut bed = bed(&["db", "app"]);
+        bed.constraints += "<rsc_order id='o' first='db' then='d'/>";
+        let mut scene = start(&bed, seed);
+        scene.outage("app", ALL);
+        scene.run(20.0);
+        scene.begin_slow_retry("app");
+        let node = scene.place("db");
+        scene.mark();
+        scene.reality().dies(node, "db");
+        scene.run(10.0);
+        assert_eq!(scene.changes(), [""; 0]);
+        scene.run(15.0);
+        let starts =
+            Vec::from_iter(scene.changes().into_iter().filter(|it| it.starts_with("start d")));
+        assert_eq!(starts, [format!("start db node{node}"), "start d node2".to_owned()]);
+    });
+}
+
+#[test]
 fn a_new_dc_continues_a_retry() {
     each_seed(|seed| {
         let mut scene = start(&bed(&["app"]), seed);
