@@ -256,6 +256,8 @@ impl Plan {
         (self.stop_stage, self.unstoppable, self.cleared) = (stop_stage, unstoppable, cleared);
         self.after_maintenance = after_maintenance(forecast.cib(), assumed)?;
         self.verification.notes.extend(self.rendered.notes.iter().cloned());
+        let losses = forecast.replication_losses().into_iter();
+        self.verification.notes.extend(losses.map(|(_, loss)| format!("with this change, {loss}")));
         let [old, new] = [&self.current, &self.rendered.cib]
             .map(|cib| cib.root().attribute("validate-with").unwrap_or_default());
         if old != new {

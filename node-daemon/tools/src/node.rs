@@ -33,7 +33,7 @@ enum Command {
     Standby {
         #[command(flatten)]
         target: Target,
-        /// Do it even if the node has a primary that no replica can replace
+        /// Do it even if that leaves no primary, stops commits, or ends logical replication
         #[arg(long)]
         force: bool,
     },

@@ -45,6 +45,9 @@ enum Command {
         /// Keep a constraint that prefers the destination, until `resource clear`
         #[arg(long)]
         pin: bool,
+        /// Do it even if that stops commits, or ends logical replication
+        #[arg(long)]
+        force: bool,
     },
     /// Remove the constraints that moves and bans have left on a resource
     Clear {
@@ -83,9 +86,9 @@ pub fn run(arguments: &Arguments) -> ExitCode {
                 restart(resource, node.as_deref(), options, events)
             })
         }
-        Command::Move { target: Target { resource, common }, node, pin } => {
+        Command::Move { target: Target { resource, common }, node, pin, force } => {
             common.run("resource move", None, |options, events| {
-                relocate(resource, node.as_deref(), *pin, options, events)
+                relocate(resource, node.as_deref(), *pin, *force, options, events)
             })
         }
         Command::Clear { target: Target { resource, common }, node } => {

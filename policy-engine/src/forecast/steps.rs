@@ -11,6 +11,7 @@ use crate::simulate::membership::{has_quorum, members};
 use crate::simulate::{Bounds, Ending, Round, read};
 use crate::survey::idle;
 use crate::survey::judge::{Course, Judgement};
+use crate::survey::replication::Replication;
 use crate::survey::services::Services;
 use crate::transition::Transition;
 use cib_model::{DateTime, Document};
@@ -163,6 +164,12 @@ impl Forecast {
 
     pub fn execution(&self) -> &Execution {
         &self.execution
+    }
+
+    /// Each resource whose primary is left without the replicas that its commits need, or moves and thereby ends
+    /// something, with a clause that says so.
+    pub fn replication_losses(&self) -> Vec<(String, String)> {
+        Replication::read(self.cib()).losses(&self.before, &self.after)
     }
 
     pub fn assess(&self) -> Assessment {

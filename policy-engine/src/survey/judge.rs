@@ -297,6 +297,10 @@ impl Judge<'_, '_> {
 
     /// Why a service that runs cannot work.
     fn blockage(&self, id: &str, instance: &Instance<'_>) -> Option<String> {
+        let Course { before, after, .. } = *self.course;
+        if let Some(shortfall) = self.services.replication.shortfall(instance.name, before, after) {
+            return Some(shortfall + ".");
+        }
         let Basis { unfenced, quorum_lost, .. } = self.course.basis;
         let awaited =
             quorum_lost.as_ref().map(|_| "quorum").or(unfenced.as_ref().map(|_| "fencing"))?;

@@ -42,6 +42,7 @@ pub(crate) mod faults;
 pub(crate) mod idle;
 pub(crate) mod judge;
 mod outcome;
+pub(crate) mod replication;
 pub(crate) mod scenario;
 pub(crate) mod services;
 

@@ -1,6 +1,7 @@
 //! The services of a cluster: which resources do the same work, and which losses the user has accepted.
 
 use super::Fewer;
+use super::replication::Replication;
 use crate::cluster::Cluster;
 use crate::cluster::restrictions::Restrictions;
 use crate::cluster::situation::Situation;
@@ -30,6 +31,7 @@ pub(crate) struct Services {
     pub(super) addresses: BTreeMap<String, String>,
     /// The resources that need DLM, which blocks until a lost node is fenced.
     pub(super) lock_users: BTreeSet<String>,
+    pub(super) replication: Replication,
 }
 
 #[derive(Debug)]
@@ -58,7 +60,8 @@ impl Services {
     /// `cluster` must have its constraints.
     pub fn of(cluster: &Cluster<'_>) -> Services {
         let name = |id: ResourceId| cluster.resource(id).printable_id().to_owned();
-        let mut services = Services::default();
+        let mut services =
+            Services { replication: Replication::read(cluster.document), ..Services::default() };
         let mut families = BTreeMap::<_, BTreeSet<_>>::new();
         for leaf in leaves(cluster) {
             let (resource, top) =

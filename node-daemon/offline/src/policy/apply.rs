@@ -46,6 +46,10 @@ pub fn run(
     if !plan.unstoppable.is_empty() && source.is_live() && !arguments.force {
         return Err(CommandError::Unstoppable(text::listed(&plan.unstoppable)));
     }
+    let mut losses = plan.forecast.iter().flat_map(|it| it.replication_losses());
+    if let Some((_, loss)) = losses.next().filter(|_| !arguments.force) {
+        return Err(CommandError::Replication(loss));
+    }
     if !plan.has_changes() {
         return Ok(ExitCode::SUCCESS);
     }

@@ -35,6 +35,8 @@ pub enum CommandError {
     Verification,
     #[error("{0} cannot be stopped first; end its maintenance or stop it, or pass --force")]
     Unstoppable(String),
+    #[error("with this change, {0}; nothing was applied (--force overrides this)")]
+    Replication(String),
     #[error("not confirmed; nothing was applied (--yes skips the question)")]
     NotConfirmed,
     #[error("applied, but the outcome is unknown: {0}")]

@@ -22,11 +22,7 @@ use crate::pipeline::{self, Error, Event, Events, Options, Outcome};
 const STANDBY: &str = "standby";
 
 /// Puts a node in standby permanently, and waits until its resources have moved or stopped.
-pub fn standby(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
-    drain(name, true, options, events)
-}
-
-/// As [`standby`], but without `force` it refuses to leave a promotable clone without a primary.
+/// Without `force`, it refuses to leave a promotable clone without a primary, or a primary without its replicas.
 pub fn drain(
     name: &str,
     force: bool,
@@ -41,7 +37,9 @@ pub fn drain(
         );
         let goal = Goal::All(vec![Goal::Standby(name.clone(), true), Goal::Drained(name.clone())]);
         let change = Change::of_node(status.cib(), name, STANDBY, true)?;
-        let after = final_status(&pipeline.settle(change.applied_to(status.cib())?)?);
+        let forecast = pipeline.settle(change.applied_to(status.cib())?)?;
+        pipeline.protect_replication(&forecast, force)?;
+        let after = final_status(&forecast);
         // A primary that is going down anyway is no reason to refuse.
         let unchanged = final_status(&pipeline.forecast(&[])?);
         let primaries = unchanged.resources().filter(|resource| resource.has_primary());

@@ -25,6 +25,8 @@ pub enum Error {
         "{resource} would not stay on {node}: {reason}. Raise its resource-stickiness above that preference, or pass --pin to keep a constraint"
     )]
     WouldReturn { resource: String, node: String, reason: String },
+    #[error("{0}. Nothing was changed; --force accepts that")]
+    Replication(String),
     #[error("{0} is the local node; run this command on another one")]
     LocalNode(String),
     #[error("{0} is a member, or answers on the network, so it is not down")]

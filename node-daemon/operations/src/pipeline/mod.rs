@@ -224,6 +224,23 @@ impl Pipeline<'_> {
         ))
     }
 
+    /// Refuses a change that stops commits or ends a subscriber's replication, unless it is forced.
+    pub fn protect_replication(&mut self, forecast: &Forecast, force: bool) -> Result<(), Error> {
+        let losses = forecast.replication_losses();
+        if losses.is_empty() {
+            return Ok(());
+        }
+        let due = self.forecast(&[])?.replication_losses();
+        for (_, loss) in losses.into_iter().filter(|it| !due.contains(it)) {
+            let loss = format!("with this change, {loss}");
+            if !force {
+                return Err(Error::Replication(loss));
+            }
+            self.note(loss);
+        }
+        Ok(())
+    }
+
     /// Reports the forecast, and returns whether to carry the change out.
     pub fn announce(&mut self, forecast: &Forecast) -> Result<bool, Error> {
         let due = self.forecast(&[])?;

@@ -20,6 +20,7 @@ pub fn relocate(
     name: &str,
     node: Option<&str>,
     pin: bool,
+    force: bool,
     options: &Options<'_>,
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
@@ -47,6 +48,7 @@ pub fn relocate(
         }
         let forecast = Forecast::from(moved.followed_by(released));
         pipeline.assumed.clear();
+        pipeline.protect_replication(&forecast, force)?;
         if !plan.failed.is_empty() {
             pipeline.note(format!(
                 "the earlier failures of {} on {to} are cleared",

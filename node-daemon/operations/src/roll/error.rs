@@ -112,6 +112,8 @@ pub enum Refusal {
         "without {node}, {id} would not be {state}.{reason} (--allow-stop {id} overrides this)"
     )]
     WouldStop { node: String, id: String, state: &'static str, reason: String },
+    #[error("without {node}, {loss} (--allow-stop {id} overrides this)")]
+    Replication { node: String, id: String, loss: String },
     #[error("standby does not take {id} off {node}; is it unmanaged or in maintenance?")]
     NotDrained { node: String, id: String },
     #[error("{id} was not {state} after {node} had been drained")]

@@ -47,7 +47,7 @@ pub struct Planner<'v> {
 impl<'v> Planner<'v> {
     pub fn new(view: &'v View, options: &'v Options) -> Result<Planner<'v>, Refusal> {
         // An attempt to fence refuses a step even if it would fail.
-        let settled = Simulation::new(view.cib.clone(), view.now, Facts::default())
+        let settled = Simulation::new(all_ready(&view.cib), view.now, Facts::default())
             .with_perfect_fencing()
             .settle()
             .map_err(|error| Refusal::Forecast(error.into()));
@@ -155,6 +155,10 @@ impl<'v> Planner<'v> {
         let standby = |on| [Event::Standby { node: node.to_owned(), on }];
         let drained = then(from, &standby(true))?;
         self.check_empty(&drained.forecast().after, node)?;
+        let mut losses = drained.forecast().replication_losses().into_iter();
+        if let Some((id, loss)) = losses.find(|(id, _)| !self.may_stop(id)) {
+            return Err(Refusal::Replication { node: node.to_owned(), id, loss });
+        }
         // `check_quorum` counts the live votes.
         let gone = then(&drained, &[Event::NodeLeaves(node.to_owned()), Event::Quorum(true)])?;
         let before = self.instances(&from.forecast().after);
@@ -251,6 +255,16 @@ impl<'v> Planner<'v> {
             Some((id.clone(), state))
         })
     }
+}
+
+/// Each step waits until the instances are ready, so the forecast takes them to be.
+fn all_ready(cib: &Document) -> Document {
+    let status = cib.root().child("status").into_iter().flat_map(Element::descendants);
+    let waiting =
+        status.filter(|it| it.attribute("name").is_some_and(|name| name.ends_with("-waiting")));
+    let mut ready = cib.clone();
+    waiting.for_each(|pair| ready.remove(pair.id()));
+    ready
 }
 
 pub fn is_on(value: &str) -> bool {
