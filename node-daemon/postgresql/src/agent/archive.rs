@@ -8,11 +8,13 @@ use crate::error::{Context, Exit, Result};
 use crate::host::command::Run;
 use crate::host::wal::history_name;
 use crate::rules::facts::Facts;
-use crate::rules::history::Timeline;
+use crate::rules::history::{RECENT, Timeline};
 
 pub const JOB: &str = "archive";
 /// A subdirectory of `PGDATA.rejoin`.
 const SAVED: &str = "unarchived";
+/// The flag of a promotion whose earlier WAL the archive may lack.
+pub const GAPS: &str = "gaps";
 const LOOKUP: Duration = Duration::from_secs(3);
 /// For archiving one file.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,24 +32,80 @@ impl Agent<'_> {
         !timeout.is_zero() && shell.status().is_ok_and(|status| status.success())
     }
 
+    /// False also if the archive does not answer in time.
+    fn is_archived(&self, restore_command: &str, name: &str, timeout: Duration) -> bool {
+        // PostgreSQL itself removes a leftover with this name.
+        const PATH: &str = "pg_wal/RECOVERYHISTORY";
+        !restore_command.is_empty()
+            && self.transfer(restore_command, name, PATH, timeout)
+            && self.parameters.as_user("rm").arg(self.data.path(PATH)).run().is_ok()
+    }
+
+    fn archive(&self, name: &str, path: &str, timeout: Duration) -> Result {
+        let command = self.settings.value("archive_command")?;
+        Exit::Failed.unless(
+            !command.is_empty() && self.transfer(&command, name, path, timeout.min(TIMEOUT)),
+            format!("failed to archive {name}"),
+        )
+    }
+
     /// The first timeline from `lowest` on that is not in the archive. A trial restore may have left one there.
     pub(super) fn free_timeline(&self, lowest: Timeline) -> Timeline {
-        const PATH: &str = "pg_wal/RECOVERYHISTORY";
         let (command, started) =
-            (self.data.configured("restore_command").unwrap_or_default(), Instant::now());
+            (self.settings.value("restore_command").unwrap_or_default(), Instant::now());
+        let left = || LOOKUP.saturating_sub(started.elapsed());
         let mut timeline = lowest;
-        while !command.is_empty()
-            && self.transfer(
-                &command,
-                &history_name(timeline),
-                PATH,
-                LOOKUP.saturating_sub(started.elapsed()),
-            )
-            && self.parameters.as_user("rm").arg(self.data.path(PATH)).run().is_ok()
-        {
+        while self.is_archived(&command, &history_name(timeline), left()) {
             timeline += 1;
         }
         timeline
+    }
+
+    pub(super) fn tend_archive(&self) -> Result {
+        let result = self.archive_leftovers(Duration::MAX).and_then(|()| self.fill_gaps());
+        if self.lack_of_space().is_some() && self.is_replica() {
+            self.data.remove_old_wal()?;
+        }
+        result
+    }
+
+    /// Archives what lost primaries have not: their last segments, and the history files of their timelines. A restore
+    /// would stop at the first missing file of either kind, and report success.
+    fn fill_gaps(&self) -> Result {
+        let restore = self.settings.value("restore_command")?;
+        let is_due = self.runtime.has(GAPS) && self.is_known_primary() && !restore.is_empty();
+        let Some(found) = is_due.then(|| self.data.find()).transpose()?.flatten() else {
+            self.runtime.clear(GAPS);
+            return Ok(());
+        };
+        let (history, wal) = (found.wal.history, self.data.control()?.wal);
+        let lacks = |name: &str| !self.is_archived(&restore, name, TIMEOUT);
+        // The latest first, or a standby that follows the archive could take an abandoned timeline for the latest.
+        for timeline in (2..=history.timeline()).rev().take(RECENT) {
+            let name = history_name(timeline);
+            if lacks(&name)
+                && let Some(own) = history.as_if_promoted(timeline)
+            {
+                let is_original =
+                    history.up_to(timeline).is_some() && wal.path.join(&name).exists();
+                if !is_original {
+                    self.parameters.write_as_user(&wal.path.join(&name), own.file().as_bytes())?;
+                }
+                self.archive(&name, &format!("pg_wal/{name}"), TIMEOUT)?;
+            }
+        }
+        for fork in history.forks().rev() {
+            let before = (0..fork / wal.segment_size).rev();
+            let files = before.map(|number| wal.file_in(&history, number * wal.segment_size));
+            let names = files.take_while(|path| path.exists());
+            let names = names.filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()));
+            // The oldest first, because the next search stops at the first file that it finds.
+            for name in Vec::from_iter(names.take_while(|name| lacks(name))).iter().rev() {
+                self.archive(name, &format!("pg_wal/{name}"), TIMEOUT)?;
+            }
+        }
+        self.runtime.clear(GAPS);
+        Ok(())
     }
 
     /// The files that a rewind or clone would have destroyed.
@@ -66,7 +124,7 @@ impl Agent<'_> {
 
     pub(super) fn save_unarchived(&self) -> Result {
         let (names, target) = (self.data.unarchived(), self.parameters.work.join(SAVED));
-        if names.is_empty() || self.data.configured("archive_mode")? == "off" {
+        if names.is_empty() || self.settings.value("archive_mode")? == "off" {
             return Ok(());
         }
         let script = r#"mkdir -p "$0"; for name; do
@@ -80,16 +138,20 @@ impl Agent<'_> {
     pub(super) fn archive_leftovers(&self, timeout: Duration) -> Result {
         let (saved, mut left, started) = (self.saved(), self.data.unarchived(), Instant::now());
         let is_primary = self.server.runs() && !self.data.is_standby();
-        if !left.is_empty() && (is_primary || self.data.configured("archive_mode")? != "on") {
+        if !left.is_empty() && (is_primary || self.settings.value("archive_mode")? != "on") {
             left.clear();
         }
         let archive = |name: &str, path: &str| {
-            let command = self.data.configured("archive_command")?;
-            let limit = timeout.saturating_sub(started.elapsed()).min(TIMEOUT);
-            Exit::Failed.unless(
-                !command.is_empty() && self.transfer(&command, name, path, limit),
-                format!("failed to archive {name}"),
-            )
+            let result = self.archive(name, path, timeout.saturating_sub(started.elapsed()));
+            // The successor may have filled this gap with other text.
+            result.or_else(|error| {
+                let restore = self.settings.value("restore_command")?;
+                let left = timeout.saturating_sub(started.elapsed()).min(TIMEOUT);
+                match name.ends_with(".history") && self.is_archived(&restore, name, left) {
+                    true => Ok(()),
+                    false => Err(error),
+                }
+            })
         };
         for name in saved {
             let path = self.parameters.work.join(SAVED).join(&name);
@@ -107,12 +169,19 @@ impl Agent<'_> {
 
     pub(super) fn watch_archive(&self, facts: &Facts) -> Option<String> {
         let saved = self.saved();
-        let is_ours = facts.is_replica || !saved.is_empty();
-        let oldest = saved
+        let is_archiving = facts.setting("archive_mode") != "off";
+        if !is_archiving {
+            self.runtime.clear(GAPS);
+        }
+        let gaps =
+            self.runtime.has(GAPS).then(|| "the WAL from before the last promotion".to_owned());
+        let is_ours = facts.is_replica || !saved.is_empty() || gaps.is_some();
+        let oldest = gaps
             .into_iter()
+            .chain(saved)
             .chain(self.data.unarchived())
             .next()
-            .filter(|_| facts.setting("archive_mode") != "off");
+            .filter(|_| is_archiving);
         let waited = self.runtime.unchanged("unarchived", oldest.as_deref());
         let oldest = oldest?;
         if is_ours && (waited.is_zero() || self.runtime.is_due(JOB, GRACE)) {

@@ -53,7 +53,7 @@ impl Agent<'_> {
             return Ok(());
         }
         let configured = |name| {
-            self.data.configured(name).map_err(|error| Exit::NotInstalled.because(error.reason))
+            self.settings.value(name).map_err(|error| Exit::NotInstalled.because(error.reason))
         };
         for target in RECOVERY_TARGETS.into_iter().filter(|_| self.data.has("recovery.signal")) {
             let reason = format!(
@@ -127,6 +127,7 @@ impl Agent<'_> {
     pub(super) fn warnings(&self, facts: Option<&Facts>) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.lack_of_space());
         let Some(facts) = facts else { return warnings };
+        warnings.extend(self.watch_settings(facts).err().map(|error| error.reason));
         warnings.extend(facts.asynchrony().filter(|_| !self.parameters.asynchronous));
         warnings.extend(facts.unsupported(self.parameters.copies));
         let (names, started) = (&facts.standby_names, self.cluster.values(Attribute::Summary));
@@ -144,30 +145,46 @@ impl Agent<'_> {
         warnings
     }
 
+    /// Keeps the last valid settings, and returns to the administrator's files when they are corrected.
+    fn watch_settings(&self, facts: &Facts) -> Result {
+        if !self.settings.uses_last_valid() {
+            return if facts.errors.is_empty() {
+                self.settings.keep(&facts.configured)
+            } else {
+                Ok(())
+            };
+        }
+        if self.settings.choose()? {
+            self.server.reload();
+        }
+        self.settings.check().context("it runs with its last valid settings")
+    }
+
     /// An open connection hides a changed password or rule until the next failover. This is a job, because a monitor
     /// that waits for a dead host would delay that failover.
     pub(super) fn check_access(&self) -> Result {
         let check = || {
-            let mut peers = self
+            let peers = self
                 .cluster
                 .values(Attribute::Score)
                 .into_keys()
                 .filter(|node| *node != self.parameters.node);
-            peers.try_for_each(|node| {
+            Result::<Vec<_>>::from_iter(peers.map(|node| {
                 self.server
                     .check_access(&node)
                     .context(format!("cannot connect to {node} for replication"))
-            })
+            }))
         };
         let again = |_| {
             // The other server may just be changing its role.
             std::thread::sleep(3 * SECOND);
             check()
         };
-        match check().or_else(again) {
-            Ok(()) => self.runtime.clear(ACCESS),
+        let peers = check().or_else(again);
+        match &peers {
+            Ok(_) => self.runtime.clear(ACCESS),
             Err(error) => self.runtime.set(ACCESS, &error.reason)?,
         }
-        Ok(())
+        self.note_synced_slots(&peers.unwrap_or_default())
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::promotion::ATTEMPTS;
 use super::replica::MAX_LAG;
-use super::{Agent, GRACE, PENDING, attempt};
+use super::{Agent, GRACE, PENDING, attempt, join};
 use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, Heartbeat};
 use crate::host::command::{SECOND, while_advancing, within};
@@ -16,11 +16,15 @@ use crate::rules::election::{Decision, Election, Obstacle, Vote, Votes};
 use crate::rules::facts::Facts;
 use crate::rules::history::{Lsn, Wal};
 use crate::rules::integrity::Integrity;
-use crate::rules::record::Past;
+use crate::rules::record::{Past, Record, Standbys};
 use crate::rules::{MIB, Node, Nodes};
 
 /// How long a copy with a handicap leaves the promotion to others.
 const LAST_RESORT: Duration = Duration::from_secs(30);
+/// The timer of a copy that the votes allow to be promoted.
+pub(super) const ELECTED: &str = "elected";
+/// Above any replica's, because only this copy still has the rows of unlogged tables.
+const RESTART_SCORE: &str = "101";
 
 pub(super) struct Tally {
     pub votes: Votes,
@@ -39,6 +43,7 @@ impl Agent<'_> {
     pub(super) fn vote(&self, past: &Past) -> Result<Option<Vote>> {
         self.runtime.set(PENDING, "")?;
         self.runtime.lasting("disconnected", false);
+        self.runtime.lasting(join::STALL, false);
         if self.server.runs() {
             self.server.disconnect()?;
             let is_usable = self.data.is_standby() && self.server.is_guarded();
@@ -52,7 +57,8 @@ impl Agent<'_> {
             }
             let wal = Wal { history: found.wal.history.recent(), ..found.wal };
             let (serves, by_hand) = (self.server.runs(), self.state.has_served_by_hand());
-            Vote { system: found.system, wal, integrity, serves, by_hand }
+            let is_unknown = self.state.load().is_some_and(|state| state.is_unknown);
+            Vote { system: found.system, wal, integrity, serves, by_hand, is_unknown }
         });
         self.cluster.cast(vote.as_ref()).map(|()| vote)
     }
@@ -227,7 +233,9 @@ impl Agent<'_> {
             tally = self.tally(&past)?;
         }
         // The scheduler has had time to choose this copy, so a constraint may rule it out.
-        if vacancy >= GRACE / 2 && permit(&tally.decision).is_ok() {
+        let has_waited =
+            self.runtime.lasting(ELECTED, permit(&tally.decision).is_ok()) >= GRACE / 2;
+        if has_waited {
             self.offer_wal(&past, &tally.votes)?;
         }
         let Some(Some(own)) = tally.votes.get(&self.parameters.node) else {
@@ -244,7 +252,10 @@ impl Agent<'_> {
             );
         };
         if let Decision::Wait(
-            obstacle @ (Obstacle::Missing(_) | Obstacle::NotIntact(_) | Obstacle::Outdated { .. }),
+            obstacle @ (Obstacle::Missing(_)
+            | Obstacle::NotIntact(_)
+            | Obstacle::Unverified
+            | Obstacle::Outdated { .. }),
         ) = &tally.decision
         {
             return Err(failed(format!(
@@ -253,20 +264,40 @@ impl Agent<'_> {
             )));
         }
         let (_, is_behind) = permit(&tally.decision)?;
+        if !has_waited && let Some(node) = self.awaited_primary(&past, &tally.votes) {
+            return Err(failed(format!(
+                "{node} would keep its unlogged tables, so it comes first"
+            )));
+        }
         let score = self.readiness(own, vacancy)?;
         match self.handicap(false) {
             Some(reason) if vacancy < LAST_RESORT => Err(failed(reason)),
             Some(_) => self.hold_after_failure(false).map_or(Ok("1"), |reason| Err(failed(reason))),
-            None if is_behind && score == "100" => Ok("50"),
+            None if is_behind && matches!(score, "100" | RESTART_SCORE) => Ok("50"),
             None => Ok(score),
         }
+    }
+
+    /// The last primary, if it has stopped cleanly and this copy is starting too. After a failure or in a switchover, a
+    /// replica still has its score.
+    fn awaited_primary<'p>(&self, past: &'p Past, votes: &Votes) -> Option<&'p Node> {
+        let has_stopped = |record: &&Record| {
+            record.is_closed() || matches!(record.quorum.standbys, Standbys::Asynchronous { .. })
+        };
+        let record = past.record().filter(has_stopped)?;
+        let primary = &record.quorum.primary;
+        let may_restart = votes.get(primary).is_none_or(|vote| {
+            vote.as_ref().is_some_and(|vote| !vote.serves && vote.integrity == Integrity::Intact)
+        });
+        let is_starting = || self.cluster.own(Attribute::Score).is_none();
+        (*primary != self.parameters.node && may_restart && is_starting()).then_some(primary)
     }
 
     /// The score of a copy that can be promoted in time. A crash recovery can outlast any timeout, so it comes first.
     fn readiness(&self, own: &Vote, vacancy: Duration) -> Result<&'static str> {
         if !self.data.is_standby() {
             if self.data.control()?.is_shut_down {
-                return Ok("100");
+                return Ok(RESTART_SCORE);
             }
             self.resume()?;
         }
@@ -290,7 +321,7 @@ impl Agent<'_> {
         let control = self.data.control()?;
         let is_near = match self.server.replayed_segment() {
             Some(begin) => end.saturating_sub(begin) <= control.wal.segment_size,
-            None => self.data.configured("update_process_title")? == "off",
+            None => self.settings.value("update_process_title")? == "off",
         };
         Ok(control.is_in_archive_recovery && is_near)
     }
@@ -315,7 +346,8 @@ impl Agent<'_> {
 
 fn vote_of(peer: Peer) -> (Node, Option<Vote>) {
     let Peer { node, system, wal, .. } = peer;
-    (node, Some(Vote { system, wal, integrity: Integrity::Intact, serves: true, by_hand: false }))
+    let integrity = Integrity::Intact;
+    (node, Some(Vote { system, wal, integrity, serves: true, by_hand: false, is_unknown: false }))
 }
 
 /// See [`Election::present`].

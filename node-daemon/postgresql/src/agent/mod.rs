@@ -3,6 +3,8 @@
 mod archive;
 mod checks;
 mod election;
+mod join;
+mod logical;
 mod primary;
 mod promotion;
 mod rejoin;
@@ -21,6 +23,7 @@ use crate::host::data::Data;
 use crate::host::queries::{Ping, brief, is_about_a_file};
 use crate::host::runtime::Runtime;
 use crate::host::server::Server;
+use crate::host::settings::Settings;
 use crate::host::state::State;
 use crate::parameters::{METADATA, Parameters, meta};
 use crate::rules::facts::Facts;
@@ -54,6 +57,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         cluster: Cluster::new(parameters, deadline),
         server: Server(parameters),
         data: Data(parameters),
+        settings: Settings(parameters),
         state: State(parameters),
         runtime: Runtime(&parameters.run),
     };
@@ -70,6 +74,7 @@ struct Agent<'p> {
     cluster: Cluster<'p>,
     server: Server<'p>,
     data: Data<'p>,
+    settings: Settings<'p>,
     state: State<'p>,
     runtime: Runtime<'p>,
 }
@@ -99,8 +104,8 @@ impl Agent<'_> {
             ["meta-data", ..] => print!("{METADATA}"),
             ["usage" | "help", ..] => println!("{USAGE}"),
             ["job", rejoin::JOB, method, primary] => self.rejoin(method, primary)?,
-            ["job", archive::JOB] => self.archive_leftovers(Duration::MAX)?,
-            ["job", checks::JOB] => self.check_access().and(self.advance_replica_slot())?,
+            ["job", archive::JOB] => self.tend_archive()?,
+            ["job", checks::JOB] => self.check_access().and(self.tend_replica_slots())?,
             ["job", promotion::JOB] => _ = self.server.sql("CHECKPOINT")?,
             _ => return Err(Exit::Unimplemented.because(USAGE)),
         }
@@ -172,18 +177,23 @@ impl Agent<'_> {
     }
 
     fn monitor(&self) -> Result<Exit> {
+        attempt(self.server.remember());
         let is_pending = self.runtime.has(PENDING);
         let is_probe = self.parameters.interval.is_zero();
+        if is_pending && self.server.runs() && !self.data.is_standby() {
+            return Err(Exit::FailedPromoted.because(primary::NOT_PROMOTED));
+        }
         if !is_probe && self.awaits_promotion() {
             return Ok(Exit::Ok);
         }
         let (mut facts, mut warnings) = (None, Vec::new());
         if !(is_pending || self.server.is_starting() && self.data.is_standby()) {
             if !self.server.runs() {
-                let is_gone = self.server.processes().is_empty();
-                Exit::Failed
-                    .unless(is_gone, "the postmaster has exited, and left processes behind")?;
-                return Ok(Exit::NotRunning);
+                let pgdata = self.parameters.pgdata.display();
+                let problem = format!("PostgreSQL has processes, but no postmaster in {pgdata}");
+                return Exit::Failed
+                    .unless(!self.server.has_processes(), problem)
+                    .map(|()| Exit::NotRunning);
             }
             facts = self.query(&mut warnings)?;
         }

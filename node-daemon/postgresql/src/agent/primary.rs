@@ -18,6 +18,7 @@ use crate::rules::{Nodes, listed};
 
 /// The start time of the server that is known to be the cluster's primary.
 pub(super) const CONFIRMED: &str = "primary";
+pub(super) const NOT_PROMOTED: &str = "PostgreSQL is writable, but the cluster has not promoted it";
 /// How long a standby keeps its slot without a connection or a heartbeat.
 pub(super) const SILENCE: Duration = Duration::from_secs(15);
 
@@ -60,8 +61,7 @@ impl Agent<'_> {
             };
             if !(is_last && is_intact) {
                 self.cluster.retract(&[Attribute::Score]);
-                return Err(Exit::FailedPromoted
-                    .because("PostgreSQL is writable, but the cluster has not promoted it"));
+                return Err(Exit::FailedPromoted.because(NOT_PROMOTED));
             }
             self.cluster.retract_vote()?;
             attempt(self.cluster.forbid_promotion_by_default());
@@ -104,6 +104,7 @@ impl Agent<'_> {
     pub(super) fn monitor_primary(&self, facts: &Facts) -> Vec<String> {
         let mut warnings =
             Vec::from_iter(self.state.advance(facts.flushed).err().map(|error| error.reason));
+        attempt(self.state.note_acknowledged(facts.acknowledged().unwrap_or(0)));
         // A state file of 0.4.0 lacks some fields.
         if self.is_known_primary() {
             attempt(self.state.adopt(true));
@@ -151,7 +152,16 @@ impl Agent<'_> {
         };
         self.cluster.report(Attribute::Summary, Some(&summary));
         self.cluster.report(Attribute::Outage, outage.as_deref());
+        self.report_needs(facts);
+        warnings.extend(self.watch_logical_slots(facts));
         warnings
+    }
+
+    /// A replica reports what it would need as the primary, for forecasts.
+    pub(super) fn report_needs(&self, facts: &Facts) {
+        let count = facts.acknowledgements();
+        let needs = format!("{count} {}", facts.standby_names.names.join(" "));
+        self.cluster.report(Attribute::Needs, (count > 0).then_some(&needs));
     }
 
     /// A new primary's first monitor waits for the start of other instances, so their notification reports instead.
@@ -229,6 +239,7 @@ impl Agent<'_> {
             admitted.remove(&self.parameters.node);
             rejoining.extend(self.cluster.values(Attribute::Waiting).into_keys());
         }
+        record.unverified.retain(|node| !admitted.contains(node) && !slotless.contains(node));
         let facts = &self.drop_slots(facts, &admitted)?;
         let standbys = (!record.mixed).then(|| &(&admitted | &record.unmanaged) | &slotless);
         let quorum = self.quorum(facts.synchrony(), &past, standbys.as_ref());
@@ -267,6 +278,7 @@ impl Agent<'_> {
         let record = Record::first(
             found.system,
             found.wal.history.recent(),
+            found.wal.history.begin(),
             self.quorum(facts.synchrony(), past, None),
         );
         Ok(Record { mixed: true, ..record })

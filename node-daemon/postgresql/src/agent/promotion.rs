@@ -1,5 +1,6 @@
 //! The promotion.
 
+use std::cmp::Ordering;
 use std::time::{Duration, Instant};
 
 use super::election::{Tally, permit};
@@ -7,14 +8,15 @@ use super::primary::intact_voters;
 use super::{Agent, PENDING, archive, attempt};
 use crate::error::{Exit, Result, failed};
 use crate::host::cluster::{Attribute, PRIMARY_SCORE};
-use crate::host::command::{Run, SECOND, within};
+use crate::host::command::{Run, SECOND, in_parallel, within};
 use crate::host::runtime::uptime;
 use crate::parameters::meta;
 use crate::rules::election::Decision;
 use crate::rules::facts::Facts;
-use crate::rules::history::{Lsn, Timeline, format_lsn};
+use crate::rules::history::{Lsn, format_lsn};
+use crate::rules::integrity::Found;
 use crate::rules::record::{Past, Record};
-use crate::rules::{Nodes, listed};
+use crate::rules::{Limit, Nodes, listed};
 
 pub const JOB: &str = "checkpoint";
 /// `COUNT UPTIME`: the promotions since the last successful one, and when the last of them ended.
@@ -87,38 +89,69 @@ impl Agent<'_> {
         Exit::Failed.unless(is_ready, self.parameters.see_log(&problem)).map(|()| facts)
     }
 
-    /// A forced promotion may repeat one that this partition has missed, at the same position. It skips a number of
-    /// timelines that differs for each node, so that the two histories can be told apart.
-    fn skipped_timelines(&self, tally: &Tally) -> Timeline {
-        let all = meta("notify_all_uname");
-        let before = all.split_whitespace().filter(|node| **node < *self.parameters.node).count();
-        if tally.is_forced { 1 + before as Timeline } else { 0 }
+    /// Whether the copy can continue its timeline, as after any clean restart of PostgreSQL. It must be the cluster's
+    /// last primary, or one that the cluster adopts. `stored` is any record of its database.
+    fn may_restart(
+        &self,
+        past: &Past,
+        tally: &Tally,
+        found: &Found,
+        stored: Option<&Record>,
+    ) -> Result<bool> {
+        let timeline = found.wal.timeline();
+        let is_last = match stored.map(|record| record.history.timeline().cmp(&timeline)) {
+            None | Some(Ordering::Less) => true,
+            Some(Ordering::Equal) => past.has_primary(&self.parameters.node),
+            Some(Ordering::Greater) => false,
+        };
+        let mut copies = tally.votes.values().flatten().filter(|vote| vote.system == found.system);
+        Ok(is_last
+            && !(tally.is_forced || found.has_standby_signal || found.has_backup_label)
+            && !self.data.has("recovery.signal")
+            && copies.all(|vote| (vote.wal.timeline(), vote.wal.end) <= (timeline, found.wal.end))
+            && self.data.control()?.is_clean_primary
+            && self.free_timeline(timeline + 1) == timeline + 1)
+    }
+
+    /// The limits of the last run. One falls only if every copy answers, and no further than all their files agree.
+    fn limits(&self, tally: &Tally) -> Result<Vec<Limit>> {
+        let others =
+            Vec::from_iter(tally.votes.keys().filter(|node| **node != self.parameters.node));
+        let peers = in_parallel(&others, |node| self.server.peer(node).ok());
+        let peers = Vec::from_iter(peers.into_iter().flatten());
+        let mut limits = self.data.control()?.limits;
+        for (name, value) in limits.iter_mut().filter(|_| peers.len() + 1 >= self.parameters.copies)
+        {
+            let wanted = peers.iter().filter_map(|peer| peer.facts.limits.get(name)).max();
+            *value = (*value).min(wanted.copied().unwrap_or(0));
+        }
+        Ok(limits)
     }
 
     fn take_over(&self, past: &Past, tally: &Tally) -> Result {
         let Agent { parameters, server, .. } = self;
         let (acknowledged, _) = permit(&tally.decision)?;
-        self.resume()?;
+        let election = self.election(past, tally);
         let found = self.data.find()?.ok_or_else(|| failed("the WAL is unreadable"))?;
-        let mut admitted = Nodes::from_iter(intact_voters(&tally.votes));
-        admitted.remove(&parameters.node);
-        let facts = self.finish_replay(found.wal.end)?;
-        let facts = facts.map(|facts| self.drop_slots(&facts, &admitted)).transpose()?;
         let stored = past.record().cloned().or_else(|| self.cluster.stored_record().ok()?);
         let stored = stored.filter(|record| record.system == found.system);
-        let used = tally
-            .votes
-            .values()
-            .flatten()
-            .filter(|vote| vote.system == found.system)
-            .map(|vote| vote.wal.timeline());
-        let used = used
-            .chain(past.promotion().map(|last| last.timeline))
-            .chain(stored.map(|record| record.history.timeline()));
-        let mut timeline =
-            used.max().unwrap_or(0).saturating_add(1 + self.skipped_timelines(tally));
-        if facts.as_ref().is_none_or(|facts| facts.has_archive) {
-            timeline = self.free_timeline(timeline);
+        let mut admitted = Nodes::from_iter(intact_voters(&tally.votes));
+        admitted.retain(|node| *node != parameters.node && !election.is_unverified(node));
+        let restarts = self.may_restart(past, tally, &found, stored.as_ref())?;
+        let (mut facts, mut timeline) = (None, found.wal.timeline());
+        if !restarts {
+            self.resume()?;
+            let replayed = self.finish_replay(found.wal.end)?;
+            facts = replayed.map(|facts| self.drop_slots(&facts, &admitted)).transpose()?;
+            let copies = tally.votes.values().flatten().filter(|vote| vote.system == found.system);
+            let used = copies
+                .map(|vote| vote.wal.timeline())
+                .chain(past.promotion().map(|last| last.timeline))
+                .chain(stored.map(|record| record.history.timeline()));
+            timeline = used.max().unwrap_or(0).saturating_add(1);
+            if facts.as_ref().is_none_or(|facts| facts.has_archive) {
+                timeline = self.free_timeline(timeline);
+            }
         }
         let mixed = past.may_be_mixed() && tally.ballots < parameters.copies;
         let mut unmanaged =
@@ -129,18 +162,25 @@ impl Agent<'_> {
                 (facts.standby_names.clone(), facts.setting("synchronous_commit").into())
             }
             None => (
-                self.data.configured("synchronous_standby_names")?.into(),
-                self.data.configured("synchronous_commit")?,
+                self.settings.value("synchronous_standby_names")?.into(),
+                self.settings.value("synchronous_commit")?,
             ),
         };
         // Without queries, no replica is locked out before the first monitor.
         let standbys = (!mixed && facts.is_some()).then(|| &admitted | &unmanaged);
         let quorum =
             self.quorum((&names, names.acknowledgements(&commit)), past, standbys.as_ref());
-        let election = self.election(past, tally);
         let record = election.record((found.system, &found.wal), acknowledged, timeline, quorum);
+        let nodes =
+            Nodes::from_iter(meta("notify_all_uname").split_whitespace().map(str::to_owned));
+        let mut unverified = nodes.clone();
+        unverified.retain(|node| {
+            let has_missed = tally.is_forced && !tally.votes.contains_key(node);
+            *node != parameters.node && (has_missed || election.is_unverified(node))
+        });
+        let (listed_names, forced) = (names.names, tally.is_forced);
         let record =
-            Record { mixed, unmanaged, listed: names.names, forced: tally.is_forced, ..record };
+            Record { mixed, unmanaged, listed: listed_names, forced, unverified, ..record };
 
         self.cluster.retract_vote()?;
         self.cluster.store(&record, past)?;
@@ -151,34 +191,38 @@ impl Agent<'_> {
             "promoting to timeline {timeline} at {}, with the votes of {voters}",
             format_lsn(found.wal.end)
         ));
-        let expected = past.record().map(|record| record.quorum.members()).unwrap_or_default();
-        if let Some(facts) = &facts {
-            attempt(self.create_slots(facts, &admitted, &expected));
-        }
-        self.data.write_histories(found.wal.timeline() + 1..timeline, &record.history)?;
         self.runtime.clear(PENDING);
-        self.end_recovery(&record).inspect_err(|_| attempt(server.halt()))
+        self.runtime.set(archive::GAPS, "")?;
+        let begin = || {
+            if restarts {
+                return server.launch_writable(&self.limits(tally)?);
+            }
+            if let Some(facts) = &facts {
+                let known = past.record().map(Record::copies).unwrap_or_default();
+                attempt(self.create_slots(facts, &admitted, &(&known & &nodes)));
+            }
+            self.data.write_histories(found.wal.timeline() + 1..timeline, &record.history)?;
+            self.data.make_standby()?;
+            parameters
+                .tool("pg_ctl")
+                .args(["promote", "-s", "-W", "-D"])
+                .arg(&parameters.pgdata)
+                .run()
+        };
+        begin().and_then(|()| self.await_writes(&record)).inspect_err(|_| attempt(server.halt()))
     }
 
-    fn end_recovery(&self, record: &Record) -> Result {
+    fn await_writes(&self, record: &Record) -> Result {
         let Agent { parameters, server, .. } = self;
-        let wait = || {
-            let is_writable = || {
-                !self.data.is_standby()
-                    && server.sql("SELECT pg_is_in_recovery()").is_ok_and(|answer| answer == "f")
-            };
-            let has_ended = within(parameters.timeout, || !server.runs() || is_writable());
-            Exit::Failed.unless(
-                has_ended && server.runs(),
-                parameters.see_log("PostgreSQL has not left recovery"),
-            )
+        let is_writable = || {
+            !self.data.is_standby()
+                && server.sql("SELECT pg_is_in_recovery()").is_ok_and(|answer| answer == "f")
         };
-        parameters
-            .tool("pg_ctl")
-            .args(["promote", "-s", "-W", "-D"])
-            .arg(&parameters.pgdata)
-            .run()?;
-        wait()?;
+        let has_ended = within(parameters.timeout, || !server.runs() || is_writable());
+        Exit::Failed.unless(
+            has_ended && server.runs(),
+            parameters.see_log("PostgreSQL has not become writable"),
+        )?;
         // No replica follows before this action has succeeded.
         let is_as_recorded =
             self.data.find()?.is_some_and(|found| found.wal.history.includes(&record.history));
@@ -186,12 +230,6 @@ impl Agent<'_> {
             is_as_recorded,
             "PostgreSQL has begun another timeline than the recorded one",
         )?;
-        // Only a primary can lower its limits to the configured ones.
-        if server.has_option("--max_") {
-            server.halt()?;
-            server.spawn(&[])?;
-            wait()?;
-        }
         self.note_primary()
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Agent, PENDING, archive, replica};
+use super::{Agent, PENDING, archive, join, replica};
 use crate::error::{Context, Exit, Result, failed};
 use crate::host::cluster::Attribute;
 use crate::host::command::{Run, SECOND, while_advancing};
@@ -57,6 +57,7 @@ impl Agent<'_> {
         self.runtime.set(PENDING, "")?;
         self.runtime.clear(replica::TARGET);
         self.runtime.cancel(archive::JOB);
+        self.runtime.lasting(join::STALL, false);
         self.parameters.log(&format!("{method} from {primary}, because {cause}"));
         self.runtime.spawn(JOB, &[&serde_json::json!(method).to_string(), primary])?;
         Ok(self.parameters.see_log("rejoining"))
@@ -231,6 +232,10 @@ impl Agent<'_> {
         let (work, pgdata) = (&parameters.work, &parameters.pgdata);
         let (clone, attempt) = (work.join("clone"), work.join("clone-id"));
         self.server.halt()?;
+        if self.lack_of_space().is_some() || attempt.exists() {
+            // The last attempt may have failed for lack of space.
+            self.data.remove_old_wal()?;
+        }
         // A retry reuses the number, and so replaces the leftovers.
         let number = std::fs::read_to_string(&attempt).ok().and_then(|text| text.parse().ok());
         let number: i64 = number.unwrap_or(jiff::Timestamp::now().as_second());
@@ -262,6 +267,8 @@ impl Agent<'_> {
             failed(parameters.see_log(&format!("cannot clone the primary on {}", source.node)))
         })?;
 
+        // An administrator may have started the old copy meanwhile.
+        self.server.halt()?;
         parameters.as_user("rm").arg(attempt).run()?;
         parameters.write_as_user(&work.join("incomplete"), b"")?;
         self.state.update(|state| state.integrity = Integrity::Restored)?;

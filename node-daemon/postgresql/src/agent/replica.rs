@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::rejoin::{self, Method};
-use super::{Agent, GRACE, PENDING, PROMOTION, attempt};
+use super::election::ELECTED;
+use super::{Agent, GRACE, PENDING, PROMOTION, archive, attempt, rejoin};
 use crate::error::{Result, failed};
 use crate::host::cluster::Attribute;
 use crate::host::command::{Run, SECOND, within};
@@ -19,6 +19,8 @@ use crate::rules::{MIB, slots};
 pub const TARGET: &str = "target";
 /// The promotion after which this replica has admitted itself.
 const SLOTLESS: &str = "slotless";
+/// The end of the WAL when the replica last noted what was acknowledged.
+const FLUSHED: &str = "flushed";
 /// A replica with more bytes to replay is not promoted, because that could time out.
 pub const MAX_LAG: u64 = 256 * MIB;
 /// How long a replica waits for its slot. The primary creates none while its node is in maintenance.
@@ -66,6 +68,10 @@ impl Agent<'_> {
             }
             self.cancel_rejoin()?;
         }
+        let is_full = self.lack_of_space().is_some();
+        if is_full {
+            attempt(self.runtime.spawn(archive::JOB, &[]));
+        }
         let upstream = self.server.upstream().filter(|_| self.server.runs());
         let lag = facts.and_then(|facts| facts.lag);
         // A primary's score is also missing while its cluster services restart.
@@ -87,14 +93,29 @@ impl Agent<'_> {
         if let Some(reason) = self.runtime.get(rejoin::FAILURE) {
             return Err(failed(reason));
         }
+        self.runtime.lasting(ELECTED, false);
         // The score outlasts the loss of the primary, so that the scheduler can promote this copy at once.
         if self.runtime.lasting("disconnected", true) >= GRACE {
             self.cluster.retract(&[Attribute::Score]);
+        }
+        // A rejoin would have to save those files first.
+        if is_full
+            && !self.data.unarchived().is_empty()
+            && self.settings.value("archive_mode")? != "off"
+        {
+            return Ok(Progress::Waiting(
+                "the disk is full of WAL that the archive lacks".to_owned(),
+            ));
         }
         self.join(&primary).map(Progress::Waiting)
     }
 
     fn stream(&self, upstream: &Upstream, facts: &Facts, lag: u64) -> Result {
+        let is_due = self.runtime.is_due("upkeep", GRACE);
+        if is_due || self.runtime.age("disconnected").is_some() {
+            attempt(self.note_acknowledgements(facts));
+            self.report_needs(facts);
+        }
         for timer in ["disconnected", "admission", PROMOTION] {
             self.runtime.lasting(timer, false);
         }
@@ -103,7 +124,6 @@ impl Agent<'_> {
         let is_eligible = lag <= MAX_LAG && self.handicap(true).is_none();
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
         attempt(self.tidy_replica_slots(facts));
-        let is_due = self.runtime.is_due("upkeep", GRACE);
         if is_due && upstream.mode == Mode::Slot && self.runtime.has(SLOTLESS) {
             self.runtime.clear(SLOTLESS);
             attempt(self.cluster.set_slotless(None));
@@ -120,6 +140,20 @@ impl Agent<'_> {
         Ok(())
     }
 
+    /// If commits need further standbys, this one cannot know which were acknowledged. It assumes that of all that it
+    /// had at the previous call.
+    fn note_acknowledgements(&self, facts: &Facts) -> Result {
+        let past = self.cluster.past()?;
+        let count =
+            past.record().map_or(0, |record| record.acknowledgements_with(&self.parameters.node));
+        self.state.update(|state| state.acknowledges = count == 1)?;
+        let previous = self.runtime.get(FLUSHED).and_then(|text| text.parse().ok());
+        if let Some(position) = previous.filter(|_| count > 1) {
+            self.state.note_acknowledged(position)?;
+        }
+        self.runtime.set(FLUSHED, &facts.flushed.to_string())
+    }
+
     pub(super) fn send_heartbeat(&self, timeline: Timeline, streams: bool) {
         if let Some(postmaster) = self.server.postmaster() {
             self.cluster.send_heartbeat(timeline, &postmaster.started, streams);
@@ -134,70 +168,6 @@ impl Agent<'_> {
             self.state.update(|state| state.is_promoted = false)?;
         }
         Ok(())
-    }
-
-    /// Returns what the copy now waits for.
-    fn join(&self, primary: &str) -> Result<String> {
-        let past = match self.cluster.past() {
-            Ok(past) => past,
-            Err(error) => return Ok(error.reason),
-        };
-        // Before the query, so that a streaming copy does not seem to be ahead.
-        let copy = self.state.inspect(&past)?;
-        let source = match self.server.primary(primary) {
-            Ok(source) => source,
-            Err(error) if copy.is_some() && self.data.is_standby() => {
-                return self.resume().map(|()| error.reason);
-            }
-            Err(error) => return Ok(error.reason),
-        };
-        let is_recorded = past.promotion().is_some_and(|last| {
-            (last.system, last.timeline) == (source.system, source.wal.timeline())
-        });
-        if !is_recorded {
-            return Ok(format!("the server on {primary} is not the recorded primary"));
-        }
-        self.cluster.retract(&[Attribute::Force]);
-        let rejoin = |method, cause: &str| self.begin_rejoin(method, primary, cause);
-        let Some((found, integrity)) = copy else {
-            return match (self.data.is_empty(), self.data.is_complete()) {
-                (true, _) => rejoin(Method::Clone, "is empty"),
-                (_, false) => rejoin(Method::Clone, "is partly rewound"),
-                _ => rejoin(Method::Recover, "lacks its WAL"),
-            };
-        };
-        self.check_system(found.system, source.system)?;
-        let has_diverged = found.wal.shared_with(&source.wal.history) != Some(found.wal.end);
-        if (has_diverged || integrity == Integrity::Foreign) && self.needs_consent(&past) {
-            Ok(format!(
-                "this copy has been a primary outside the cluster, and may have commits that {primary} lacks; \
-                 to clone it, move {} away",
-                self.parameters.pgdata.display()
-            ))
-        } else if integrity == Integrity::Foreign {
-            rejoin(Method::Clone, &integrity.to_string())
-        } else if has_diverged {
-            rejoin(Method::Rewind, "has diverged from the primary")
-        } else if found.wal.end > source.wal.end {
-            self.server.disconnect()?;
-            Ok(format!("this copy is ahead of the primary on {primary}, which has lost WAL"))
-        } else if self.data.control()?.wal.segment(found.wal.end) < source.facts.oldest_segment {
-            let has_archive = !self.data.configured("restore_command")?.is_empty();
-            rejoin(
-                if has_archive { Method::Recover } else { Method::Clone },
-                "needs WAL that the primary has removed",
-            )
-        } else {
-            self.attach(&source, &past, found, integrity)
-        }
-    }
-
-    /// Whether the copy was run by hand, the cluster has had an outage since it last followed, and no administrator has
-    /// chosen between the two histories.
-    fn needs_consent(&self, past: &Past) -> bool {
-        past.record().zip(self.state.load()).is_some_and(|(record, state)| {
-            state.by_hand && !record.forced && !state.history.includes(&record.history)
-        })
     }
 
     /// Streams from the primary, of whose WAL the copy has a prefix.
@@ -250,7 +220,7 @@ impl Agent<'_> {
         self.runtime.set(TARGET, &format!("{prefix}{target}")).map(|()| target)
     }
 
-    fn has_slot(&self, source: &Peer) -> bool {
+    pub(super) fn has_slot(&self, source: &Peer) -> bool {
         source.facts.slots.contains(&slots::name(&self.parameters.node))
     }
 
@@ -277,7 +247,15 @@ impl Agent<'_> {
     pub(super) fn connect(&self, source: &Peer, own: &Wal, mode: Mode) -> Result<Option<Facts>> {
         let upstream =
             Upstream { node: source.node.clone(), timeline: source.wal.timeline(), mode };
-        self.state.update(|state| state.history = source.wal.history.recent())?;
+        self.runtime.clear(FLUSHED);
+        if mode == Mode::Unverified {
+            // What it receives from now on, it does not acknowledge.
+            attempt(self.state.note_acknowledged(self.state.acknowledged(own)));
+        }
+        self.state.update(|state| {
+            state.history = source.wal.history.recent();
+            state.acknowledges &= mode != Mode::Unverified;
+        })?;
         if own.timeline() != upstream.timeline {
             self.erase_torn_record()?;
         }

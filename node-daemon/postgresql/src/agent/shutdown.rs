@@ -19,7 +19,8 @@ const STALL: Duration = Duration::from_secs(3);
 
 impl Agent<'_> {
     pub(super) fn demote(&self) -> Result {
-        if self.server.runs() && !self.data.is_standby() {
+        // No file proves that a running server is not writable.
+        if self.server.has_processes() {
             let started = Instant::now();
             // Shortens the shutdown, while clients can still write.
             match self.server.sql_within(self.parameters.timeout / 6, "CHECKPOINT") {
@@ -34,7 +35,8 @@ impl Agent<'_> {
             }
         }
         self.runtime.reset_timers();
-        self.cluster.retract(&[Attribute::Score, Attribute::Summary, Attribute::Outage]);
+        use Attribute::{Holds, Outage, Score, Summary};
+        self.cluster.retract(&[Score, Summary, Outage, Holds]);
         Ok(())
     }
 
@@ -49,8 +51,10 @@ impl Agent<'_> {
             self.runtime.clear(flag);
         }
         self.runtime.reset_timers();
-        use Attribute::{Ballot, Lag, Outage, Score, Standby, Summary, Vote, Waiting};
-        self.cluster.retract(&[Vote, Ballot, Score, Lag, Waiting, Summary, Outage]);
+        use Attribute::{
+            Ballot, Holds, Lag, Needs, Outage, Score, Standby, Summary, Vote, Waiting,
+        };
+        self.cluster.retract(&[Vote, Ballot, Score, Lag, Waiting, Summary, Outage, Needs, Holds]);
         if !self.is_sole_candidate() {
             self.cluster.retract(&[Standby]);
         }

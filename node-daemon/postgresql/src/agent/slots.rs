@@ -87,13 +87,16 @@ impl Agent<'_> {
         ours().filter(|slot| !is_useful(slot)).try_for_each(|slot| self.drop_slot(slot))
     }
 
-    /// The slot also keeps the files that a former primary has yet to archive.
-    pub(super) fn advance_replica_slot(&self) -> Result {
-        let Some(upstream) = self.server.upstream().filter(|_| self.data.unarchived().is_empty())
-        else {
+    pub(super) fn tend_replica_slots(&self) -> Result {
+        let Some(upstream) = self.server.upstream().filter(|_| self.data.is_standby()) else {
             return Ok(());
         };
         let primary = self.server.primary(&upstream.node)?;
+        attempt(self.copy_logical_slots(&primary));
+        // The slot also keeps the files that a former primary has yet to archive.
+        if !self.data.unarchived().is_empty() {
+            return Ok(());
+        }
         let needed = format_lsn(primary.facts.needed.unwrap_or(primary.wal.end));
         let query = format!(
             "SELECT pg_replication_slot_advance(slot_name, '{needed}') FROM pg_replication_slots
@@ -102,7 +105,7 @@ impl Agent<'_> {
         self.server.sql(&query).map(drop)
     }
 
-    fn drop_slot(&self, slot: &Slot) -> Result {
+    pub(super) fn drop_slot(&self, slot: &Slot) -> Result {
         let name = &slot.name;
         let query = format!(
             "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = '{name}';

@@ -21,6 +21,10 @@ pub enum Attribute {
     Waiting,
     Summary,
     Outage,
+    /// `COUNT NODE...`: as the primary, it commits only while so many of these nodes have a replica that is ready.
+    Needs,
+    /// What a change of the primary would end.
+    Holds,
     Force,
     /// A [`Vote`] in JSON.
     Ballot,

@@ -11,18 +11,21 @@ use crate::error::{Context, Result, failed};
 use crate::parameters::Parameters;
 use crate::rules::history::{History, Lsn, Timeline, parse_lsn};
 use crate::rules::integrity::Found;
-use crate::rules::{MIB, System};
+use crate::rules::{Limit, MIB, System};
 
 /// The output of `pg_controldata`.
 pub struct Control {
     pub system: System,
     pub timeline: Timeline,
     pub checkpoint: Lsn,
+    /// Where a crash recovery would begin.
+    pub redo: Lsn,
     pub is_shut_down: bool,
+    /// It was shut down as a primary, so its next start needs no recovery.
+    pub is_clean_primary: bool,
     /// A standby is in this state unless it is still recovering from its crash as a primary.
     pub is_in_archive_recovery: bool,
-    /// The settings in which a replica must not be below the primary that wrote its WAL.
-    pub limits: Vec<(String, u64)>,
+    pub limits: Vec<Limit>,
     pub wal: WalDirectory,
 }
 
@@ -89,11 +92,15 @@ impl Data<'_> {
         self.has("standby.signal")
     }
 
+    /// A promotion removes only `standby.signal`. A restore's `recovery.signal` would fail the next crash recovery.
     pub fn make_standby(self) -> Result {
-        match self.is_standby() {
-            true => Ok(()),
-            false => self.0.write_as_user(&self.path("standby.signal"), b""),
+        if !self.is_standby() {
+            self.0.write_as_user(&self.path("standby.signal"), b"")?;
         }
+        if self.has("recovery.signal") {
+            self.0.as_user("rm").arg(self.path("recovery.signal")).run()?;
+        }
+        Ok(())
     }
 
     pub fn major_version(self) -> Option<u32> {
@@ -125,7 +132,9 @@ impl Data<'_> {
                 system: fields.get("Database system identifier")?.parse().ok()?,
                 timeline: fields.get("Latest checkpoint's TimeLineID")?.parse().ok()?,
                 checkpoint: parse_lsn(fields.get("Latest checkpoint location")?)?,
+                redo: parse_lsn(fields.get("Latest checkpoint's REDO location")?)?,
                 is_shut_down: state.starts_with("shut down"),
+                is_clean_primary: *state == "shut down",
                 is_in_archive_recovery: *state == "in archive recovery",
                 limits: limits.collect(),
                 wal: WalDirectory {
@@ -175,19 +184,6 @@ impl Data<'_> {
         ["pg_wal".to_owned(), "base".to_owned()].into_iter().chain(tablespaces).collect()
     }
 
-    /// A setting's value in the administrator's files.
-    pub fn configured(self, name: &str) -> Result<String> {
-        let Parameters { config, pgdata, .. } = self.0;
-        let mut command = self.0.tool("postgres");
-        command.args(["-C", name, "-D"]).arg(config.parent().unwrap_or(config));
-        command.arg(format!("--config_file={}", config.display()));
-        command.arg(format!("--data_directory={}", pgdata.display()));
-        // Its message may quote a line with a secret.
-        command.text().map_err(|_| {
-            failed(format!("PostgreSQL rejects {}; `postgres -C` shows why", config.display()))
-        })
-    }
-
     /// Undoes `ALTER SYSTEM` for the settings that match by name and quoted value. Returns whether there were any.
     pub fn reset_overrides(self, matches: impl Fn(&str, &str) -> bool) -> Result<bool> {
         let path = self.path("postgresql.auto.conf");
@@ -209,7 +205,7 @@ impl Data<'_> {
     }
 
     /// Writes the missing history files of these timelines. PostgreSQL stops at the first gap when it looks for the
-    /// latest timeline or for a free one, so those outside `history` get a placeholder.
+    /// latest timeline or for a free one, so those outside `history` get a file that no replica would follow.
     pub fn write_histories(
         self,
         timelines: std::ops::Range<Timeline>,
@@ -243,6 +239,24 @@ impl Data<'_> {
     pub fn mount_point(self) -> Option<PathBuf> {
         let path = self.0.pgdata.canonicalize().ok()?;
         mount_points("/proc/self/mounts").into_iter().filter(|point| path.starts_with(point)).max()
+    }
+
+    /// Removes the WAL that this copy needs neither for its recovery nor for the archive. PostgreSQL does that only at a
+    /// checkpoint, which a replica on a full disk never reaches.
+    pub fn remove_old_wal(self) -> Result {
+        if !self.is_complete() || self.has("backup_label") {
+            return Ok(());
+        }
+        let Control { wal, redo, .. } = self.control()?;
+        let unarchived = Vec::from_iter(self.unarchived().iter().map(|name| wal.path.join(name)));
+        let mut files = wal.files().context("cannot list the WAL")?;
+        files.retain(|(_, begin, path)| {
+            begin.is_some_and(|begin| begin + wal.segment_size <= redo)
+                && !unarchived.contains(path)
+        });
+        files.chunks(1000).try_for_each(|files| {
+            self.0.as_user("rm").arg("-f").args(files.iter().map(|(.., path)| path)).run()
+        })
     }
 
     /// The files that wait for the archiver, oldest first.

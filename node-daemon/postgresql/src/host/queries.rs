@@ -1,5 +1,6 @@
 //! Queries through `psql`, so that authentication and `conninfo` work as they do for replication.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -7,14 +8,18 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use super::command::{Run, SECOND};
+use super::data::Data;
 use super::server::Server;
 use crate::error::{Context, Error, Exit, Result, failed};
 use crate::rules::facts::Facts;
 use crate::rules::history::{History, Lsn, Timeline, Wal, parse_lsn};
 use crate::rules::{Node, System};
 
-/// The search path keeps the objects of other users out of a superuser's queries.
-const OPTIONS: &str = "PGOPTIONS=--statement_timeout=0 --search_path=pg_catalog --jit=off";
+/// All that the queries depend on, and that the files, a role or a database could set otherwise. The search path keeps
+/// the objects of other users out of a superuser's queries. A replica rejects every query at the level `serializable`.
+const OPTIONS: &str = r"--search_path=pg_catalog --role=none --default_transaction_isolation=read\ committed
+    --standard_conforming_strings=on --client_min_messages=error --jit=off --statement_timeout=0 --lock_timeout=0
+    --idle_session_timeout=0 --idle_in_transaction_session_timeout=0";
 
 /// Another node's server.
 pub struct Peer {
@@ -37,6 +42,12 @@ pub struct PeerFacts {
     pub received: Option<Lsn>,
     pub started: String,
     pub slots: Vec<String>,
+    /// Whether a logical slot asks to be copied to the replicas.
+    pub has_failover_slots: bool,
+    /// The copies of such slots that would work after its promotion.
+    pub synced_slots: Vec<String>,
+    /// The limits that it has from its own files.
+    pub limits: BTreeMap<String, u64>,
     /// The oldest position of our slots.
     pub needed: Option<Lsn>,
     pub tablespaces: Vec<PathBuf>,
@@ -54,7 +65,9 @@ pub enum Ping {
 impl Server<'_> {
     fn psql(self) -> Command {
         let mut command = self.0.as_user("env");
-        command.arg(OPTIONS).arg(self.0.bindir.join("psql"));
+        let since_17 =
+            if Data(self.0).major_version() >= Some(17) { "--transaction_timeout=0" } else { "" };
+        command.arg(format!("PGOPTIONS={OPTIONS} {since_17}")).arg(self.0.bindir.join("psql"));
         command.args(["-XAtqw", "-v", "ON_ERROR_STOP=1"]);
         command
     }
@@ -139,10 +152,27 @@ impl Server<'_> {
             .context(format!("cannot query the primary on {node}"))
     }
 
+    /// Whether the peer's WAL has the same bytes just before `end`; true also if either no longer has them. Equal
+    /// timelines do not prove that: a restored copy that is started by hand continues its timeline.
+    pub fn has_same_wal(self, peer: &Peer, own: &Wal, end: Lsn) -> Result<bool> {
+        let wal = Data(self.0).control()?.wal;
+        let sample = wal.sample(&own.history, end).context("cannot read the WAL")?;
+        let Some((begin, bytes)) = sample else { return Ok(true) };
+        let file = wal.file_in(&peer.wal.history, begin);
+        let query = format!(
+            "SELECT pg_read_binary_file('pg_wal/{}', {}, {}, true) = decode('{}', 'hex') IS NOT FALSE",
+            file.file_name().unwrap_or_default().display(),
+            begin % wal.segment_size,
+            bytes.len(),
+            String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))),
+        );
+        let answer = self.remote(&peer.node, "database", &[&query]);
+        Ok(answer.context(format!("cannot query the primary on {}", peer.node))?.ends_with("\nt"))
+    }
+
     /// Tries both kinds of connection, because `pg_hba.conf` has separate rules for them.
-    pub fn check_access(self, node: &str) -> Result {
-        self.peer(node)?;
-        self.remote(node, "true", &[]).map(drop)
+    pub fn check_access(self, node: &str) -> Result<Peer> {
+        self.remote(node, "true", &[]).and_then(|_| self.peer(node))
     }
 }
 

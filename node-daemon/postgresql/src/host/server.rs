@@ -1,8 +1,7 @@
 //! Starts, stops and configures the local server.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -11,12 +10,14 @@ use serde::{Deserialize, Serialize};
 
 use super::command::{Run, SECOND, in_parallel, within};
 use super::data::Data;
+use super::processes::{Processes, is_server_on, remember, title_of};
 use super::runtime::{Runtime, parse_pid};
+use super::settings::{Settings, assignment};
 use crate::error::{Context, Exit, Result};
 use crate::parameters::Parameters;
 use crate::rules::facts::Facts;
 use crate::rules::history::{History, Lsn, Timeline};
-use crate::rules::{Node, slots};
+use crate::rules::{Limit, Node, slots};
 
 const CONFIGURATION: &str = "postgresql.conf";
 /// The start time of the server that has loaded a configuration without an upstream.
@@ -65,19 +66,11 @@ impl<'p> Server<'p> {
         Runtime(&self.0.run)
     }
 
-    /// After a boot, the number in a pid file may belong to any process.
-    fn owns(self, pid: Pid) -> bool {
-        let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
-        fs::read(proc_file(pid, "comm")).is_ok_and(|name| name == b"postgres\n")
-            && identity(&proc_file(pid, "cwd"))
-                .is_some_and(|cwd| Some(cwd) == identity(&self.0.pgdata))
-    }
-
     pub fn postmaster(self) -> Option<Postmaster> {
         let text = fs::read_to_string(self.0.pgdata.join("postmaster.pid")).ok()?;
         let line = |index| text.lines().nth(index).unwrap_or_default().trim().to_owned();
         Some(Postmaster {
-            pid: parse_pid(&line(0)).filter(|pid| self.owns(*pid))?,
+            pid: parse_pid(&line(0)).filter(|pid| is_server_on(*pid, &self.0.pgdata))?,
             started: line(2),
             port: line(3),
             socket: line(4),
@@ -93,30 +86,19 @@ impl<'p> Server<'p> {
         self.postmaster().is_some_and(|postmaster| postmaster.is_starting)
     }
 
-    /// Backends can outlive a killed postmaster.
-    pub fn processes(self) -> Vec<Pid> {
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        entries
-            .filter_map(|entry| parse_pid(entry.file_name().to_str()?))
-            .filter(|pid| self.owns(*pid))
-            .collect()
+    /// Backends can outlive a killed postmaster, and a server its data directory.
+    pub fn has_processes(self) -> bool {
+        !Processes::of(self.0).list().is_empty()
     }
 
-    /// Signals the processes whose title has this text. Returns true if there is none.
-    fn is_rid_of(self, title: &str, signal: Signal) -> bool {
-        let mut processes = self.processes();
-        processes.retain(|pid| title_of(*pid).contains(title));
-        processes.iter().for_each(|pid| _ = kill_process(*pid, signal));
-        processes.is_empty()
+    /// Keeps the running server known, whatever becomes of its files.
+    pub fn remember(self) -> Result {
+        self.postmaster().map_or(Ok(()), |postmaster| remember(self.0, postmaster.pid))
     }
 
     /// Whether the server runs with this agent's overrides.
     pub fn is_guarded(self) -> bool {
-        self.has_option(NO_ARCHIVE)
-    }
-
-    pub fn has_option(self, option: &str) -> bool {
-        self.postmaster().is_some_and(|postmaster| title_of(postmaster.pid).contains(option))
+        self.postmaster().is_some_and(|postmaster| title_of(postmaster.pid).contains(NO_ARCHIVE))
     }
 
     pub fn uses_our_configuration(self, facts: &Facts) -> bool {
@@ -124,7 +106,6 @@ impl<'p> Server<'p> {
     }
 
     fn configuration(self, upstream: Option<&Upstream>) -> String {
-        let quoted = |text: &str| text.replace('\\', "\\\\").replace('\'', "''").replace('\n', " ");
         let conninfo = upstream.map(|upstream| {
             let name = if upstream.mode == Mode::Unverified { "unverified" } else { &self.0.node };
             format!("{} application_name={name}", self.0.conninfo(&upstream.node))
@@ -132,13 +113,13 @@ impl<'p> Server<'p> {
         let slot = upstream
             .filter(|upstream| upstream.mode == Mode::Slot)
             .map(|_| slots::name(&self.0.node));
-        format!(
-            "#{}\ninclude '{}'\nprimary_slot_name = '{}'\nprimary_conninfo = '{}'\n",
-            serde_json::json!(upstream),
-            quoted(&self.0.config.to_string_lossy()),
-            slot.unwrap_or_default(),
-            quoted(&conninfo.unwrap_or_default())
-        )
+        [
+            format!("#{}\n", serde_json::json!(upstream)),
+            Settings(self.0).includes(),
+            assignment("primary_slot_name", &slot.unwrap_or_default()),
+            assignment("primary_conninfo", &conninfo.unwrap_or_default()),
+        ]
+        .concat()
     }
 
     /// `None` also if the parameters have changed since.
@@ -157,16 +138,22 @@ impl<'p> Server<'p> {
     pub fn follow(self, upstream: Option<&Upstream>) -> Result {
         self.runtime().clear(DISCONNECTED);
         self.reset_upstream()?;
+        Settings(self.0).choose()?;
         self.runtime().set(CONFIGURATION, &self.configuration(upstream))?;
+        self.reload();
+        Ok(())
+    }
+
+    pub fn reload(self) {
         if let Some(postmaster) = self.postmaster() {
             let _ = kill_process(postmaster.pid, Signal::HUP);
         }
-        Ok(())
     }
 
     /// Stops streaming. A reload alone waits for the replay. It takes long with TLS, so it is not repeated.
     pub fn disconnect(self) -> Result {
-        let is_disconnected = || self.is_rid_of(": walreceiver", Signal::TERM);
+        let processes = Processes::of(self.0);
+        let is_disconnected = || processes.are_rid_of(": walreceiver", Signal::TERM);
         let started = self.postmaster().map(|postmaster| postmaster.started).unwrap_or_default();
         let has_reloaded = self.runtime().get(DISCONNECTED).as_ref() == Some(&started);
         if has_reloaded && !self.reset_upstream()? && is_disconnected() {
@@ -184,14 +171,8 @@ impl<'p> Server<'p> {
         self.halt()?;
         let data = Data(self.0);
         data.make_standby()?;
-        self.follow(upstream)?;
         let control = data.control()?;
-        self.0
-            .as_user("rm")
-            .arg("-f")
-            .arg(data.path("postmaster.pid"))
-            .args(control.unused_timelines()?)
-            .run()?;
+        self.0.as_user("rm").arg("-f").args(control.unused_timelines()?).run()?;
         let mut options = Vec::from(RECOVERY_TARGETS.map(|name| format!("--{name}=")));
         // A replica connects to a new primary only when it has replayed all its WAL.
         options.extend(["--hot_standby=on", "--recovery_min_apply_delay=0"].map(String::from));
@@ -204,16 +185,29 @@ impl<'p> Server<'p> {
         } else {
             options.extend([NO_ARCHIVE, "--recovery_target_timeline=latest"].map(String::from));
         }
-        let configured = in_parallel(&control.limits, |(name, _)| data.configured(name));
-        for ((name, needed), value) in control.limits.iter().zip(configured) {
+        self.spawn(upstream, options, &control.limits)
+    }
+
+    /// Starts a primary that was shut down cleanly. Unlike a recovery, that keeps its unlogged tables.
+    pub fn launch_writable(self, limits: &[Limit]) -> Result {
+        self.spawn(None, Vec::new(), limits)
+    }
+
+    /// The server gets at least these limits.
+    fn spawn(
+        self,
+        upstream: Option<&Upstream>,
+        mut options: Vec<String>,
+        limits: &[Limit],
+    ) -> Result {
+        self.follow(upstream)?;
+        let configured = in_parallel(limits, |(name, _)| Settings(self.0).value(name));
+        for ((name, needed), value) in limits.iter().zip(configured) {
             if value?.parse().is_ok_and(|value: u64| value < *needed) {
                 options.push(format!("--{name}={needed}"));
             }
         }
-        self.spawn(&options)
-    }
-
-    pub fn spawn(self, options: &[String]) -> Result {
+        self.0.as_user("rm").arg("-f").arg(Data(self.0).path("postmaster.pid")).run()?;
         let mut command = self.0.logged("setsid", "postgres");
         command
             .arg("-D")
@@ -225,7 +219,7 @@ impl<'p> Server<'p> {
         // Until it has a socket, it may have no handler for SIGHUP.
         let listens = || self.postmaster().is_some_and(|postmaster| !postmaster.socket.is_empty());
         within(self.0.timeout / 2, || listens() || !matches!(child.try_wait(), Ok(None)));
-        self.require_running()
+        self.remember().and_then(|()| self.require_running())
     }
 
     pub fn require_running(self) -> Result {
@@ -239,6 +233,7 @@ impl<'p> Server<'p> {
     /// After the shutdown checkpoint, only the archiver and the WAL senders are left. They get 2 s, and then as long as
     /// `linger` runs. The job `archive` finishes the archiver's work.
     pub fn halt_after(self, linger: impl FnOnce()) -> Result {
+        let processes = Processes::of(self.0);
         if let Some(postmaster) = self.postmaster() {
             let _ = kill_process(postmaster.pid, Signal::INT);
             let started = Instant::now();
@@ -246,18 +241,18 @@ impl<'p> Server<'p> {
                 started.elapsed() > SECOND
                     && Data(self.0).control().is_ok_and(|control| control.is_shut_down)
             };
-            within(self.0.timeout / 2, || !self.owns(postmaster.pid) || is_clean());
-            if !within(2 * SECOND, || !self.owns(postmaster.pid)) {
+            within(self.0.timeout / 2, || !processes.includes(postmaster.pid) || is_clean());
+            if !within(2 * SECOND, || !processes.includes(postmaster.pid)) {
                 linger();
             }
-            if self.owns(postmaster.pid) {
+            if processes.includes(postmaster.pid) {
                 // The postmaster also signals the commands that its children run.
                 let _ = kill_process(postmaster.pid, Signal::QUIT);
-                within(SECOND, || !self.owns(postmaster.pid));
+                within(SECOND, || !processes.includes(postmaster.pid));
             }
         }
-        let is_gone = within(SECOND, || self.is_rid_of("", Signal::QUIT))
-            || within(self.0.timeout / 2, || self.is_rid_of("", Signal::KILL));
+        let is_gone = within(SECOND, || processes.are_rid_of("", Signal::QUIT))
+            || within(self.0.timeout / 2, || processes.are_rid_of("", Signal::KILL));
         Exit::Failed.unless(is_gone, "PostgreSQL survives SIGKILL")
     }
 
@@ -266,7 +261,7 @@ impl<'p> Server<'p> {
     }
 
     fn title_with(self, text: &str) -> Option<String> {
-        self.processes().into_iter().map(title_of).find(|title| title.contains(text))
+        Processes::of(self.0).list().into_iter().map(title_of).find(|title| title.contains(text))
     }
 
     /// The beginning of the segment that the startup process names in its title.
@@ -285,12 +280,16 @@ impl<'p> Server<'p> {
         replayed.or_else(|| self.replayed_segment()).unwrap_or(super::runtime::uptime().as_secs())
     }
 
-    /// Whether a replica lacks an override, or its replay has paused because the primary has raised a limit.
+    /// Whether a replica lacks an override, or the primary has changed a limit: raised it, which pauses the replay, or
+    /// lowered one that the replica has taken from it.
     pub fn needs_restart(self, facts: &Facts) -> bool {
-        let is_low = |(name, needed): &(String, u64)| facts.number(name) < Some(*needed);
+        let differs = |(name, needed): &Limit| match facts.inherited.contains(name) {
+            true => facts.number(name) != Some(*needed),
+            false => facts.number(name) < Some(*needed),
+        };
         facts.lacks_overrides()
-            || facts.is_paused
-                && Data(self.0).control().is_ok_and(|control| control.limits.iter().any(is_low))
+            || (facts.is_paused || !facts.inherited.is_empty() && facts.lag == Some(0))
+                && Data(self.0).control().is_ok_and(|control| control.limits.iter().any(differs))
     }
 
     /// Removes what holds up the replay. A replica neither connects nor is promoted before it has replayed its WAL.
@@ -309,12 +308,4 @@ impl<'p> Server<'p> {
         }
         Ok(())
     }
-}
-
-fn proc_file(pid: Pid, name: &str) -> PathBuf {
-    format!("/proc/{}/{name}", pid.as_raw_nonzero()).into()
-}
-
-fn title_of(pid: Pid) -> String {
-    String::from_utf8_lossy(&fs::read(proc_file(pid, "cmdline")).unwrap_or_default()).into_owned()
 }

@@ -1,4 +1,4 @@
-//! Stores the [`CopyState`], and the position that the copy has reached.
+//! Stores the [`CopyState`], and two positions: how far the copy has reached, and how far commits were acknowledged.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,16 @@ use super::cluster::Cluster;
 use super::data::Data;
 use crate::error::{Context, Result};
 use crate::parameters::Parameters;
-use crate::rules::history::{History, Lsn, is_end_of_record};
+use crate::rules::history::{History, Lsn, Wal, is_end_of_record};
 use crate::rules::integrity::{CopyState, Found, Integrity, assess, served_by_hand};
 use crate::rules::record::Past;
 
 /// Not the node's directory, which is reset when a node leaves or joins a cluster.
 const DIRECTORY: &str = "/var/lib/understudy-postgresql";
 const FORMAT: u32 = 1;
+/// The extensions of the files with the positions.
+const REACHED: &str = "position";
+const ACKNOWLEDGED: &str = "acknowledged";
 
 fn read(path: &Path) -> Option<CopyState> {
     let state: CopyState = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
@@ -46,7 +49,9 @@ impl State<'_> {
         let Some(former) = others.find(|path| read(path).is_some_and(describes_copy)) else {
             return Ok(());
         };
-        let _ = fs::rename(former.with_extension("position"), self.path("position"));
+        for extension in [REACHED, ACKNOWLEDGED] {
+            let _ = fs::rename(former.with_extension(extension), self.path(extension));
+        }
         fs::rename(&former, self.path("json"))
             .and_then(|()| sync_parent(&former))
             .context(format!("cannot rename {}", former.display()))
@@ -98,21 +103,43 @@ impl State<'_> {
         self.update(|state| (state.by_hand, state.started) = (false, started))
     }
 
-    fn reached(self) -> Lsn {
-        fs::read_to_string(self.path("position"))
-            .ok()
-            .and_then(|text| text.parse().ok())
-            .unwrap_or(0)
+    fn position(self, extension: &str) -> Lsn {
+        let text = fs::read_to_string(self.path(extension));
+        text.ok().and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
     /// Not synced, so that a slow disk cannot fail a monitor.
-    pub fn advance(self, flushed: Lsn) -> Result {
-        if !is_end_of_record(flushed) || flushed <= self.reached() {
+    fn raise(self, extension: &str, position: Lsn) -> Result {
+        if !is_end_of_record(position) || position <= self.position(extension) {
             return Ok(());
         }
-        let path = self.path("position");
-        let written = AtomicFile::new(&path).no_sync().write(flushed.to_string().as_bytes());
+        let path = self.path(extension);
+        let written = AtomicFile::new(&path).no_sync().write(position.to_string().as_bytes());
         written.context(format!("cannot write {}", path.display()))
+    }
+
+    fn forget(self, extension: &str) {
+        let _ = fs::remove_file(self.path(extension));
+    }
+
+    pub fn advance(self, flushed: Lsn) -> Result {
+        self.raise(REACHED, flushed)
+    }
+
+    pub fn note_acknowledged(self, position: Lsn) -> Result {
+        self.raise(ACKNOWLEDGED, position)
+    }
+
+    /// The position up to which this copy may hold acknowledged commits. What it wrote outside the cluster is left out.
+    pub fn acknowledged(self, wal: &Wal) -> Lsn {
+        let Some(state) = self.load() else { return 0 };
+        let position = match (state.integrity, state.acknowledges) {
+            (Integrity::Restored, _) => 0,
+            (Integrity::Intact, true) => wal.end,
+            (Integrity::Foreign, true) => self.position(REACHED),
+            (_, false) => self.position(ACKNOWLEDGED),
+        };
+        position.min(wal.shared_with(&state.history).unwrap_or(0))
     }
 
     fn describe(self, found: &Found, integrity: Integrity, history: History) -> CopyState {
@@ -128,13 +155,16 @@ impl State<'_> {
             pgdata: None,
             started: None,
             by_hand: false,
+            is_unknown: false,
+            acknowledges: false,
+            is_ahead: false,
         }
     }
 
     /// Assesses the copy, and stores the result, because a start removes the evidence.
     pub fn inspect(self, past: &Past) -> Result<Option<(Found, Integrity)>> {
         self.follow_rename()?;
-        let (old, reached) = (self.load(), self.reached());
+        let (old, reached) = (self.load(), self.position(REACHED));
         let Some(found) = Data(self.0).find()? else {
             // A disk may yet be mounted, so the state stays.
             return Ok(None);
@@ -153,27 +183,37 @@ impl State<'_> {
             self.0.log(&format!("this copy {integrity}"));
         }
         let by_hand = served_by_hand(&self.0.node, &found, old.as_ref(), integrity, past);
-        let started = old.as_ref().and_then(|old| old.started);
-        let mut history = old.map(|old| old.history).unwrap_or_default();
+        let is_same_copy =
+            |old: &CopyState| old.created == found.created && old.integrity == integrity;
+        let same = old.as_ref().filter(|old| is_same_copy(old) && *past != Past::Nothing);
+        let mut history = old.as_ref().map(|old| old.history.clone()).unwrap_or_default();
         if integrity != Integrity::Foreign && !history.includes(&found.wal.history) {
             history = found.wal.history.recent();
         }
         if *past == Past::Nothing {
-            self.forget_position();
+            self.forget(REACHED);
+            self.forget(ACKNOWLEDGED);
         }
-        self.save(&CopyState { by_hand, started, ..self.describe(&found, integrity, history) })?;
+        self.save(&CopyState {
+            by_hand,
+            started: old.as_ref().and_then(|old| old.started),
+            is_unknown: !found.has_backup_label
+                && integrity != Integrity::Intact
+                && (old.is_none() || same.is_some_and(|old| old.is_unknown)),
+            acknowledges: *past != Past::Nothing
+                && old.as_ref().is_some_and(|old| old.acknowledges),
+            is_ahead: same.is_some_and(|old| old.is_ahead),
+            ..self.describe(&found, integrity, history)
+        })?;
         Ok(Some((found, integrity)))
-    }
-
-    fn forget_position(self) {
-        let _ = fs::remove_file(self.path("position"));
     }
 
     /// For a copy that has all acknowledged commits, and continues on `history`.
     pub fn trust(self, found: &Found, history: &History, is_promoted: bool) -> Result {
-        if self.reached() > found.wal.end {
-            self.forget_position();
+        if self.position(REACHED) > found.wal.end {
+            self.forget(REACHED);
         }
+        self.forget(ACKNOWLEDGED);
         self.save(&CopyState {
             is_promoted,
             ..self.describe(found, Integrity::Intact, history.recent())
@@ -185,7 +225,7 @@ impl State<'_> {
         if let Some((found, Integrity::Intact)) = self.inspect(past)?
             && Data(self.0).control()?.is_shut_down
         {
-            self.write("position", found.wal.end.to_string().as_bytes())?;
+            self.write(REACHED, found.wal.end.to_string().as_bytes())?;
             self.update(|state| state.is_stopped = true)?;
         }
         Ok(())

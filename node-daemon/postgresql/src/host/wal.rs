@@ -19,6 +19,8 @@ const CONTINUES: u16 = 1;
 const OVERWRITES: u16 = 8;
 /// The record of resource manager 0 after which the segment is unused.
 const SWITCH: u8 = 0x40;
+/// The bytes that are compared with another copy.
+const SAMPLE: u64 = 8192;
 
 pub struct WalDirectory {
     pub path: PathBuf,
@@ -40,6 +42,29 @@ impl WalDirectory {
 
     pub fn file(&self, timeline: Timeline, position: Lsn) -> PathBuf {
         self.path.join(format!("{timeline:08X}{}", self.segment(position)))
+    }
+
+    /// The file with the byte at this position of a history. A timeline's first file repeats its parent's part of it.
+    pub fn file_in(&self, history: &History, position: Lsn) -> PathBuf {
+        self.file(history.timeline_at(position | (self.segment_size - 1)), position)
+    }
+
+    /// The last bytes before `end` that are not just padding, with their position. `None` if their file is gone.
+    pub fn sample(&self, history: &History, end: Lsn) -> io::Result<Option<(Lsn, Vec<u8>)>> {
+        let Some(last) = end.checked_sub(1) else { return Ok(None) };
+        let Some(file) = optional(File::open(self.file_in(history, last)))? else {
+            return Ok(None);
+        };
+        let first = last - last % self.segment_size;
+        for end in (first + 1..=end).rev().step_by(SAMPLE as usize) {
+            let begin = end.saturating_sub(SAMPLE).max(first);
+            let mut bytes = vec![0; (end - begin) as usize];
+            file.read_exact_at(&mut bytes, begin - first)?;
+            if bytes.iter().any(|byte| *byte != 0) {
+                return Ok(Some((begin, bytes)));
+            }
+        }
+        Ok(None)
     }
 
     /// The timeline in the name of a segment or history file, and the first position of a segment.

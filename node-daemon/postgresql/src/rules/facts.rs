@@ -10,7 +10,7 @@ use super::standby_names::StandbyNames;
 use super::{MIB, listed};
 
 /// The result of `host/facts.sql`.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Clone, Deserialize)]
 pub struct Facts {
     pub is_replica: bool,
     /// The end of the WAL that it has written or received.
@@ -21,10 +21,16 @@ pub struct Facts {
     pub is_paused: bool,
     /// A query holds up the replay.
     pub has_conflict: bool,
+    /// The replay has nothing that it can use.
+    pub awaits_wal: bool,
     /// The files set `restore_command`.
     pub has_archive: bool,
     pub standby_names: StandbyNames,
     pub settings: BTreeMap<String, String>,
+    /// The limits that are above the values in the files, because a primary has had them.
+    pub inherited: Vec<String>,
+    /// The names and values in the administrator's files, in their order. They can include passwords.
+    pub configured: Vec<(String, String)>,
     pub senders: Vec<Sender>,
     pub slots: Vec<Slot>,
     /// Identifies the oldest commit that waits for a standby.
@@ -73,6 +79,14 @@ impl Facts {
 
     pub fn synchrony(&self) -> (&StandbyNames, usize) {
         (&self.standby_names, self.acknowledgements())
+    }
+
+    /// The position up to which enough standbys have confirmed the primary's WAL.
+    pub fn acknowledged(&self) -> Option<Lsn> {
+        let senders = self.senders.iter().filter(|sender| sender.acknowledges);
+        let mut positions = Vec::from_iter(senders.filter_map(|sender| sender.flushed));
+        positions.sort_unstable();
+        positions.into_iter().nth_back(self.acknowledgements().checked_sub(1)?)
     }
 
     pub fn lack_of_standbys(&self) -> Option<String> {
@@ -159,18 +173,22 @@ impl Facts {
             self.errors.iter().map(|place| format!("the next start would fail at {place}"));
         let overridden =
             self.overridden.iter().map(|name| format!("{name} is set, but the agent overrides it"));
-        let slots = self.slots.iter().filter(|slot| !slot.is_ours()).filter_map(|slot| {
-            let (name, retained) = (&slot.name, slot.retained.unwrap_or(0));
-            if !slot.is_active && retained > self.usual_wal() {
-                Some(format!(
-                    "the unused slot {name} retains more than {} MiB of WAL",
-                    self.usual_wal() / MIB
-                ))
-            } else {
-                slot.is_logical
-                    .then(|| format!("the logical slot {name} does not move with the primary"))
-            }
+        let inherited = self.inherited.iter().map(|name| {
+            format!(
+                "{name} stays at a primary's {}, although this node's files set less",
+                self.setting(name)
+            )
         });
-        plain.chain(errors).chain(overridden).chain(slots).collect()
+        let unused = self.slots.iter().filter(|slot| {
+            !slot.is_ours() && !slot.is_active && slot.retained > Some(self.usual_wal())
+        });
+        let unused = unused.map(|slot| {
+            format!(
+                "the unused slot {} retains more than {} MiB of WAL",
+                slot.name,
+                self.usual_wal() / MIB
+            )
+        });
+        plain.chain(errors).chain(overridden).chain(inherited).chain(unused).collect()
     }
 }

@@ -7,7 +7,7 @@ pub type Lsn = u64;
 pub type Timeline = u32;
 
 /// How many timelines a record or a vote holds.
-const RECENT: usize = 16;
+pub const RECENT: usize = 16;
 
 pub fn parse_lsn(text: &str) -> Option<Lsn> {
     let (high, low) = text.split_once('/')?;
@@ -58,6 +58,23 @@ impl History {
         self.0.last().map_or(0, |entry| entry.1)
     }
 
+    pub fn timeline_at(&self, position: Lsn) -> Timeline {
+        self.0.iter().rfind(|(_, begin)| *begin <= position).map_or(0, |entry| entry.0)
+    }
+
+    /// The history of `timeline` if it is one of these. Otherwise, that of a promotion which had taken its number at the
+    /// place where the next of these begins.
+    pub fn as_if_promoted(&self, timeline: Timeline) -> Option<History> {
+        let index =
+            self.0.iter().position(|entry| entry.0 >= timeline).filter(|index| *index > 0)?;
+        Some(History([&self.0[..index], &[(timeline, self.0[index].1)]].concat()))
+    }
+
+    /// Where each timeline but the first begins.
+    pub fn forks(&self) -> impl DoubleEndedIterator<Item = Lsn> {
+        self.0.iter().skip(1).map(|entry| entry.1)
+    }
+
     pub fn recent(&self) -> History {
         History(self.0[self.0.len().saturating_sub(RECENT)..].to_vec())
     }
@@ -102,8 +119,11 @@ impl Wal {
         self.end <= other.end && self.shared_with(&other.history) == Some(self.end)
     }
 
-    /// The history after a promotion.
+    /// The history after a promotion to `timeline`, which may be its own.
     pub fn fork(&self, timeline: Timeline) -> History {
+        if timeline == self.timeline() {
+            return self.history.recent();
+        }
         History([&self.history.0[..], &[(timeline, self.end)]].concat()).recent()
     }
 }
@@ -116,6 +136,9 @@ mod tests {
     fn timelines_with_one_number_differ_by_their_begin() {
         let cluster = History::parse(4, "# note\n1\t0/10\treason\n\n2\t1/0\treason\n");
         assert_eq!(History::parse(4, &cluster.file()), cluster);
+        assert_eq!(cluster.as_if_promoted(2), cluster.up_to(2));
+        assert_eq!(cluster.as_if_promoted(3), Some(History::parse(3, &cluster.file())));
+        assert_eq!([15, 16, 1 << 32].map(|position| cluster.timeline_at(position)), [1, 2, 4]);
         for (timeline, file, end, shared) in [
             (1, "", 8, Some(8)),
             (1, "", 99, Some(16)),

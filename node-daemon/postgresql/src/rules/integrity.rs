@@ -55,6 +55,15 @@ pub struct CopyState {
     /// See [`served_by_hand`].
     #[serde(default)]
     pub by_hand: bool,
+    /// The node has found the copy without a state, as after a reinstallation, and nothing shows that it was restored.
+    #[serde(default)]
+    pub is_unknown: bool,
+    /// It streams as a standby whose acknowledgement alone completes a commit.
+    #[serde(default)]
+    pub acknowledges: bool,
+    /// It has commits that may have been acknowledged, and that a primary has lacked.
+    #[serde(default)]
+    pub is_ahead: bool,
 }
 
 /// `reached` is a position that the copy is known to have had.
@@ -68,6 +77,14 @@ pub fn assess(
     let is_recorded = match past {
         Past::Nothing => return Integrity::Intact,
         Past::Legacy(last) => found.wal.timeline() <= last.timeline,
+        // A new host may have got its record from an old backup.
+        Past::Recorded(record)
+            if state.is_none()
+                && found.has_standby_signal
+                && found.wal.history.includes(&record.history) =>
+        {
+            true
+        }
         Past::Recorded(record) => record.history.includes(&found.wal.history),
     };
     if !is_recorded && !state.is_some_and(|state| state.history.includes(&found.wal.history)) {
@@ -126,7 +143,7 @@ mod tests {
 
     fn past() -> Past {
         let quorum = Quorum { primary: "a".into(), standbys: Standbys::None };
-        let mut record = Record::first(1, History::parse(2, "1 0/8"), quorum);
+        let mut record = Record::first(1, History::parse(2, "1 0/8"), 8, quorum);
         record.reached.insert("a".into(), 32);
         Past::Recorded(record)
     }

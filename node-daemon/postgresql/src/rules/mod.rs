@@ -12,6 +12,8 @@ pub type Node = String;
 pub type Nodes = std::collections::BTreeSet<Node>;
 /// The identifier that `initdb` gives a database and all its copies.
 pub type System = u64;
+/// A setting such as `max_connections`, in which a replica must not be below the primary that wrote its WAL.
+pub type Limit = (String, u64);
 
 pub const MIB: u64 = 1 << 20;
 

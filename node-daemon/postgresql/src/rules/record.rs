@@ -69,36 +69,73 @@ pub struct Record {
     /// An administrator has forced the last promotion, and so has given up the commits of other copies.
     #[serde(default)]
     pub forced: bool,
+    /// The nodes that have missed a forced promotion, and have not followed a primary since. They may have had a
+    /// promotion of their own, with the same timeline and position.
+    #[serde(default, skip_serializing_if = "Nodes::is_empty")]
+    pub unverified: Nodes,
 }
 
 impl Record {
-    /// A record that knows no earlier quorum.
-    pub fn first(system: System, history: History, quorum: Quorum) -> Record {
+    /// A record that knows no earlier quorum. Its primary has the WAL up to `floor`.
+    pub fn first(system: System, history: History, floor: Lsn, quorum: Quorum) -> Record {
         Record {
             format: FORMAT,
             system,
-            floor: history.begin(),
+            floor,
             earlier: Vec::new(),
-            reached: [(quorum.primary.clone(), history.begin())].into(),
+            reached: [(quorum.primary.clone(), floor)].into(),
             history,
             quorum,
             listed: Vec::new(),
             unmanaged: Nodes::new(),
             mixed: false,
             forced: false,
+            unverified: Nodes::new(),
         }
+    }
+
+    /// The furthest position that the WAL is known to have reached.
+    pub fn latest(&self) -> Lsn {
+        let ends = self.earlier.iter().map(|(_, end)| end);
+        self.reached.values().chain(ends).copied().fold(self.floor, Lsn::max)
+    }
+
+    /// The nodes that are known to have had a copy.
+    pub fn copies(&self) -> Nodes {
+        let quorums = self.earlier.iter().map(|(quorum, _)| quorum).chain([&self.quorum]);
+        quorums.flat_map(Quorum::members).chain(self.reached.keys().cloned()).collect()
+    }
+
+    /// Whether the primary can acknowledge no commit, as after its stop.
+    pub fn is_closed(&self) -> bool {
+        matches!(&self.quorum.standbys, Standbys::Named { of, .. } if of.is_empty())
+    }
+
+    /// For how many standbys a commit waits, if this node can be one of them; otherwise 0.
+    pub fn acknowledgements_with(&self, node: &str) -> usize {
+        match &self.quorum.standbys {
+            Standbys::Named { count, of } if of.contains(node) => *count,
+            Standbys::Any { count, .. }
+                if self.listed.iter().any(|name| name.eq_ignore_ascii_case(node)) =>
+            {
+                *count
+            }
+            _ => 0,
+        }
+    }
+
+    /// Whether an administrator has given up the commits that only this node has.
+    pub fn has_given_up(&self, node: &str) -> bool {
+        self.forced || self.unverified.contains(node)
     }
 
     /// Whether a copy was current when it left the history: the cluster is not known to have continued without it.
     pub fn is_continued_by(&self, node: &str, wal: &Wal) -> bool {
-        let ends = self.earlier.iter().map(|(_, end)| end);
-        let latest = self.reached.values().chain(ends).copied().fold(self.floor, Lsn::max);
-        let is_closed =
-            matches!(&self.quorum.standbys, Standbys::Named { of, .. } if of.is_empty());
         let serving =
-            self.earlier.last().filter(|_| is_closed).map_or(&self.quorum, |last| &last.0);
+            self.earlier.last().filter(|_| self.is_closed()).map_or(&self.quorum, |last| &last.0);
         wal.history.includes(&self.history)
-            && (serving.members().contains(node) || wal.shared_with(&self.history) >= Some(latest))
+            && (serving.members().contains(node)
+                || wal.shared_with(&self.history) >= Some(self.latest()))
     }
 
     /// The record for promoting `wal`. The election has shown that no commit beyond `acknowledged` was acknowledged.
@@ -112,7 +149,8 @@ impl Record {
         let mut next = self.clone();
         next.earlier.iter_mut().for_each(|(_, end)| *end = acknowledged.min(*end));
         next.history = wal.fork(timeline);
-        next.reached = [(quorum.primary.clone(), wal.end)].into();
+        next.reached.values_mut().for_each(|position| *position = acknowledged.min(*position));
+        next.reached.insert(quorum.primary.clone(), wal.end);
         next.change(quorum, acknowledged);
         next
     }

@@ -15,6 +15,10 @@ pub struct Slot {
     pub name: String,
     pub is_logical: bool,
     pub is_active: bool,
+    /// A logical slot that PostgreSQL 17 and later can copy to the replicas.
+    pub asks_for_failover: bool,
+    /// It was created as such a copy.
+    pub is_synced: bool,
     /// Set by `hot_standby_feedback`, and inherited by a copy of the slot. Only a streaming replica advances it.
     pub has_xmin: bool,
     /// Bytes of WAL; `None` if PostgreSQL has invalidated the slot, or it was never used.

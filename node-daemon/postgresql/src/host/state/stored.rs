@@ -53,7 +53,8 @@ fn the_files_of_a_copy_are_read_whole() {
     for folder in ["0.4.0/postgresql", "0.5.0/postgresql"] {
         let state = super::read(&path(folder, "db.json")).unwrap();
         assert!(text(folder, "db.position").parse::<Lsn>().unwrap() > state.history.begin());
-        let defaults = json!({ "pgdata": null, "started": null, "by_hand": false });
+        let defaults = json!({ "pgdata": null, "started": null, "by_hand": false,
+ "is_unknown": false, "acknowledges": false, "is_ahead": false });
         assert_whole(state, &text(folder, "db.json"), defaults);
     }
 }
@@ -66,7 +67,17 @@ fn after_a_promotion_without_a_record_the_copies_are_counted() {
     let decide = |ends: &[(&str, Lsn)]| {
         let votes = Votes::from_iter(ends.iter().map(|&(node, end)| {
             let (wal, integrity) = (Wal { history: History::parse(2, ""), end }, Integrity::Intact);
-            (node.into(), Some(Vote { system, wal, integrity, serves: true, by_hand: false }))
+            (
+                node.into(),
+                Some(Vote {
+                    system,
+                    wal,
+                    integrity,
+                    serves: true,
+                    by_hand: false,
+                    is_unknown: false,
+                }),
+            )
         }));
         Election { past: &past, votes: &votes, copies: 3, present: &Nodes::new() }
             .decide("bert", false)

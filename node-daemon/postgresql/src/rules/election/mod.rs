@@ -20,6 +20,9 @@ pub struct Vote {
     /// It has been a primary outside the cluster.
     #[serde(default)]
     pub by_hand: bool,
+    /// See [`CopyState::is_unknown`](super::integrity::CopyState::is_unknown).
+    #[serde(default)]
+    pub is_unknown: bool,
 }
 
 /// `None` stands for an instance without a usable copy.
@@ -47,6 +50,8 @@ pub enum Obstacle {
     OtherSystem,
     #[error("this copy {0}")]
     NotIntact(Integrity),
+    #[error("this copy has missed a forced promotion")]
+    Unverified,
     #[error(
         "the first promotion needs {needed} nodes with this database or an empty directory, and has {has}"
     )]
@@ -87,7 +92,10 @@ impl Election<'_> {
         if self.past.promotion().is_some_and(|last| last.system != own.system) {
             return Decision::Wait(Obstacle::OtherSystem);
         }
-        match self.decide_safely(candidate, own).unwrap_or_else(Decision::Wait) {
+        let decision = self.decide_safely(candidate, own).unwrap_or_else(|obstacle| {
+            self.after_reinstallation(own).unwrap_or(Decision::Wait(obstacle))
+        });
+        match decision {
             Decision::Fetch(_) | Decision::Wait(_) if is_forced => {
                 let ahead = self.sources(own).max_by_key(|(_, vote)| rank(vote));
                 Decision::Promote { acknowledged: None, ahead: ahead.map(|(node, _)| node.clone()) }
@@ -105,7 +113,7 @@ impl Election<'_> {
         quorum: Quorum,
     ) -> Record {
         let Some((record, acknowledged)) = self.past.record().zip(acknowledged) else {
-            return Record::first(system, wal.fork(timeline), quorum);
+            return Record::first(system, wal.fork(timeline), wal.end, quorum);
         };
         let mut record = record.promoted(wal, timeline, acknowledged, quorum);
         // No quorum covers the commits that were made by hand.
@@ -139,6 +147,9 @@ impl Election<'_> {
         if own.integrity != Integrity::Intact {
             return Err(Obstacle::NotIntact(own.integrity));
         }
+        if self.is_unverified(candidate) {
+            return Err(Obstacle::Unverified);
+        }
         // An intact copy is ahead of the record if someone has restored an old CIB.
         let is_current = |record: &&Record| {
             self.intact(own.system)
@@ -154,6 +165,25 @@ impl Election<'_> {
             return Err(Obstacle::Outdated { needed, has });
         }
         Ok(decision)
+    }
+
+    /// The hosts have lost what they knew about their copies. If all copies are here, and one includes all others and
+    /// all that the cluster has recorded, no commit is anywhere else.
+    fn after_reinstallation(&self, own: &Vote) -> Option<Decision> {
+        let (record, all) = (self.past.record()?, || self.of(own.system));
+        let is_usable = |(node, vote): &(&Node, &Vote)| {
+            vote.is_unknown || vote.integrity == Integrity::Intact && self.past.has_primary(node)
+        };
+        let (node, best) = all().max_by_key(|(_, vote)| (rank(vote), vote.by_hand))?;
+        let is_complete = all().filter(is_usable).count() >= self.copies
+            && all().all(|(_, vote)| vote.wal.is_prefix_of(&best.wal))
+            && best.wal.shared_with(&record.history) >= Some(record.latest());
+        // The others would not follow another copy than one that has served outside the record.
+        let is_best = own.wal == best.wal && own.by_hand == best.by_hand;
+        is_complete.then(|| match is_best {
+            true => Decision::Promote { acknowledged: None, ahead: None },
+            false => Decision::Fetch(node.clone()),
+        })
     }
 
     /// The end of the commits that the last primary has made by hand. If another copy has continued the latest known
@@ -176,8 +206,15 @@ impl Election<'_> {
     fn by_record(&self, record: &Record, own: &Vote, floor: Lsn) -> Result<Decision, Obstacle> {
         let held = |vote: &Vote| vote.wal.shared_with(&record.history);
         let witnesses = self.witnesses(record);
-        // Nothing would reveal that a lone primary's whole host was rolled back.
-        let trusts_primary = self.intact(own.system).count() >= self.copies.min(2)
+        // Only a standby that has streamed until the end would reveal that the primary's whole host was rolled back.
+        let is_confirmed = match &record.quorum.standbys {
+            Standbys::Named { of, .. } => {
+                of.iter().any(|node| witnesses.contains_key(node))
+                    || of.iter().all(|node| self.votes.contains_key(node))
+            }
+            _ => true,
+        };
+        let trusts_primary = is_confirmed && self.intact(own.system).count() >= self.copies.min(2)
             || self.present.contains(&record.quorum.primary);
         let earlier = record.earlier.iter().map(|(quorum, end)| (quorum, *end));
         let limits = earlier
@@ -272,7 +309,11 @@ impl Election<'_> {
 
     fn of(&self, system: System) -> impl Iterator<Item = (&Node, &Vote)> {
         let copies = self.votes.iter().filter_map(|(node, vote)| Some((node, vote.as_ref()?)));
-        copies.filter(move |(_, vote)| vote.system == system)
+        copies.filter(move |(node, vote)| vote.system == system && !self.is_unverified(node))
+    }
+
+    pub fn is_unverified(&self, node: &str) -> bool {
+        self.past.record().is_some_and(|record| record.unverified.contains(node))
     }
 
     fn intact(&self, system: System) -> impl Iterator<Item = (&Node, &Vote)> {

@@ -34,7 +34,7 @@ impl Disk {
 
     fn vote(&self) -> Vote {
         let Disk { integrity, by_hand, .. } = *self;
-        Vote { system: 1, wal: self.wal(), integrity, serves: true, by_hand }
+        Vote { system: 1, wal: self.wal(), integrity, serves: true, by_hand, is_unknown: false }
     }
 
     fn prefix(&self, length: usize, integrity: Integrity) -> Disk {
@@ -86,7 +86,7 @@ impl World {
             nodes
         ];
         disks[0].rows.push(1);
-        let record = Record::first(1, history, quorum(0, &admitted, count));
+        let record = Record::first(1, history, 0, quorum(0, &admitted, count));
         World {
             disks,
             record,
@@ -297,7 +297,7 @@ impl World {
                     next.push(self.then(0, |world| world.disks[candidate] = fetched));
                 }
             }
-            if !is_decided && self.must_elect(is_witness) {
+            if !is_decided && self.must_elect(&voters, is_witness) {
                 return Err("needless wait");
             }
         }
@@ -326,9 +326,9 @@ impl World {
         })
     }
 
-    /// Progress: the last primary and another copy suffice. So do standbys that overlap every set which could have
+    /// Progress: the last primary and another copy suffice, if that is its standby or all its standbys vote. So do standbys that overlap every set which could have
     /// acknowledged a commit, if one of them has all WAL from before the current quorum.
-    fn must_elect(&self, is_witness: impl Fn(usize) -> bool) -> bool {
+    fn must_elect(&self, voters: &[usize], is_witness: impl Fn(usize) -> bool) -> bool {
         let nodes = || 0..self.disks.len();
         let witnesses = || nodes().filter(|node| is_witness(*node));
         let has_primary = witnesses().any(|node| name(node) == self.record.quorum.primary);
@@ -336,7 +336,9 @@ impl World {
         let began = self.record.reached.values().copied().max();
         let is_current = witnesses()
             .any(|node| self.disks[node].wal().shared_with(&self.record.history) >= began);
-        has_primary && witnesses().count() > 1 || absent < self.count && is_current
+        let is_confirmed = witnesses().any(|node| self.admitted[node])
+            || nodes().all(|node| !self.admitted[node] || voters.contains(&node));
+        has_primary && is_confirmed && witnesses().count() > 1 || absent < self.count && is_current
     }
 }
 

@@ -9,6 +9,7 @@ fn recorded(standbys: Standbys) -> Past {
     Past::Recorded(Record::first(
         1,
         History::parse(2, "1 0/8"),
+        8,
         Quorum { primary: "a".into(), standbys },
     ))
 }
@@ -22,12 +23,16 @@ fn asynchronous(streaming: &str) -> Past {
 }
 
 /// A vote is `NODE` for an empty directory, or `NODE:TIMELINE:END`, with `!` after a manual promotion, and `+` after service
-/// by hand.
+/// by hand, and `?` on a reinstalled host.
 fn parse_votes(votes: &str) -> Votes {
     let parse = |text: &str| {
-        let integrity = if text.contains('!') { Integrity::Foreign } else { Integrity::Intact };
+        let integrity = match (text.contains('!'), text.contains('?')) {
+            (true, _) => Integrity::Foreign,
+            (_, true) => Integrity::Restored,
+            _ => Integrity::Intact,
+        };
         let copy =
-            text[1..].trim_matches([':', '!', '+']).split_once(':').map(|(timeline, end)| {
+            text[1..].trim_matches([':', '!', '+', '?']).split_once(':').map(|(timeline, end)| {
                 let history =
                     History::parse(3, "1 0/8\n2 0/20").up_to(timeline.parse().unwrap()).unwrap();
                 Vote {
@@ -36,6 +41,7 @@ fn parse_votes(votes: &str) -> Votes {
                     integrity,
                     serves: true,
                     by_hand: text.contains('+'),
+                    is_unknown: text.contains('?'),
                 }
             });
         (text[..1].to_owned(), copy)
@@ -62,6 +68,9 @@ fn each_kind_of_past_waits_for_the_right_copies() {
     let only_b = recorded(Standbys::Named { count: 1, of: ["b".into()].into() });
     let mut stopped = asynchronous("b").record().unwrap().clone();
     stopped.close(11, true);
+    let forced =
+        Record { unverified: ["b".into(), "c".into()].into(), ..open.record().unwrap().clone() };
+    let forced = Past::Recorded(forced);
     for (past, votes, expected) in [
         (&Past::Nothing, "a:1:5 b", "needs 3 nodes"),
         (&Past::Nothing, "a:1:5 b c", "promote"),
@@ -87,7 +96,19 @@ fn each_kind_of_past_waits_for_the_right_copies() {
         (&open, "b:2:9 c:2:10", "fetch from c"),
         // The primary's whole host was rolled back.
         (&open, "b:2:10 a:2:9", "may be only on"),
-        // The CIB was.
+        (&only_b, "a:2:9 c:2:9", "may be only on b"),
+        (&only_b, "a:2:9 c:2:9 b", "promote"),
+        // Others have had a promotion with the timeline and position of the forced one.
+        (&forced, "b:2:20 c:2:20", "has missed a forced promotion"),
+        (&forced, "a:2:9 b:2:20 c:2:20*", "promote"),
+        // All hosts were reinstalled.
+        (&open, "a:2:9? b:2:9? c:2:9?", "promote"),
+        (&open, "a:2:9? b:2:9?", "was restored"),
+        (&open, "a:2:9? b:2:10? c:2:9?", "fetch from b"),
+        (&open, "a:1:7? b:1:7? c:1:7?", "was restored"),
+        (&open, "b:3:40!+? a:3:40? c:2:32?", "promote"),
+        (&open, "b:3:40!+? a:2:33? c:2:32?", "has been a primary outside"),
+        // The CIB was rolled back.
         (&open, "a:2:99 b:3:40", "fetch from b"),
         (&open, "a:2:32 b:3:40! c:3:41!", "b, c have replicated a manual promotion"),
         (&lossy, "b:2:10 c:2:9", "promote"),

@@ -1,0 +1,109 @@
+//! The administrator's configuration files, and the copy of their settings that replaces them while they have an error.
+
+use std::fs;
+use std::path::Path;
+
+use cluster_files::AtomicFile;
+
+use super::command::Run;
+use super::runtime::Runtime;
+use crate::error::{Context, Result, failed};
+use crate::parameters::Parameters;
+
+/// Includes either the administrator's files or [`LAST_VALID`].
+const CHOICE: &str = "choice.conf";
+const LAST_VALID: &str = "last-valid.conf";
+/// What PostgreSQL needs to copy logical slots to the replicas.
+const SLOT_SYNC: &str = "slot-sync.conf";
+
+/// A line of a configuration file.
+pub fn assignment(name: &str, value: &str) -> String {
+    format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
+}
+
+fn include(directive: &str, path: &Path) -> String {
+    assignment(directive, &path.to_string_lossy())
+}
+
+#[derive(Clone, Copy)]
+pub struct Settings<'p>(pub &'p Parameters);
+
+impl<'p> Settings<'p> {
+    fn runtime(self) -> Runtime<'p> {
+        Runtime(&self.0.run)
+    }
+
+    fn read(self, file: &Path, name: &str) -> Result<String> {
+        let Parameters { config, pgdata, .. } = self.0;
+        let mut command = self.0.tool("postgres");
+        command.args(["-C", name, "-D"]).arg(config.parent().unwrap_or(config));
+        command.arg(format!("--config_file={}", file.display()));
+        command.arg(format!("--data_directory={}", pgdata.display()));
+        // Its message may quote a line with a secret.
+        command.text().map_err(|_| {
+            failed(format!("PostgreSQL rejects {}; `postgres -C` shows why", config.display()))
+        })
+    }
+
+    /// Fails if the administrator's files have an error.
+    pub fn check(self) -> Result {
+        self.read(&self.0.config, "port").map(drop)
+    }
+
+    /// A setting's value in the administrator's files, or in their last valid version.
+    pub fn value(self, name: &str) -> Result<String> {
+        self.read(&self.0.config, name).or_else(|error| match self.runtime().has(LAST_VALID) {
+            true => self.read(&self.0.run.join(LAST_VALID), name),
+            false => Err(error),
+        })
+    }
+
+    /// The lines with which the server's configuration begins.
+    pub fn includes(self) -> String {
+        include("include", &self.0.run.join(CHOICE))
+            + &include("include_if_exists", &self.0.run.join(SLOT_SYNC))
+    }
+
+    /// An error in any file would make PostgreSQL ignore the agent's changes too. Returns whether a reload is due.
+    pub fn choose(self) -> Result<bool> {
+        let file = match self.runtime().has(LAST_VALID) && self.check().is_err() {
+            true => &self.0.run.join(LAST_VALID),
+            false => &self.0.config,
+        };
+        self.replace(CHOICE, &include("include", file))
+    }
+
+    pub fn uses_last_valid(self) -> bool {
+        self.runtime().get(CHOICE) == Some(include("include", &self.0.run.join(LAST_VALID)))
+    }
+
+    /// Keeps the settings that a server has found in the administrator's files, unless those have an error.
+    pub fn keep(self, settings: &[(String, String)]) -> Result {
+        let text = String::from_iter(settings.iter().map(|(name, value)| assignment(name, value)));
+        if self.runtime().get(LAST_VALID).as_ref() == Some(&text) {
+            return Ok(());
+        }
+        self.check()?;
+        // It can have passwords, so only the server's user may read it.
+        let path = self.0.run.join(LAST_VALID);
+        let owner = fs::metadata(self.0.pgdata.join("PG_VERSION"));
+        owner
+            .and_then(|owner| {
+                AtomicFile::new(&path).like(&owner).mode(0o600).no_sync().write(text.as_bytes())
+            })
+            .context(format!("cannot write {}", path.display()))
+    }
+
+    /// Returns whether a reload is due.
+    pub fn set_slot_sync(self, settings: &[(&str, &str)]) -> Result<bool> {
+        let lines = settings.iter().map(|(name, value)| assignment(name, value));
+        self.replace(SLOT_SYNC, &String::from_iter(lines))
+    }
+
+    fn replace(self, name: &str, text: &str) -> Result<bool> {
+        if self.runtime().get(name).unwrap_or_default() == text {
+            return Ok(false);
+        }
+        self.runtime().set(name, text).map(|()| true)
+    }
+}
