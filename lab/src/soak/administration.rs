@@ -95,11 +95,7 @@ impl<const N: usize> Soak<'_, N> {
                 ));
                 let restore =
                     format!("{HOME}; test -d backup || exit 0; rm -r main; mv backup main");
-                replica.write("/root/restore", restore);
-                replica.run(
-                    "cd /etc/systemd/system; mkdir -p understudy.service.d
-                     printf '[Service]\\nExecStartPre=+/bin/sh /root/restore\\n' >understudy.service.d/restore.conf",
-                );
+                super::run_at_boot(replica, "restore", &restore);
                 lose(replica);
                 lose(primary);
                 lagging.iter().for_each(|node| node.filter(""));

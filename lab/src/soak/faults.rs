@@ -31,13 +31,23 @@ pub enum Fault {
     Archive,
     BulkLoad,
     FullDisk,
+    Snapshot,
+    Restart,
+    Limit,
+    Typo,
+    StartByHand,
+    MovedData,
 }
 
 impl Fault {
     /// The least number of nodes. Some faults disable a replica and the primary at once.
     pub(super) fn nodes(self) -> usize {
-        use Fault::{Maintenance, ManualPromotion, Restore, Standby};
-        if matches!(self, Standby | Maintenance | Restore | ManualPromotion) { 3 } else { 2 }
+        use Fault::{Maintenance, ManualPromotion, Restore, Snapshot, Standby};
+        if matches!(self, Standby | Maintenance | Restore | ManualPromotion | Snapshot) {
+            3
+        } else {
+            2
+        }
     }
 }
 
@@ -48,7 +58,8 @@ impl<const N: usize> Soak<'_, N> {
         let mut replicas = Vec::from_iter(&self.site.nodes);
         replicas.retain(|node| node.name() != primary.name());
         random.shuffle(&mut replicas);
-        if let Some(lost) = self.administer(fault, primary, &replicas, random) {
+        let lost = self.administer(fault, primary, &replicas, random);
+        if let Some(lost) = lost.or_else(|| self.meddle(fault, primary, &replicas, random)) {
             return lost.into_iter().map(Machine::name).collect();
         }
         let rewinds = fault == Fault::InterruptedRewind;

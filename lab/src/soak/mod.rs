@@ -1,7 +1,9 @@
 //! Random faults and administration on the `postgresql` recipe under writes. See `TESTING.md`.
 
 mod administration;
+mod archive;
 mod faults;
+mod hosts;
 mod settings;
 mod witness;
 
@@ -23,6 +25,7 @@ const NAMES: [&str; 5] = ["anna", "bert", "cleo", "dora", "emil"];
 /// After this long without a commit, `status` must not be OK.
 const LASTING: Duration = Duration::from_secs(15);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
+const FAULTS_PER_BACKUP: u32 = 3;
 
 /// Only unreplicated commits change this table, so no later write repairs a page that a rewind has missed.
 const CREATE_PAGES: &str = "create table pages as select generate_series(1, 5000) id, 0 fault";
@@ -84,7 +87,7 @@ impl<'a, const N: usize> Soak<'a, N> {
                 "journalctl --boot --follow --no-tail -o short-precise",
             );
         }
-        site.client.run("mkdir -m 777 /share/archive");
+        site.client.run("mkdir -m 777 /share/archive; install -d -o postgres /run/postgresql");
         for listing in listings("postgresql", "Set up") {
             site.run_listing(&settings.adapt(&listing));
             for node in &site.nodes {
@@ -98,7 +101,7 @@ impl<'a, const N: usize> Soak<'a, N> {
         let database = Database::new(&site.client, &conninfo);
         database.query(&format!("{CREATE_TABLE}; {CREATE_PAGES}")).unwrap();
         let soak = Soak { site, settings, client: Client::start(&database, 1), database };
-        soak.wait_for_recovery();
+        soak.back_up(soak.wait_for_recovery());
         soak
     }
 
@@ -141,12 +144,17 @@ impl<'a, const N: usize> Soak<'a, N> {
                 faulted
                     .remove(cause.unwrap_or_else(|| panic!("fenced without a fault: {fenced:?}")));
             }
+            let recovery = repaired.elapsed();
+            let restored = self.check_restore(primary);
+            if number % FAULTS_PER_BACKUP == 0 {
+                self.back_up(primary);
+            }
             println!(
-                "ok: primary {}, fenced [{}], longest gap {:.1} s, all instances after {:.0} s",
+                "ok: primary {}, fenced [{}], longest gap {:.1} s, all instances after {:.0} s, {restored} rows restored",
                 primary.name(),
                 fenced.join(" "),
                 written.longest_gap(start).as_secs_f64(),
-                repaired.elapsed().as_secs_f64()
+                recovery.as_secs_f64()
             );
             // The machines' disks are in memory.
             crate::run_on_all(
@@ -280,6 +288,15 @@ fn record(node: &Machine, name: &str, user: &str, script: &str) {
     node.write(format!("/opt/{name}"), script);
     node.write(format!("/etc/systemd/system/soak-{name}.service"), unit);
     node.run(&format!("systemctl enable --now soak-{name}"));
+}
+
+/// Runs a script before each start of the node, as if its disks had changed while it was off.
+fn run_at_boot(node: &Machine, name: &str, script: &str) {
+    node.write(format!("/root/{name}"), script);
+    node.run(&format!(
+        "cd /etc/systemd/system; mkdir -p understudy-messaging.service.d
+         printf '[Service]\\nExecStartPre=+/bin/sh /root/{name}\\n' >understudy-messaging.service.d/{name}.conf"
+    ));
 }
 
 /// Adds to the current fault's line.

@@ -1,9 +1,9 @@
 //! How a seed varies the recipe.
 
-/// A slow archive, and less WAL.
+/// A slow archive that refuses to replace a file with another, and less WAL.
 const ARCHIVE: &str = r"
     archive_mode = on
-    archive_command = 'while test -e /share/archive/hangs; do sleep 1; done; f=/share/archive/%f; gzip -1 <%p >$f.$$ && mv $f.$$ $f'
+    archive_command = 'while test -e /share/archive/hangs; do sleep 1; done; f=/share/archive/%f; t=$f.$(hostname).$$; gzip -n1 <%p >$t && { ln $t $f || cmp $t $f; } && rm $t'
     restore_command = 'while test -e /share/archive/hangs; do sleep 1; done; sleep .3; test -e /share/archive/%f && gunzip </share/archive/%f >%p'
     wal_keep_size = 48MB
     max_wal_size = 64MB

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::{Agent, GRACE, attempt};
 use crate::error::{Context, Exit, Result};
-use crate::host::command::Run;
+use crate::host::command::{Run, within};
 use crate::host::wal::history_name;
 use crate::rules::facts::Facts;
 use crate::rules::history::{RECENT, Timeline};
@@ -32,13 +32,27 @@ impl Agent<'_> {
         !timeout.is_zero() && shell.status().is_ok_and(|status| status.success())
     }
 
-    /// False also if the archive does not answer in time.
-    fn is_archived(&self, restore_command: &str, name: &str, timeout: Duration) -> bool {
+    /// With `original`, the archive's file must be identical to that. False also if the archive does not answer in time.
+    fn is_archived(
+        &self,
+        restore: &str,
+        name: &str,
+        original: Option<&str>,
+        timeout: Duration,
+    ) -> bool {
         // PostgreSQL itself removes a leftover with this name.
         const PATH: &str = "pg_wal/RECOVERYHISTORY";
-        !restore_command.is_empty()
-            && self.transfer(restore_command, name, PATH, timeout)
-            && self.parameters.as_user("rm").arg(self.data.path(PATH)).run().is_ok()
+        let run = |program, arguments: &[&str]| {
+            self.parameters
+                .as_user(program)
+                .current_dir(&self.parameters.pgdata)
+                .args(arguments)
+                .run()
+                .is_ok()
+        };
+        !restore.is_empty()
+            && self.transfer(restore, name, PATH, timeout)
+            && original.is_none_or(|original| run("cmp", &[PATH, original])) & run("rm", &[PATH])
     }
 
     fn archive(&self, name: &str, path: &str, timeout: Duration) -> Result {
@@ -55,7 +69,7 @@ impl Agent<'_> {
             (self.settings.value("restore_command").unwrap_or_default(), Instant::now());
         let left = || LOOKUP.saturating_sub(started.elapsed());
         let mut timeline = lowest;
-        while self.is_archived(&command, &history_name(timeline), left()) {
+        while self.is_archived(&command, &history_name(timeline), None, left()) {
             timeline += 1;
         }
         timeline
@@ -79,17 +93,22 @@ impl Agent<'_> {
             return Ok(());
         };
         let (history, wal) = (found.wal.history, self.data.control()?.wal);
-        let lacks = |name: &str| !self.is_archived(&restore, name, TIMEOUT);
+        let lacks = |name: &str| !self.is_archived(&restore, name, None, TIMEOUT);
         // The latest first, or a standby that follows the archive could take an abandoned timeline for the latest.
+        let own = history_name(history.timeline());
+        if !within(GRACE, || !self.data.unarchived().contains(&own)) {
+            return Ok(());
+        }
         for timeline in (2..=history.timeline()).rev().take(RECENT) {
             let name = history_name(timeline);
             if lacks(&name)
-                && let Some(own) = history.as_if_promoted(timeline)
+                && let Some(known) = history.as_if_promoted(timeline)
             {
                 let is_original =
                     history.up_to(timeline).is_some() && wal.path.join(&name).exists();
                 if !is_original {
-                    self.parameters.write_as_user(&wal.path.join(&name), own.file().as_bytes())?;
+                    self.parameters
+                        .write_as_user(&wal.path.join(&name), known.file().as_bytes())?;
                 }
                 self.archive(&name, &format!("pg_wal/{name}"), TIMEOUT)?;
             }
@@ -143,14 +162,12 @@ impl Agent<'_> {
         }
         let archive = |name: &str, path: &str| {
             let result = self.archive(name, path, timeout.saturating_sub(started.elapsed()));
-            // The successor may have filled this gap with other text.
+            // The successor may have filled this gap, and a history file with other text.
             result.or_else(|error| {
                 let restore = self.settings.value("restore_command")?;
+                let original = Some(path).filter(|_| !name.ends_with(".history"));
                 let left = timeout.saturating_sub(started.elapsed()).min(TIMEOUT);
-                match name.ends_with(".history") && self.is_archived(&restore, name, left) {
-                    true => Ok(()),
-                    false => Err(error),
-                }
+                if self.is_archived(&restore, name, original, left) { Ok(()) } else { Err(error) }
             })
         };
         for name in saved {

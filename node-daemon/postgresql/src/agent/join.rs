@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::Agent;
 use super::rejoin::Method;
+use super::{Agent, GRACE, attempt};
 use crate::error::Result;
 use crate::host::cluster::Attribute;
 use crate::host::queries::Peer;
@@ -77,6 +77,8 @@ impl Agent<'_> {
                 })?;
                 self.cluster.retract(&[Attribute::Score, Attribute::Standby]);
                 self.server.disconnect()?;
+                // It serves reads, so that its rows can be saved.
+                attempt(self.resume());
                 ask("may have acknowledged commits")
             }
             Ok(Relation::Unrelated) => {
@@ -144,7 +146,7 @@ impl Agent<'_> {
     /// A clone would not help a replica that cannot connect, or has no space.
     fn has_stalled(&self, source: &Peer) -> bool {
         // The query would delay the first commits after a failover.
-        let is_late = self.runtime.age("disconnected").is_some_and(|age| age >= super::GRACE / 2);
+        let is_late = self.runtime.age("disconnected").is_some_and(|age| age >= GRACE / 2);
         let facts = (is_late && self.parameters.rejoin).then(|| self.server.facts().ok()).flatten();
         let stuck = facts.filter(|facts| {
             facts.awaits_wal && facts.replayed < source.wal.end && self.lack_of_space().is_none()

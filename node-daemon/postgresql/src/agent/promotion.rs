@@ -114,16 +114,25 @@ impl Agent<'_> {
     }
 
     /// The limits of the last run. One falls only if every copy answers, and no further than all their files agree.
-    fn limits(&self, tally: &Tally) -> Result<Vec<Limit>> {
-        let others =
-            Vec::from_iter(tally.votes.keys().filter(|node| **node != self.parameters.node));
-        let peers = in_parallel(&others, |node| self.server.peer(node).ok());
-        let peers = Vec::from_iter(peers.into_iter().flatten());
+    fn limits(&self, nodes: &Nodes) -> Result<Vec<Limit>> {
         let mut limits = self.data.control()?.limits;
-        for (name, value) in limits.iter_mut().filter(|_| peers.len() + 1 >= self.parameters.copies)
-        {
-            let wanted = peers.iter().filter_map(|peer| peer.facts.limits.get(name)).max();
-            *value = (*value).min(wanted.copied().unwrap_or(0));
+        let is_lowered = |(name, last): &Limit| {
+            self.settings
+                .value(name)
+                .is_ok_and(|value| value.parse().is_ok_and(|value: u64| value < *last))
+        };
+        let others = Vec::from_iter(nodes.iter().filter(|node| **node != self.parameters.node));
+        let mut peers = Vec::new();
+        let have_answered = || {
+            peers = in_parallel(&others, |node| self.server.peer(node).ok());
+            peers.iter().flatten().count() + 1 >= self.parameters.copies
+        };
+        // The replicas may still be starting.
+        if in_parallel(&limits, is_lowered).contains(&true) && within(3 * SECOND, have_answered) {
+            for (name, value) in &mut limits {
+                let wanted = peers.iter().flatten().filter_map(|peer| peer.facts.limits.get(name));
+                *value = (*value).min(wanted.copied().max().unwrap_or(0));
+            }
         }
         Ok(limits)
     }
@@ -178,9 +187,14 @@ impl Agent<'_> {
             let has_missed = tally.is_forced && !tally.votes.contains_key(node);
             *node != parameters.node && (has_missed || election.is_unverified(node))
         });
-        let (listed_names, forced) = (names.names, tally.is_forced);
-        let record =
-            Record { mixed, unmanaged, listed: listed_names, forced, unverified, ..record };
+        let record = Record {
+            mixed,
+            unmanaged,
+            listed: names.names,
+            forced: tally.is_forced,
+            unverified,
+            ..record
+        };
 
         self.cluster.retract_vote()?;
         self.cluster.store(&record, past)?;
@@ -195,7 +209,7 @@ impl Agent<'_> {
         self.runtime.set(archive::GAPS, "")?;
         let begin = || {
             if restarts {
-                return server.launch_writable(&self.limits(tally)?);
+                return server.launch_writable(&self.limits(&nodes)?);
             }
             if let Some(facts) = &facts {
                 let known = past.record().map(Record::copies).unwrap_or_default();

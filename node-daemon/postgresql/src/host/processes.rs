@@ -81,17 +81,20 @@ fn directory_of(pid: Pid) -> Option<FileId> {
     matches!(name, "postgres" | "postmaster").then(|| file_id(&proc_file(pid, "cwd")))?
 }
 
-/// A postmaster's pid file names its directory as it was at the start. In a container, that path is another place.
+/// A postmaster's pid file names its directory as it was at the start, and so does the kernel if it has been deleted.
+/// In a container, that path is another place.
 fn was_started_on(pid: Pid, pgdata: &Path) -> bool {
     let text = fs::read_to_string(proc_file(pid, "cwd/postmaster.pid")).unwrap_or_default();
     let mut lines = text.lines();
+    let is_moved = lines.next().and_then(parse_pid) == Some(pid)
+        && lines.next().map(Path::new) == Some(pgdata);
+    let deleted = PathBuf::from(format!("{} (deleted)", pgdata.display()));
+    let is_deleted = fs::read_link(proc_file(pid, "cwd")).is_ok_and(|path| path == deleted);
     let is_same_place = |parent: &Path| {
         let seen = proc_file(pid, &format!("root{}", parent.display()));
         file_id(parent).is_some_and(|parent| Some(parent) == file_id(&seen))
     };
-    lines.next().and_then(parse_pid) == Some(pid)
-        && lines.next().map(Path::new) == Some(pgdata)
-        && pgdata.parent().is_some_and(is_same_place)
+    (is_moved || is_deleted) && pgdata.parent().is_some_and(is_same_place)
 }
 
 /// The start time tells a process from a later one with its number.

@@ -33,6 +33,15 @@ impl<'p> Settings<'p> {
         Runtime(&self.0.run)
     }
 
+    /// Begins [`LAST_VALID`], which is of no use after the parameter `config` has changed.
+    fn heading(self) -> String {
+        format!("# {}", include("from", &self.0.config))
+    }
+
+    fn has_last_valid(self) -> bool {
+        self.runtime().get(LAST_VALID).is_some_and(|text| text.starts_with(&self.heading()))
+    }
+
     fn read(self, file: &Path, name: &str) -> Result<String> {
         let Parameters { config, pgdata, .. } = self.0;
         let mut command = self.0.tool("postgres");
@@ -52,7 +61,7 @@ impl<'p> Settings<'p> {
 
     /// A setting's value in the administrator's files, or in their last valid version.
     pub fn value(self, name: &str) -> Result<String> {
-        self.read(&self.0.config, name).or_else(|error| match self.runtime().has(LAST_VALID) {
+        self.read(&self.0.config, name).or_else(|error| match self.has_last_valid() {
             true => self.read(&self.0.run.join(LAST_VALID), name),
             false => Err(error),
         })
@@ -66,7 +75,7 @@ impl<'p> Settings<'p> {
 
     /// An error in any file would make PostgreSQL ignore the agent's changes too. Returns whether a reload is due.
     pub fn choose(self) -> Result<bool> {
-        let file = match self.runtime().has(LAST_VALID) && self.check().is_err() {
+        let file = match self.has_last_valid() && self.check().is_err() {
             true => &self.0.run.join(LAST_VALID),
             false => &self.0.config,
         };
@@ -79,7 +88,8 @@ impl<'p> Settings<'p> {
 
     /// Keeps the settings that a server has found in the administrator's files, unless those have an error.
     pub fn keep(self, settings: &[(String, String)]) -> Result {
-        let text = String::from_iter(settings.iter().map(|(name, value)| assignment(name, value)));
+        let mut text = self.heading();
+        text.extend(settings.iter().map(|(name, value)| assignment(name, value)));
         if self.runtime().get(LAST_VALID).as_ref() == Some(&text) {
             return Ok(());
         }

@@ -107,9 +107,9 @@ fn a_promotion_keeps_every_acknowledged_commit() {
 
     // cleo's timeline has the longest WAL. anna never learns of it, and bert gets no record of it.
     let wal = format!("cd {DATA}/pg_wal");
-    cleo.run(&format!("{wal}; cp -p 00000003.history $(ls 000000030* | head -1) /share"));
+    cleo.run(&format!("{wal}; cp -p 00000002.history $(ls 000000020* | head -1) /share"));
     bert.run(&format!(
-        "db stop; {wal}; cp -p /share/00000003* .; truncate -s 8K 000000030*; truncate -s 16M 000000030*"
+        "db stop; {wal}; cp -p /share/00000002* .; truncate -s 8K 000000020*; truncate -s 16M 000000020*"
     ));
     write_locally(cleo);
     crash(cleo);
@@ -187,7 +187,7 @@ fn a_rejoin_destroys_nothing_and_survives_an_interruption() {
     bert.run(&psql("select pg_reload_conf()"));
     bert.until(&psql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name ~ 'cleo'"));
     let segments = psql("checkpoint; select min(name) from pg_ls_waldir() where size > 9999");
-    bert.until(&format!("{segments} | grep ^00000004"));
+    bert.until(&format!("{segments} | grep ^00000002"));
     for table in ["one", "two"] {
         bert.run(&psql(&format!("select pg_switch_wal(); checkpoint; create table {table} ()")));
     }
@@ -218,14 +218,14 @@ fn the_archive_outlasts_a_rewind_and_spares_a_clone() {
     bert.run("db start; db promote");
     anna.run("db start");
     until_streaming(bert, &[anna]);
-    anna.run(&format!("ls {DATA}.rejoin/unarchived/000000030*; mkdir -m 777 /share/wal"));
+    anna.run(&format!("ls {DATA}.rejoin/unarchived/000000010*; mkdir -m 777 /share/wal"));
     anna.until(&format!("db monitor || true; rmdir {DATA}.rejoin/unarchived"));
 
     let reserves =
         "select pg_drop_replication_slot(slot_name) from pg_replication_slots where not active";
     bert.run(&psql(&format!("{reserves}; select pg_switch_wal(); create table later ()")));
     bert.until(&format!(
-        "{}; ! ls {DATA}/pg_wal | grep -E '^0000000[23]0[0-9A-F]*$'",
+        "{}; ! ls {DATA}/pg_wal | grep -E '^000000010[0-9A-F]*$'",
         psql("checkpoint")
     ));
     cleo.run("db start");
@@ -237,7 +237,7 @@ fn the_archive_outlasts_a_rewind_and_spares_a_clone() {
 
 #[test]
 #[ignore = "needs root and systemd"]
-fn a_limit_can_be_raised_and_lowered() {
+fn a_raised_limit_outlasts_a_failover_and_a_restart() {
     let site = site();
     let [anna, bert, cleo] = &site.nodes;
     let has_limit = |value| format!("{} | grep -x {value}", psql("show max_connections"));
@@ -254,8 +254,13 @@ fn a_limit_can_be_raised_and_lowered() {
     crash(anna);
     elect(cleo, bert);
     cleo.run(&psql("table later"));
-    cleo.run(&has_limit(100));
+    cleo.run(&has_limit(150));
     until_streaming(cleo, &[bert]);
+    cleo.exits(191, "db monitor", "max_connections stays at a primary's 150");
+    // anna is absent, and her files may still ask for it.
+    cleo.run("db demote; db stop");
+    elect(cleo, bert);
+    cleo.run(&has_limit(150));
 }
 
 #[test]

@@ -5,9 +5,9 @@ use cluster_lab::{Machine, Release, run_on_all};
 use super::agent::{crash, current_agent, elect, site, site_with, until_streaming};
 use super::{DATA, psql, write_locally};
 
-const CONFIGURATION: &str = "/etc/postgresql/15/main/conf.d/test.conf";
+pub(super) const CONFIGURATION: &str = "/etc/postgresql/15/main/conf.d/test.conf";
 
-fn configure(node: &Machine, settings: &str) {
+pub(super) fn configure(node: &Machine, settings: &str) {
     node.write(CONFIGURATION, settings);
     node.run("pg_ctlcluster 15 main reload");
 }
@@ -75,7 +75,7 @@ fn rows_that_were_served_by_hand_are_kept() {
 
 #[test]
 #[ignore = "needs root and systemd"]
-fn a_forced_copy_that_has_missed_a_failover_begins_another_timeline() {
+fn a_forced_copy_may_repeat_the_timeline_of_a_failover_that_it_has_missed() {
     let site = site();
     let [anna, bert, cleo] = &site.nodes;
     anna.run("db demote; db stop; mkdir /root/cib; cp /share/db-{record,promotion} /root/cib");
@@ -87,10 +87,16 @@ fn a_forced_copy_that_has_missed_a_failover_begins_another_timeline() {
     anna.run("rm /share/db-standby@*; cp /root/cib/* /share");
     anna.exits(1, "db start; db promote", "may have taken over");
     anna.run("attrd_updater -n db-force -U true; db promote");
-    cleo.run("db start");
+    anna.run("grep :2:anna /share/db-promotion");
+    cleo.exits(
+        1,
+        "mv /share/master-db@anna /root; db start; db promote",
+        "has missed a forced promotion",
+    );
+    anna.sh("db monitor");
     until_streaming(anna, &[cleo]);
     cleo.exits(1, &psql("table missed"), "does not exist");
-    cleo.run(&format!("grep -r missed {DATA}.rejoin/wal-*"));
+    cleo.run(&format!("grep -r missed {DATA}.rejoin/previous/pg_wal"));
 }
 
 #[test]
