@@ -145,19 +145,20 @@ impl Agent<'_> {
         warnings
     }
 
-    /// Keeps the last valid settings, and returns to the administrator's files when they are corrected.
-    fn watch_settings(&self, facts: &Facts) -> Result {
-        if !self.settings.uses_last_valid() {
-            return if facts.errors.is_empty() {
-                self.settings.keep(&facts.configured)
-            } else {
-                Ok(())
-            };
+    /// Keeps the last valid settings, and lets the server use them for as long as the files have an error.
+    pub(super) fn watch_settings(&self, facts: &Facts) -> Result {
+        if facts.errors.is_empty() && !self.settings.uses_last_valid() {
+            return self.settings.keep(&facts.configured);
         }
         if self.settings.choose()? {
             self.server.reload();
         }
-        self.settings.check().context("it runs with its last valid settings")
+        let problem =
+            format!("{} has an error, which `postgres -C` shows", self.parameters.config.display());
+        Exit::Failed.unless(
+            !self.settings.uses_last_valid(),
+            format!("it runs with its last valid settings, because {problem}"),
+        )
     }
 
     /// An open connection hides a changed password or rule until the next failover. This is a job, because a monitor

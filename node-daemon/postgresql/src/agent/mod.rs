@@ -27,6 +27,7 @@ use crate::host::settings::Settings;
 use crate::host::state::State;
 use crate::parameters::{METADATA, Parameters, meta};
 use crate::rules::facts::Facts;
+use crate::rules::record::{Record, Standbys};
 
 /// The first argument with which the installed agent runs the binary.
 pub const SUBCOMMAND: &str = "postgresql-agent";
@@ -147,6 +148,19 @@ impl Agent<'_> {
         self.runtime.age(PROMOTION).is_some_and(|age| age < QUICK_PROMOTION) && self.is_replica()
     }
 
+    /// Whether commits can do without this stopped server until its monitor starts it. All that depends on a promotion,
+    /// such as an address, waits for the notifications.
+    fn can_start_later(&self) -> bool {
+        let is_spare = |record: &Record| match &record.quorum.standbys {
+            Standbys::Named { count, of } => {
+                of.iter().filter(|node| **node != self.parameters.node).count() >= *count
+            }
+            _ => false,
+        };
+        !self.server.runs()
+            && self.cluster.past().is_ok_and(|past| past.record().is_some_and(is_spare))
+    }
+
     fn notify(&self) -> Result {
         let event = format!("{}-{}", meta("notify_type"), meta("notify_operation"));
         let is_failover = !meta("notify_promote_uname").is_empty();
@@ -159,7 +173,9 @@ impl Agent<'_> {
                 self.cancel_rejoin()?;
                 self.vote_for(&meta("notify_promote_uname"))
             }
-            "post-promote" if is_replica => self.converge(None).map(drop),
+            "post-promote" if is_replica && !self.can_start_later() => {
+                self.converge(None).map(drop)
+            }
             "post-start" if is_replica && !is_failover => {
                 self.converge(self.server.facts().ok().as_ref()).map(drop)
             }

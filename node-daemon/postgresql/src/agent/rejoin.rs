@@ -190,7 +190,7 @@ impl Agent<'_> {
         }
         parameters.write_as_user(&parameters.work.join("incomplete"), b"")?;
         self.state.update(|state| state.integrity = Integrity::Restored)?;
-        let mut command = parameters.logged("env", "pg_rewind");
+        let mut command = parameters.logged(&["env", &server.options()], "pg_rewind");
         command.args([
             "--no-ensure-shutdown",
             "--source-server",
@@ -242,7 +242,7 @@ impl Agent<'_> {
         parameters.write_as_user(&attempt, number.to_string().as_bytes())?;
         parameters.as_user("rm").arg("-rf").arg(&clone).run()?;
 
-        let mut command = parameters.logged("env", "pg_basebackup");
+        let mut command = parameters.logged(&[], "pg_basebackup");
         command
             .args(["-w", "-c", "fast", "-d", &parameters.conninfo(&source.node), "-D"])
             .arg(&clone);

@@ -270,6 +270,9 @@ impl Agent<'_> {
         }
         self.server.follow(Some(&upstream))?;
         let facts = self.server.facts().ok();
+        if let Some(facts) = facts.as_ref().filter(|facts| !facts.errors.is_empty()) {
+            attempt(self.watch_settings(facts));
+        }
         if let Some(facts) = facts.as_ref().filter(|facts| facts.lag.is_none()) {
             attempt(self.server.unblock_replay(facts));
         }

@@ -114,11 +114,11 @@ impl Parameters {
         self.as_user(self.bindir.join(name))
     }
 
-    /// The same in a shell that appends its output to the log. `wrapper` is a program that runs it.
-    pub fn logged(&self, wrapper: &str, name: &str) -> Command {
+    /// The same in a shell that appends its output to the log. `wrapper` is a command that runs it.
+    pub fn logged(&self, wrapper: &[&str], name: &str) -> Command {
         let mut command = self.as_user("sh");
         command.args(["-c", r#"exec "$@" >>"$0" 2>&1"#]).arg(&self.logfile);
-        command.arg(wrapper).arg(self.bindir.join(name));
+        command.args(wrapper).arg(self.bindir.join(name));
         command
     }
 

@@ -7,7 +7,7 @@ WITH wal AS (
     SELECT DISTINCT ON (name) * FROM entries ORDER BY name, seqno DESC
 ), settings AS (
     -- What is set for the agent's own role or database does not hold for the clients.
-    SELECT name, context, CASE WHEN source NOT IN ('user', 'database', 'database user') THEN own.setting
+    SELECT name, context, source, CASE WHEN source NOT IN ('user', 'database', 'database user') THEN own.setting
         WHEN vartype IN ('bool', 'enum') AND files.setting ~* '^(of|f|n|0)' THEN 'off'
         WHEN vartype IN ('bool', 'enum') AND files.setting ~* '^(t|y|1)' THEN 'on'
         ELSE coalesce(lower(files.setting), boot_val) END AS setting
@@ -30,7 +30,7 @@ SELECT jsonb_build_object(
         'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',
         'recovery_min_apply_delay', 'server_version_num', 'synchronous_commit', 'wal_keep_size', 'wal_log_hints',
         'default_transaction_read_only', 'wal_level', 'wal_receiver_status_interval')),
-    'inherited', ARRAY(SELECT name FROM pg_settings WHERE name LIKE 'max%' AND source = 'command line'),
+    'inherited', ARRAY(SELECT name FROM settings WHERE name LIKE 'max%' AND source = 'command line'),
     'configured', ARRAY(SELECT jsonb_build_array(name, setting) FROM entries
         WHERE name IS NOT NULL AND sourcefile NOT LIKE '%/postgresql.auto.conf'
             AND sourcefile NOT LIKE '%/slot-sync.conf' AND name NOT IN ('primary_conninfo', 'primary_slot_name')

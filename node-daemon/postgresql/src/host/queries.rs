@@ -63,11 +63,16 @@ pub enum Ping {
 }
 
 impl Server<'_> {
-    fn psql(self) -> Command {
-        let mut command = self.0.as_user("env");
+    /// The argument of `env` that pins the settings of a connection.
+    pub fn options(self) -> String {
         let since_17 =
             if Data(self.0).major_version() >= Some(17) { "--transaction_timeout=0" } else { "" };
-        command.arg(format!("PGOPTIONS={OPTIONS} {since_17}")).arg(self.0.bindir.join("psql"));
+        format!("PGOPTIONS={OPTIONS} {since_17}")
+    }
+
+    fn psql(self) -> Command {
+        let mut command = self.0.as_user("env");
+        command.arg(self.options()).arg(self.0.bindir.join("psql"));
         command.args(["-XAtqw", "-v", "ON_ERROR_STOP=1"]);
         command
     }

@@ -138,7 +138,7 @@ impl<'p> Server<'p> {
     pub fn follow(self, upstream: Option<&Upstream>) -> Result {
         self.runtime().clear(DISCONNECTED);
         self.reset_upstream()?;
-        Settings(self.0).choose()?;
+        Settings(self.0).prepare()?;
         self.runtime().set(CONFIGURATION, &self.configuration(upstream))?;
         self.reload();
         Ok(())
@@ -200,6 +200,7 @@ impl<'p> Server<'p> {
         mut options: Vec<String>,
         limits: &[Limit],
     ) -> Result {
+        Settings(self.0).choose()?;
         self.follow(upstream)?;
         let configured = in_parallel(limits, |(name, _)| Settings(self.0).value(name));
         for ((name, needed), value) in limits.iter().zip(configured) {
@@ -208,7 +209,7 @@ impl<'p> Server<'p> {
             }
         }
         self.0.as_user("rm").arg("-f").arg(Data(self.0).path("postmaster.pid")).run()?;
-        let mut command = self.0.logged("setsid", "postgres");
+        let mut command = self.0.logged(&["setsid"], "postgres");
         command
             .arg("-D")
             .arg(&self.0.pgdata)

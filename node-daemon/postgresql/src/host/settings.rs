@@ -21,8 +21,8 @@ pub fn assignment(name: &str, value: &str) -> String {
     format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
 }
 
-fn include(directive: &str, path: &Path) -> String {
-    assignment(directive, &path.to_string_lossy())
+fn include(path: &Path) -> String {
+    assignment("include", &path.to_string_lossy())
 }
 
 #[derive(Clone, Copy)]
@@ -35,7 +35,7 @@ impl<'p> Settings<'p> {
 
     /// Begins [`LAST_VALID`], which is of no use after the parameter `config` has changed.
     fn heading(self) -> String {
-        format!("# {}", include("from", &self.0.config))
+        format!("# {}", include(&self.0.config))
     }
 
     fn has_last_valid(self) -> bool {
@@ -69,8 +69,18 @@ impl<'p> Settings<'p> {
 
     /// The lines with which the server's configuration begins.
     pub fn includes(self) -> String {
-        include("include", &self.0.run.join(CHOICE))
-            + &include("include_if_exists", &self.0.run.join(SLOT_SYNC))
+        [CHOICE, SLOT_SYNC].map(|name| include(&self.0.run.join(name))).concat()
+    }
+
+    /// Creates the files that those lines need.
+    pub fn prepare(self) -> Result {
+        if !self.runtime().has(SLOT_SYNC) {
+            self.runtime().set(SLOT_SYNC, "")?;
+        }
+        if !self.runtime().has(CHOICE) {
+            self.choose()?;
+        }
+        Ok(())
     }
 
     /// An error in any file would make PostgreSQL ignore the agent's changes too. Returns whether a reload is due.
@@ -79,11 +89,11 @@ impl<'p> Settings<'p> {
             true => &self.0.run.join(LAST_VALID),
             false => &self.0.config,
         };
-        self.replace(CHOICE, &include("include", file))
+        self.replace(CHOICE, &include(file))
     }
 
     pub fn uses_last_valid(self) -> bool {
-        self.runtime().get(CHOICE) == Some(include("include", &self.0.run.join(LAST_VALID)))
+        self.runtime().get(CHOICE) == Some(include(&self.0.run.join(LAST_VALID)))
     }
 
     /// Keeps the settings that a server has found in the administrator's files, unless those have an error.
