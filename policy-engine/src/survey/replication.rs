@@ -55,8 +55,10 @@ impl Replication {
         let loss = |id: &str| {
             self.shortfall(id, before, after).or_else(|| {
                 let (old, new) = (primary(id, before)?, primary(id, after)?);
-                let held = self.get(id, "-holds", old).filter(|_| old != new)?;
-                Some(format!("promoting {id} on {new} ends {held}"))
+                let held =
+                    |node| self.get(id, "-holds", node).into_iter().flat_map(|all| all.split(", "));
+                let ended = held(old).find(|item| held(new).all(|own| own != *item))?;
+                Some(format!("promoting {id} on {new} ends {ended}"))
             })
         };
         self.0.keys().filter_map(|id| Some((id.clone(), loss(id)?))).collect()

@@ -8,7 +8,9 @@ use crate::error::{Context, Exit, Result};
 use crate::host::command::{Run, within};
 use crate::host::wal::history_name;
 use crate::rules::facts::Facts;
-use crate::rules::history::{RECENT, Timeline};
+use crate::rules::history::{RECENT, Timeline, Wal};
+use crate::rules::integrity::Found;
+use crate::rules::record::Past;
 
 pub const JOB: &str = "archive";
 /// A subdirectory of `PGDATA.rejoin`.
@@ -73,6 +75,36 @@ impl Agent<'_> {
             timeline += 1;
         }
         timeline
+    }
+
+    /// Whether some server has continued this WAL, as before the rollback of all disks.
+    pub(super) fn has_archived_beyond(&self, own: &Wal) -> Result<bool> {
+        let restore = self.settings.value("restore_command")?;
+        let segment =
+            format!("{:08X}{}", own.timeline(), self.data.control()?.wal.segment(own.end));
+        let names = [history_name(own.timeline() + 1), segment];
+        Ok(names.iter().any(|name| self.is_archived(&restore, name, None, LOOKUP)))
+    }
+
+    /// Replays the archive for a part of the timeout, if it has more than this copy. Returns whether that added WAL.
+    pub(super) fn replay_archive(&self, past: &Past) -> Result<bool> {
+        let Some(Found { wal: own, .. }) = self.data.find()? else { return Ok(false) };
+        let recorded = past.record().map(|record| &record.history);
+        let history = recorded
+            .filter(|history| own.shared_with(history) == Some(own.end))
+            .unwrap_or(&own.history);
+        let next = self.data.control()?.wal.file_in(history, own.end);
+        let next = next.file_name().unwrap_or_default().to_string_lossy();
+        if !self.is_archived(&self.settings.value("restore_command")?, &next, None, LOOKUP) {
+            return Ok(false);
+        }
+        self.state.stop_acknowledging()?;
+        attempt(self.server.launch(None, Some(history)));
+        within(self.parameters.timeout / 3, || {
+            !self.server.runs() || self.server.facts().is_ok_and(|facts| facts.awaits_wal)
+        });
+        self.server.halt()?;
+        Ok(self.data.find()?.is_some_and(|found| found.wal.end > own.end))
     }
 
     pub(super) fn tend_archive(&self) -> Result {

@@ -148,44 +148,41 @@ impl Agent<'_> {
     /// Keeps the last valid settings, and lets the server use them for as long as the files have an error.
     pub(super) fn watch_settings(&self, facts: &Facts) -> Result {
         if facts.errors.is_empty() && !self.settings.uses_last_valid() {
+            attempt(self.settings.keep_hba(facts.setting("hba_file").as_ref()));
             return self.settings.keep(&facts.configured);
         }
         if self.settings.choose()? {
             self.server.reload();
         }
         let problem =
-            format!("{} has an error, which `postgres -C` shows", self.parameters.config.display());
-        Exit::Failed.unless(
-            !self.settings.uses_last_valid(),
-            format!("it runs with its last valid settings, because {problem}"),
-        )
+            "it runs with its last valid settings, because a configuration file has an error";
+        Exit::Failed.unless(!self.settings.uses_last_valid(), problem)
     }
 
     /// An open connection hides a changed password or rule until the next failover. This is a job, because a monitor
     /// that waits for a dead host would delay that failover.
     pub(super) fn check_access(&self) -> Result {
         let check = || {
-            let peers = self
+            let mut peers = self
                 .cluster
                 .values(Attribute::Score)
                 .into_keys()
                 .filter(|node| *node != self.parameters.node);
-            Result::<Vec<_>>::from_iter(peers.map(|node| {
+            peers.try_for_each(|node| {
                 self.server
                     .check_access(&node)
                     .context(format!("cannot connect to {node} for replication"))
-            }))
+            })
         };
         let again = |_| {
             // The other server may just be changing its role.
             std::thread::sleep(3 * SECOND);
             check()
         };
-        let peers = check().or_else(again);
-        match &peers {
-            Ok(_) => self.runtime.clear(ACCESS),
+        match check().or_else(again) {
+            Ok(()) => self.runtime.clear(ACCESS),
             Err(error) => self.runtime.set(ACCESS, &error.reason)?,
         }
-        self.note_synced_slots(&peers.unwrap_or_default())
+        Ok(())
     }
 }

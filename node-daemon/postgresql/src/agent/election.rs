@@ -135,6 +135,10 @@ impl Agent<'_> {
     pub(super) fn elect(&self) -> Result<(Past, Tally)> {
         let past = self.cluster.past_in_force()?;
         let mut tally = self.tally(&past)?;
+        if tally.is_forced {
+            self.replay_archive(&past)?;
+            tally = self.tally(&past)?;
+        }
         if let Decision::Fetch(node) | Decision::Promote { ahead: Some(node), .. } = &tally.decision
         {
             self.catch_up(&past, &tally, node);
@@ -227,6 +231,11 @@ impl Agent<'_> {
     fn candidacy(&self, vacancy: Duration) -> Result<&'static str> {
         let past = self.cluster.past_in_force()?;
         let mut tally = self.tally(&past)?;
+        // The absent copies may have archived commits that this one lacks.
+        if tally.is_forced && self.cluster.own(Attribute::Score).is_none() {
+            Exit::Failed.unless(!self.replay_archive(&past)?, "replaying the WAL archive")?;
+            tally = self.tally(&past)?;
+        }
         // The copy that is ahead gets the first chance, but a constraint may rule it out.
         if let (Decision::Fetch(node), true) = (&tally.decision, vacancy >= SECOND) {
             self.catch_up(&past, &tally, node);

@@ -128,18 +128,27 @@ impl Agent<'_> {
         let has_voted = integrity == Integrity::Intact
             && own.timeline() < source.wal.timeline()
             && self.has_slot(source);
-        let is_related = has_voted || self.server.has_same_wal(source, own, shared)?;
+        let is_same = |end| self.server.has_same_wal(source, own, end);
+        let is_related = if has_voted { Some(true) } else { is_same(shared)? };
+        let (node, acknowledged) = (&self.parameters.node, self.state.acknowledged(own));
         let accepts_loss = self.parameters.asynchronous
-            || past.record().is_some_and(|record| record.has_given_up(&self.parameters.node));
-        let acknowledged = self.state.acknowledged(own);
+            || past.record().is_some_and(|record| record.has_given_up(node));
         let is_ahead = !accepts_loss
             && (self.state.load().is_some_and(|state| state.is_ahead)
                 || acknowledged > shared
-                || !is_related && !self.server.has_same_wal(source, own, acknowledged)?);
+                || match is_related {
+                    Some(true) => false,
+                    Some(false) => is_same(acknowledged)? == Some(false),
+                    None => self
+                        .cluster
+                        .past_in_force()?
+                        .record()
+                        .is_some_and(|record| acknowledged > record.acknowledged_by(node)),
+                });
         Ok(match (is_ahead, is_related) {
             (true, _) => Relation::Ahead,
-            (false, true) => Relation::Related,
-            (false, false) => Relation::Unrelated,
+            (false, Some(false)) => Relation::Unrelated,
+            (false, _) => Relation::Related,
         })
     }
 

@@ -5,38 +5,46 @@ use crate::error::Result;
 use crate::host::cluster::Attribute;
 use crate::host::queries::Peer;
 use crate::rules::facts::Facts;
+use crate::rules::listed;
 use crate::rules::slots::Slot;
-
-/// The names of the slots of which every replica has a usable copy, one on each line.
-pub(super) const SYNCED: &str = "synced";
 
 impl Agent<'_> {
     /// On the primary. Returns a warning.
     pub(super) fn watch_logical_slots(&self, facts: &Facts) -> Option<String> {
         // A subscriber must not get a commit that the next primary may lack.
         let is_awaited = |slot: &&Slot| slot.is_ours() && !slot.is_reserve();
-        let standbys = names(facts.slots.iter().filter(is_awaited));
+        let standbys = listed(facts.slots.iter().filter(is_awaited).map(|slot| &slot.name));
         let has_failover_slots = facts.slots.iter().any(|slot| slot.asks_for_failover);
         attempt(self.sync_slots(has_failover_slots, &[("synchronized_standby_slots", &standbys)]));
 
-        let synced = self.runtime.get(SYNCED).unwrap_or_default();
-        let is_local =
-            |slot: &&Slot| slot.is_logical && !synced.lines().any(|name| name == slot.name);
-        let local = names(facts.slots.iter().filter(is_local));
-        let held =
-            (!local.is_empty()).then(|| format!("logical replication through the slot {local}"));
-        self.cluster.report(Attribute::Holds, held.as_deref());
-        held.map(|held| format!("a failover would end {held}"))
+        let own = self.report_logical_slots(facts);
+        if own.is_empty() {
+            return None;
+        }
+        let (held, replicas) =
+            (self.cluster.values(Attribute::Holds), self.cluster.values(Attribute::Lag));
+        let has = |node, item: &str| {
+            held.get(node).is_some_and(|all| all.split(", ").any(|it| it == item))
+        };
+        let local =
+            Vec::from_iter(own.iter().filter(|item| !replicas.keys().all(|node| has(node, item))));
+        (!local.is_empty()).then(|| format!("a failover could end {}", listed(local)))
     }
 
-    pub(super) fn note_synced_slots(&self, replicas: &[Peer]) -> Result {
-        let is_everywhere =
-            |name: &&String| replicas.iter().all(|peer| peer.facts.synced_slots.contains(name));
-        let first = replicas.first().into_iter().flat_map(|peer| &peer.facts.synced_slots);
-        self.runtime.set(
-            SYNCED,
-            &String::from_iter(first.filter(is_everywhere).map(|name| format!("{name}\n"))),
-        )
+    /// Publishes and returns those that a subscriber can use here, now or after a promotion.
+    pub(super) fn report_logical_slots(&self, facts: &Facts) -> Vec<String> {
+        let is_usable = |slot: &&Slot| {
+            slot.is_logical && slot.retained.is_some() && (slot.is_synced || !facts.is_replica)
+        };
+        let items = facts.slots.iter().filter(is_usable);
+        let items = Vec::from_iter(
+            items.map(|slot| format!("logical replication through the slot {}", slot.name)),
+        );
+        if facts.setting("wal_level") == "logical" {
+            self.cluster
+                .report(Attribute::Holds, (!items.is_empty()).then(|| listed(&items)).as_deref());
+        }
+        items
     }
 
     /// On a replica. The settings cost something, so they apply only while the primary has such a slot.
@@ -61,8 +69,4 @@ impl Agent<'_> {
         }
         Ok(())
     }
-}
-
-fn names<'s>(slots: impl Iterator<Item = &'s Slot>) -> String {
-    crate::rules::listed(slots.map(|slot| &slot.name))
 }

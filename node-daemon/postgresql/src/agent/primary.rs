@@ -117,6 +117,7 @@ impl Agent<'_> {
                 self.send_heartbeat(record.history.timeline(), true);
                 summary += &format!(", timeline {}", record.history.timeline());
                 if record.quorum.standbys == Standbys::None {
+                    attempt(self.state.note_acknowledged(facts.flushed));
                     warnings.push("no replica would take over after a crash".to_owned());
                 }
                 if !record.unmanaged.is_empty() {

@@ -110,7 +110,7 @@ impl Agent<'_> {
             && !self.data.has("recovery.signal")
             && copies.all(|vote| (vote.wal.timeline(), vote.wal.end) <= (timeline, found.wal.end))
             && self.data.control()?.is_clean_primary
-            && self.free_timeline(timeline + 1) == timeline + 1)
+            && !self.has_archived_beyond(&found.wal)?)
     }
 
     /// The limits of the last run. One falls only if every copy answers, and no further than all their files agree.

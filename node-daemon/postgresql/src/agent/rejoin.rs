@@ -52,8 +52,9 @@ impl Agent<'_> {
         )?;
         self.missing_mount().map_or(Ok(()), |problem| Err(failed(problem)))?;
         self.state.adopt(false)?;
+        self.state.stop_acknowledging()?;
         self.cluster.retract_vote()?;
-        self.cluster.retract(&[Attribute::Score, Attribute::Standby]);
+        self.cluster.retract(&[Attribute::Score, Attribute::Standby, Attribute::Holds]);
         self.runtime.set(PENDING, "")?;
         self.runtime.clear(replica::TARGET);
         self.runtime.cancel(archive::JOB);

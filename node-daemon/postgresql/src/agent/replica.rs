@@ -124,6 +124,7 @@ impl Agent<'_> {
         let is_eligible = lag <= MAX_LAG && self.handicap(true).is_none();
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
         attempt(self.tidy_replica_slots(facts));
+        self.report_logical_slots(facts);
         if is_due && upstream.mode == Mode::Slot && self.runtime.has(SLOTLESS) {
             self.runtime.clear(SLOTLESS);
             attempt(self.cluster.set_slotless(None));
@@ -249,13 +250,9 @@ impl Agent<'_> {
             Upstream { node: source.node.clone(), timeline: source.wal.timeline(), mode };
         self.runtime.clear(FLUSHED);
         if mode == Mode::Unverified {
-            // What it receives from now on, it does not acknowledge.
-            attempt(self.state.note_acknowledged(self.state.acknowledged(own)));
+            self.state.stop_acknowledging()?;
         }
-        self.state.update(|state| {
-            state.history = source.wal.history.recent();
-            state.acknowledges &= mode != Mode::Unverified;
-        })?;
+        self.state.update(|state| state.history = source.wal.history.recent())?;
         if own.timeline() != upstream.timeline {
             self.erase_torn_record()?;
         }

@@ -23,7 +23,7 @@ pub enum Attribute {
     Outage,
     /// `COUNT NODE...`: as the primary, it commits only while so many of these nodes have a replica that is ready.
     Needs,
-    /// What a change of the primary would end.
+    /// What clients could go on using if this copy were the primary, separated by commas.
     Holds,
     Force,
     /// A [`Vote`] in JSON.

@@ -27,7 +27,7 @@ SELECT jsonb_build_object(
     'has_archive', EXISTS (SELECT FROM files WHERE name = 'restore_command' AND setting <> ''),
     'standby_names', current_setting('synchronous_standby_names'),
     'settings', (SELECT jsonb_object_agg(name, setting) FROM settings WHERE name LIKE 'max%' OR name IN (
-        'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'promote_trigger_file',
+        'archive_mode', 'config_file', 'data_checksums', 'fsync', 'full_page_writes', 'hba_file', 'promote_trigger_file',
         'recovery_min_apply_delay', 'server_version_num', 'synchronous_commit', 'wal_keep_size', 'wal_log_hints',
         'default_transaction_read_only', 'wal_level', 'wal_receiver_status_interval')),
     'inherited', ARRAY(SELECT name FROM settings WHERE name LIKE 'max%' AND source = 'command line'),

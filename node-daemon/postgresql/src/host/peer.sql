@@ -15,8 +15,6 @@ SELECT jsonb_build_object(
     'started', split_part(encode(pg_read_binary_file('postmaster.pid'), 'escape'), E'\n', 3),
     'slots', ARRAY(SELECT slot_name FROM pg_replication_slots),
     'has_failover_slots', EXISTS (SELECT FROM pg_replication_slots slot WHERE to_jsonb(slot) @> '{"failover": true}'),
-    'synced_slots', ARRAY(SELECT slot_name FROM pg_replication_slots slot
-        WHERE to_jsonb(slot) @> '{"synced": true, "temporary": false, "invalidation_reason": null}'),
     'limits', (SELECT jsonb_object_agg(name, setting::bigint) FROM pg_settings
         WHERE name LIKE 'max%' AND context = 'postmaster' AND vartype = 'integer' AND source <> 'command line'),
     'needed', (SELECT min(restart_lsn) - '0/0' FROM pg_replication_slots WHERE starts_with(slot_name, 'understudy_')),

@@ -44,8 +44,6 @@ pub struct PeerFacts {
     pub slots: Vec<String>,
     /// Whether a logical slot asks to be copied to the replicas.
     pub has_failover_slots: bool,
-    /// The copies of such slots that would work after its promotion.
-    pub synced_slots: Vec<String>,
     /// The limits that it has from its own files.
     pub limits: BTreeMap<String, u64>,
     /// The oldest position of our slots.
@@ -157,27 +155,29 @@ impl Server<'_> {
             .context(format!("cannot query the primary on {node}"))
     }
 
-    /// Whether the peer's WAL has the same bytes just before `end`; true also if either no longer has them. Equal
-    /// timelines do not prove that: a restored copy that is started by hand continues its timeline.
-    pub fn has_same_wal(self, peer: &Peer, own: &Wal, end: Lsn) -> Result<bool> {
+    /// Whether the peer's WAL has the same bytes just before `end`; `None` if either no longer has them. Equal timelines
+    /// do not prove that: a restored copy that is started by hand continues its timeline.
+    pub fn has_same_wal(self, peer: &Peer, own: &Wal, end: Lsn) -> Result<Option<bool>> {
         let wal = Data(self.0).control()?.wal;
         let sample = wal.sample(&own.history, end).context("cannot read the WAL")?;
-        let Some((begin, bytes)) = sample else { return Ok(true) };
-        let file = wal.file_in(&peer.wal.history, begin);
+        let Some((begin, bytes)) = sample else { return Ok(None) };
+        // The bytes are the users' data, so they stay out of the query, which `ps` and logs show.
         let query = format!(
-            "SELECT pg_read_binary_file('pg_wal/{}', {}, {}, true) = decode('{}', 'hex') IS NOT FALSE",
-            file.file_name().unwrap_or_default().display(),
+            "SELECT encode(pg_read_binary_file('pg_wal/{}', {}, {}, true), 'hex')",
+            wal.file_in(&peer.wal.history, begin).file_name().unwrap_or_default().display(),
             begin % wal.segment_size,
             bytes.len(),
-            String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))),
         );
         let answer = self.remote(&peer.node, "database", &[&query]);
-        Ok(answer.context(format!("cannot query the primary on {}", peer.node))?.ends_with("\nt"))
+        let answer = answer.context(format!("cannot query the primary on {}", peer.node))?;
+        let own = String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")));
+        Ok(answer.lines().nth(1).map(|theirs| theirs == own))
     }
 
     /// Tries both kinds of connection, because `pg_hba.conf` has separate rules for them.
-    pub fn check_access(self, node: &str) -> Result<Peer> {
-        self.remote(node, "true", &[]).and_then(|_| self.peer(node))
+    pub fn check_access(self, node: &str) -> Result {
+        self.peer(node)?;
+        self.remote(node, "true", &[]).map(drop)
     }
 }
 

@@ -39,6 +39,8 @@ pub struct Postmaster {
     pub started: String,
     pub port: String,
     pub socket: String,
+    /// It has accepted its configuration files, and handles signals.
+    has_loaded: bool,
     pub is_starting: bool,
 }
 
@@ -74,6 +76,7 @@ impl<'p> Server<'p> {
             started: line(2),
             port: line(3),
             socket: line(4),
+            has_loaded: !line(7).is_empty(),
             is_starting: matches!(line(7).as_str(), "" | "starting"),
         })
     }
@@ -208,6 +211,16 @@ impl<'p> Server<'p> {
                 options.push(format!("--{name}={needed}"));
             }
         }
+        self.run(&options).or_else(|error| {
+            let retry = Settings(self.0).with_valid_hba(|file| {
+                options.push(format!("--hba_file={}", file.display()));
+                self.run(&options)
+            });
+            retry.unwrap_or(Err(error))
+        })
+    }
+
+    fn run(self, options: &[String]) -> Result {
         self.0.as_user("rm").arg("-f").arg(Data(self.0).path("postmaster.pid")).run()?;
         let mut command = self.0.logged(&["setsid"], "postgres");
         command
@@ -217,9 +230,8 @@ impl<'p> Server<'p> {
         command.arg(format!("--config_file={}", self.0.run.join(CONFIGURATION).display()));
         command.args(options).stdout(Stdio::null()).stderr(Stdio::null());
         let mut child = command.spawn().context("cannot run setpriv")?;
-        // Until it has a socket, it may have no handler for SIGHUP.
-        let listens = || self.postmaster().is_some_and(|postmaster| !postmaster.socket.is_empty());
-        within(self.0.timeout / 2, || listens() || !matches!(child.try_wait(), Ok(None)));
+        let has_loaded = || self.postmaster().is_some_and(|postmaster| postmaster.has_loaded);
+        within(self.0.timeout / 2, || has_loaded() || !matches!(child.try_wait(), Ok(None)));
         self.remember().and_then(|()| self.require_running())
     }
 

@@ -1,6 +1,7 @@
 //! The administrator's configuration files, and the copy of their settings that replaces them while they have an error.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
 
 use cluster_files::AtomicFile;
@@ -13,6 +14,9 @@ use crate::parameters::Parameters;
 /// Includes either the administrator's files or [`LAST_VALID`].
 const CHOICE: &str = "choice.conf";
 const LAST_VALID: &str = "last-valid.conf";
+/// The last `pg_hba.conf` without an error, and `MODIFIED PATH` of its original.
+const VALID_HBA: &str = "last-valid-hba.conf";
+const HBA_SOURCE: &str = "hba-source";
 /// What PostgreSQL needs to copy logical slots to the replicas.
 const SLOT_SYNC: &str = "slot-sync.conf";
 
@@ -104,12 +108,43 @@ impl<'p> Settings<'p> {
             return Ok(());
         }
         self.check()?;
-        // It can have passwords, so only the server's user may read it.
-        let path = self.0.run.join(LAST_VALID);
-        let owner = fs::metadata(self.0.pgdata.join("PG_VERSION"));
-        owner
+        self.write_private(LAST_VALID, text.as_bytes())
+    }
+
+    /// Keeps a `pg_hba.conf` in which the server has found no error.
+    pub fn keep_hba(self, path: &Path) -> Result {
+        let path = path.canonicalize().context(format!("cannot find {}", path.display()))?;
+        let file = path.metadata().context(format!("cannot read {}", path.display()))?;
+        let source = format!("{}.{} {}", file.mtime(), file.mtime_nsec(), path.display());
+        if self.runtime().get(HBA_SOURCE).as_ref() != Some(&source) {
+            let rules = self.0.as_user("cat").arg(path).text()?;
+            self.write_private(VALID_HBA, rules.as_bytes())?;
+            self.runtime().set(HBA_SOURCE, &source)?;
+        }
+        Ok(())
+    }
+
+    /// Runs a start with the last valid `pg_hba.conf`; `None` if there is none. The file that `start` gets then becomes
+    /// a link to the administrator's, which the server loads once it is corrected.
+    pub fn with_valid_hba(self, start: impl FnOnce(&Path) -> Result) -> Option<Result> {
+        let source = self.runtime().get(HBA_SOURCE)?;
+        let (original, link) = (source.split_once(' ')?.1, self.0.run.join("hba.conf"));
+        let point_to = |target: &Path| {
+            AtomicFile::new(&link)
+                .no_sync()
+                .create_with(|path| symlink(target, path))
+                .context(format!("cannot write {}", link.display()))
+        };
+        let result = point_to(&self.0.run.join(VALID_HBA)).and_then(|()| start(&link));
+        Some(point_to(Path::new(original)).and(result))
+    }
+
+    /// The file can have passwords, so only the server's user may read it.
+    fn write_private(self, name: &str, content: &[u8]) -> Result {
+        let path = self.0.run.join(name);
+        fs::metadata(self.0.pgdata.join("PG_VERSION"))
             .and_then(|owner| {
-                AtomicFile::new(&path).like(&owner).mode(0o600).no_sync().write(text.as_bytes())
+                AtomicFile::new(&path).like(&owner).mode(0o600).no_sync().write(content)
             })
             .context(format!("cannot write {}", path.display()))
     }

@@ -130,6 +130,17 @@ impl State<'_> {
         self.raise(ACKNOWLEDGED, position)
     }
 
+    /// For a copy that is about to receive WAL without acknowledging it.
+    pub fn stop_acknowledging(self) -> Result {
+        if self.load().is_some_and(|state| state.acknowledges)
+            && let Some(found) = Data(self.0).find()?
+            && let Err(error) = self.note_acknowledged(self.acknowledged(&found.wal))
+        {
+            eprintln!("{error}");
+        }
+        self.update(|state| state.acknowledges = false)
+    }
+
     /// The position up to which this copy may hold acknowledged commits. What it wrote outside the cluster is left out.
     pub fn acknowledged(self, wal: &Wal) -> Lsn {
         let Some(state) = self.load() else { return 0 };

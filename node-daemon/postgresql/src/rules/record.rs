@@ -124,6 +124,16 @@ impl Record {
         }
     }
 
+    /// The position beyond which this node has had no part in any acknowledgement.
+    pub fn acknowledged_by(&self, node: &str) -> Lsn {
+        let includes = |quorum: &Quorum| {
+            matches!(quorum.standbys, Standbys::Any { .. }) || quorum.members().contains(node)
+        };
+        let earlier = self.earlier.iter().map(|(quorum, end)| (quorum, *end));
+        let all = earlier.chain([(&self.quorum, Lsn::MAX)]);
+        all.filter(|(quorum, _)| includes(quorum)).map(|(_, end)| end).fold(self.floor, Lsn::max)
+    }
+
     /// Whether an administrator has given up the commits that only this node has.
     pub fn has_given_up(&self, node: &str) -> bool {
         self.forced || self.unverified.contains(node)
@@ -271,5 +281,6 @@ mod tests {
             let past = Past::new(Promotion::parse(promotion).unwrap(), Some(record.clone()));
             assert_eq!(past.record().is_some(), holds, "{promotion}");
         }
+        assert_eq!(["a", "c", "d"].map(|node| record.acknowledged_by(node)), [80, Lsn::MAX, 80]);
     }
 }

@@ -122,6 +122,27 @@ fn a_default_restore_crosses_the_files_that_lost_primaries_have_not_archived() {
          {AS_POSTGRES} pg_ctl -D ~postgres/backup -l ~postgres/log start"
     ));
     site.client.until(&psql("table first; table second; table third"));
+
+    // A primary that is rolled back to a clean stop must not continue a timeline of which the archive has more.
+    let restart = "db start; attrd_updater -n db-standby -U '3 0 0'; db promote";
+    cleo.run(&format!(
+        "db demote; db stop; mkdir /snapshot; cd /var/lib; cp -a --parents {DISKS} /snapshot"
+    ));
+    cleo.run(&format!("cp /share/db-record /root; {restart}; grep :3:cleo /share/db-promotion"));
+    let last = cleo.run(&psql("select pg_walfile_name(pg_switch_wal() - 1)"));
+    cleo.until(&format!("test -e /share/wal/{last}"));
+    lose_power(cleo);
+    roll_back(cleo);
+    cleo.run(&format!("cp /root/db-record /share; {restart}; grep :4:cleo /share/db-promotion"));
+
+    // A forced copy gets from the archive what it has missed.
+    cleo.run(&psql("set synchronous_commit = local; create table fourth ()"));
+    let last = cleo.run(&psql("select pg_walfile_name(pg_switch_wal() - 1)"));
+    cleo.until(&format!("test -e /share/wal/{last}"));
+    lose_power(cleo);
+    bert.run("db start; attrd_updater -n db-force -U true");
+    bert.until("db monitor || true; test -e /share/master-db@bert");
+    bert.run(&format!("db promote; {}", psql("table fourth")));
 }
 
 #[test]
@@ -160,6 +181,11 @@ fn any_server_on_the_data_is_stopped_and_no_setting_prevents_a_failover() {
     ));
     until_streaming(bert, &[anna, cleo]);
     anna.until(&psql("table later"));
+    cleo.run("db stop; echo typo >>/etc/postgresql/15/main/pg_hba.conf; db start");
+    until_streaming(bert, &[cleo]);
+    cleo.until("(db monitor || true) 2>&1 | grep 'would fail at pg_hba.conf'");
+    cleo.run("sed -i /^typo/d /etc/postgresql/15/main/pg_hba.conf");
+    cleo.until("! (db monitor || true) 2>&1 | grep pg_hba.conf");
     cleo.run(&format!(
         "db stop; touch {DATA}/recovery.signal; db start; test ! -e {DATA}/recovery.signal"
     ));

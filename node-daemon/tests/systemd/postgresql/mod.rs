@@ -98,6 +98,7 @@ fn no_row_is_lost_in_a_power_loss_a_switchover_and_a_roll() {
     anna.run(&format!("understudy node standby {}", replicas[0]));
     let reason = "has 0 of 1 synchronous replicas";
     anna.exits(1, &format!("understudy node standby {}", replicas[1]), reason);
+    anna.until(&format!("(understudy survey -L --single --json || true) | grep '{reason}'"));
     anna.run(&format!("understudy node online {}", replicas[0]));
     until_replicas(primary, 2);
     anna.exits(

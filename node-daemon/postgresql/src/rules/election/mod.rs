@@ -160,23 +160,26 @@ impl Election<'_> {
             None => self.by_count(candidate, own),
         }?;
         // An arbiter or a reinstalled node can give quorum to a node whose CIB has missed a failover.
-        let (needed, has) = (self.copies / 2 + 1, self.intact(own.system).count());
+        let (needed, has) = (self.copies / 2 + 1, self.survivors(own.system));
         if has < needed && self.present.is_empty() && *self.past != Past::Nothing {
             return Err(Obstacle::Outdated { needed, has });
         }
         Ok(decision)
     }
 
-    /// The hosts have lost what they knew about their copies. If all copies are here, and one includes all others and
-    /// all that the cluster has recorded, no commit is anywhere else.
+    /// The hosts have lost what they knew about their copies. If all copies are here, and one includes all that the
+    /// cluster has recorded, and all of the others that the record has not abandoned, no commit is anywhere else.
     fn after_reinstallation(&self, own: &Vote) -> Option<Decision> {
         let (record, all) = (self.past.record()?, || self.of(own.system));
         let is_usable = |(node, vote): &(&Node, &Vote)| {
             vote.is_unknown || vote.integrity == Integrity::Intact && self.past.has_primary(node)
         };
         let (node, best) = all().max_by_key(|(_, vote)| (rank(vote), vote.by_hand))?;
+        let is_recorded = |vote: &Vote| record.history.includes(&vote.wal.history);
         let is_complete = all().filter(is_usable).count() >= self.copies
-            && all().all(|(_, vote)| vote.wal.is_prefix_of(&best.wal))
+            && all().all(|(_, vote)| {
+                vote.wal.is_prefix_of(&best.wal) || is_recorded(vote) && is_recorded(best)
+            })
             && best.wal.shared_with(&record.history) >= Some(record.latest());
         // The others would not follow another copy than one that has served outside the record.
         let is_best = own.wal == best.wal && own.by_hand == best.by_hand;
@@ -214,7 +217,7 @@ impl Election<'_> {
             }
             _ => true,
         };
-        let trusts_primary = is_confirmed && self.intact(own.system).count() >= self.copies.min(2)
+        let trusts_primary = is_confirmed && self.survivors(own.system) >= self.copies.min(2)
             || self.present.contains(&record.quorum.primary);
         let earlier = record.earlier.iter().map(|(quorum, end)| (quorum, *end));
         let limits = earlier
@@ -310,6 +313,12 @@ impl Election<'_> {
     fn of(&self, system: System) -> impl Iterator<Item = (&Node, &Vote)> {
         let copies = self.votes.iter().filter_map(|(node, vote)| Some((node, vote.as_ref()?)));
         copies.filter(move |(node, vote)| vote.system == system && !self.is_unverified(node))
+    }
+
+    /// The number of nodes that have kept their disks, including those whose WAL does not count.
+    fn survivors(&self, system: System) -> usize {
+        let copies = self.votes.values().flatten();
+        copies.filter(|vote| vote.system == system && vote.integrity == Integrity::Intact).count()
     }
 
     pub fn is_unverified(&self, node: &str) -> bool {

@@ -100,9 +100,10 @@ fn each_kind_of_past_waits_for_the_right_copies() {
         (&only_b, "a:2:9 c:2:9 b", "promote"),
         // Others have had a promotion with the timeline and position of the forced one.
         (&forced, "b:2:20 c:2:20", "has missed a forced promotion"),
-        (&forced, "a:2:9 b:2:20 c:2:20*", "promote"),
+        (&forced, "a:2:9 b:2:20 c:2:20", "promote"),
         // All hosts were reinstalled.
         (&open, "a:2:9? b:2:9? c:2:9?", "promote"),
+        (&open, "a:2:9? b:2:9? c:1:20?", "promote"),
         (&open, "a:2:9? b:2:9?", "was restored"),
         (&open, "a:2:9? b:2:10? c:2:9?", "fetch from b"),
         (&open, "a:1:7? b:1:7? c:1:7?", "was restored"),
