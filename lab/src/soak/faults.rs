@@ -108,6 +108,8 @@ impl<const N: usize> Soak<'_, N> {
                 self.site.lab.fence_device().set_mode(FenceMode::Works);
                 victim.set_partition(0);
                 self.site.client.set_partition(0);
+                // It may have missed the announcement of the floating address, and would take up to a minute to ask.
+                self.site.client.run("ip neighbour flush all");
                 vec![victim.name(); 1 + usize::from(may_rejoin)]
             }
             Fault::KilledServer => {
