@@ -51,7 +51,7 @@ fn the_table_is_current() {
         }
     }
     let (file, text) = (
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../lab/tables/schema.txt"),
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../benches/lab/tables/schema.txt"),
         String::from_iter(lines),
     );
     if std::env::var_os("UPDATE_REFERENCE").is_some() {

@@ -42,7 +42,7 @@ fn the_table_is_current() {
             text.extend(argument.get_long().map(|long| format!("{name} {long} {kind}\n")));
         }
     }
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../lab/tables/options.txt");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../benches/lab/tables/options.txt");
     if std::env::var_os("UPDATE_REFERENCE").is_some() {
         std::fs::write(file, &text).unwrap();
     }

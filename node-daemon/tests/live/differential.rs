@@ -1,11 +1,11 @@
-//! The scenarios in `lab/scenarios` and a few random histories, compared with the installed Pacemaker.
+//! The scenarios in `benches/lab/scenarios` and a few random histories, compared with the installed Pacemaker.
 
 use cluster_lab::Stack;
 use cluster_lab::differential::{compare, generate};
 use cluster_lab::scenario::{Player, Scenario};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../lab/scenarios");
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../benches/lab/scenarios");
 const STEPS: usize = 15;
 const PACEMAKER_REPLAYS: usize = 2;
 

@@ -1,4 +1,4 @@
-//! The mock resource agents, `ocf:lab:*`, which `lab/README.md` describes.
+//! The mock resource agents, `ocf:lab:*`, which `benches/lab/README.md` describes.
 
 use std::fs;
 use std::path::{Path, PathBuf};

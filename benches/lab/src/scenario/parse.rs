@@ -183,7 +183,9 @@ fn edit(words: &[&str], shape: &Shape) -> Result<Edit, String> {
         }
         _ => {
             let text = words.join(" ");
-            return Err(format!("`{text}`: unknown action or wrong arguments; see lab/README.md"));
+            return Err(format!(
+                "`{text}`: unknown action or wrong arguments; see benches/lab/README.md"
+            ));
         }
     })
 }

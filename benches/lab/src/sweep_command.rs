@@ -1,4 +1,4 @@
-//! `cluster-lab sweep`. See `lab/ORDER.md`.
+//! `cluster-lab sweep`. See `benches/lab/ORDER.md`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;

@@ -218,7 +218,7 @@ pub fn with_lab_addresses(text: &str) -> String {
 }
 
 fn project() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
 
 fn is_draft() -> bool {

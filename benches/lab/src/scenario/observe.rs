@@ -6,7 +6,7 @@ use crate::{Call, Instance};
 
 pub(super) const UNSETTLED: &str = "error the cluster does not settle";
 
-/// The first word of a fact is its kind; `lab/README.md` lists them.
+/// The first word of a fact is its kind; `benches/lab/README.md` lists them.
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
     pub facts: BTreeSet<String>,

@@ -9,7 +9,7 @@ fn read(path: &str) -> String {
 
 #[test]
 fn the_manual_lists_the_intended_differences() {
-    let page = read("../docs/reference/differences.md");
+    let page = read("../../docs/reference/differences.md");
     let section = page.split("\n## ").find(|text| text.starts_with("In the same history")).unwrap();
     let rows: Vec<&str> = section.lines().filter(|line| line.starts_with('|')).skip(2).collect();
     let listed = INTENDED.iter().map(|entry| format!("| {} | {} |", entry.name, entry.reason));

@@ -1,4 +1,4 @@
-//! Plays scenarios and random histories. See `lab/README.md`.
+//! Plays scenarios and random histories. See `benches/lab/README.md`.
 
 mod sweep_command;
 

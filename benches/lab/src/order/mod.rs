@@ -1,4 +1,4 @@
-//! The oracle for order, which `lab/ORDER.md` describes. It shares no code with the product.
+//! The oracle for order, which `benches/lab/ORDER.md` describes. It shares no code with the product.
 
 mod configuration;
 mod constraints;

@@ -56,7 +56,8 @@ impl Lab {
 
         let executable = std::env::current_exe().unwrap();
         let build = executable.ancestors().find(|path| path.join("CACHEDIR.TAG").exists());
-        let project = Path::new(env!("CARGO_MANIFEST_DIR")).parent().filter(|path| path.exists());
+        let project =
+            Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).filter(|path| path.exists());
         let host_folders = project.into_iter().chain(build).map(Path::to_owned).collect();
 
         let machines = Arc::default();

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The mock resource agents. lab/README.md describes them, and src/journal.rs the records that they write.
+# The mock resource agents. benches/lab/README.md describes them, and src/journal.rs the records that they write.
 shopt -s nullglob
 lab='@LAB@' node=${LAB_MACHINE:-$HOSTNAME} agent=${0##*/} action=$1
 

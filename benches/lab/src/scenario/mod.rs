@@ -1,4 +1,4 @@
-//! Scenarios: short texts that run unchanged on either stack. `lab/README.md` describes the language.
+//! Scenarios: short texts that run unchanged on either stack. `benches/lab/README.md` describes the language.
 
 mod parse;
 

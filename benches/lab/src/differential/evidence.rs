@@ -1,4 +1,4 @@
-//! The lines that the conditions of a list entry match. `lab/README.md` describes them.
+//! The lines that the conditions of a list entry match. `benches/lab/README.md` describes them.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

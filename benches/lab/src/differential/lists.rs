@@ -15,7 +15,7 @@ pub static KNOWN_FAULTS: LazyLock<Vec<Entry>> =
 /// The pattern that replaces each `{NAME}`.
 type Bindings = BTreeMap<String, String>;
 
-/// A paragraph: `NAME: REASON`, then lines of `KEY: VALUE`. `lab/README.md` explains the keys.
+/// A paragraph: `NAME: REASON`, then lines of `KEY: VALUE`. `benches/lab/README.md` explains the keys.
 #[derive(Debug)]
 pub struct Entry {
     pub name: &'static str,

@@ -8,7 +8,7 @@ pub struct Release(&'static str);
 
 impl Release {
     pub fn previous() -> Release {
-        Release(include_str!("../../.ci/last-release").trim())
+        Release(include_str!("../../../.ci/last-release").trim())
     }
 
     pub fn daemon(&self) -> PathBuf {
