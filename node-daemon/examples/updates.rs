@@ -9,7 +9,7 @@ use cluster_mailbox::{
     Address, AttributesAnswer, AttributesRequest, Body, CibAnswer, CibOperation, CibRequest,
     CibUpdate, Envelope, NodeId, Room, Scope, SharedDocument, Target,
 };
-use cluster_transport::connection::Connection;
+use cluster_subsystems::transport::connection::Connection;
 
 type Failure = Box<dyn std::error::Error>;
 

@@ -11,11 +11,11 @@ use std::process::ExitCode;
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cluster_configuration::program;
-use cluster_tools::demo;
 use cluster_tools::host::Native;
-use cluster_tools::{adopt, check, claims, install, keygen, page, ring, rollback, simulate};
-use cluster_tools::{completion, init, join, token};
-use cluster_tools::{drill, manual, status, why};
+use cluster_tools::{
+    adopt, check, claims, completion, demo, drill, init, install, join, keygen, manual, page, ring,
+    rollback, simulate, status, token, why,
+};
 use node_daemon::{remote, supervisor};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
@@ -171,7 +171,10 @@ fn main() -> ExitCode {
     match name {
         Some("crm_simulate") => simulate::main_as_tool(args),
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
-        _ if args.get(1).is_some_and(|word| word == cluster_messaging::calls::SUBCOMMAND) => {
+        _ if args
+            .get(1)
+            .is_some_and(|word| word == cluster_subsystems::messaging::calls::SUBCOMMAND) =>
+        {
             cluster_operations::calls::serve(io::stdin().lock(), io::stdout())
                 .inspect_err(|error| eprintln!("{error}"))
                 .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)

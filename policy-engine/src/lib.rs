@@ -53,6 +53,8 @@ pub mod status;
 pub mod survey;
 pub mod transition;
 #[doc(hidden)]
+pub mod trial;
+#[doc(hidden)]
 pub mod units;
 #[doc(hidden)]
 pub mod unmanaged;

@@ -14,8 +14,8 @@ mod timing;
 use std::net::IpAddr;
 
 #[doc(hidden)]
-pub use corosync_conf::decode;
-pub use corosync_conf::{
+pub use cluster_types::corosync_conf::decode;
+pub use cluster_types::corosync_conf::{
     ConfigurationMap, Entry, FIXED_KEYS, ParseError, Reload, Value, ValueError, WrittenAddress,
     reload,
 };

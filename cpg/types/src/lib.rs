@@ -14,6 +14,10 @@
 #![forbid(unsafe_code)]
 #![warn(missing_debug_implementations)]
 
+pub mod corosync_conf;
+#[cfg(feature = "files")]
+#[doc(hidden)]
+pub mod files;
 mod node;
 mod now;
 #[doc(hidden)]

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use cib_model::settings::EditError;
-use cluster_census::Pending;
 use cluster_ipc::client::ClientError;
 use cluster_ipc::handshake::HandshakeError;
 use cluster_ipc::parts::MessageError;
+use cluster_policy::progress::Pending;
 
 use crate::cib::CibError;
 use crate::fencer::Ended;

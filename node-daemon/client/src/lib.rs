@@ -55,9 +55,10 @@ pub use cluster_ipc::client::ClientError;
 
 #[doc(hidden)]
 pub use {
-    cluster_census::{Account, Pending, in_flight, scheduled, summary, wait::poll},
+    cluster_policy::progress::{Account, Pending, in_flight, poll, scheduled, summary},
     error::Cause,
-    policy_engine::{report::snapshot::leaves, status::without_number},
+    policy_engine::report::snapshot::leaves,
+    policy_engine::status::without_number,
 };
 
 use std::time::Duration;

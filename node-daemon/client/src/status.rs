@@ -367,7 +367,7 @@ impl View {
                 .failures
                 .iter()
                 // `crm_mon` lists degraded results among the failures.
-                .filter(|result| !cluster_census::DEGRADED.contains(&result.exit_code))
+                .filter(|result| !policy_engine::trial::DEGRADED.contains(&result.exit_code))
                 .map(Failure::of)
                 .collect(),
             typed,

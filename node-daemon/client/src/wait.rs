@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use cluster_census::wait::follow;
-use cluster_census::{Pending, in_flight, scheduled, summary};
+use cluster_policy::progress::{Pending, follow, in_flight, scheduled, summary};
 
 use crate::error::Cause;
 use crate::replica::Replica;

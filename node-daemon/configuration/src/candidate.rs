@@ -3,7 +3,7 @@
 use std::net::{TcpStream, ToSocketAddrs, UdpSocket};
 use std::time::Duration;
 
-use cluster_control::admin::Answer;
+use cluster_ipc::control::admin::Answer;
 use cpg::driver::DriverConfiguration;
 use cpg::security::Key;
 use quorum::device::net::{Credentials, NetSettings, TlsMode};

@@ -2,12 +2,11 @@
 //!
 //! The setting is in a file that every user can read, because the kernel starts DRBD's handlers without an environment.
 
-use std::fs;
-use std::io;
 use std::path::Path;
 use std::sync::LazyLock;
+use std::{fs, io};
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 use crate::environment::Environment;
 use crate::findings::Findings;

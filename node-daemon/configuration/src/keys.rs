@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use cpg::configuration::reload as merge_keys;
 
 use crate::settings::{NodeSettings, SettingsError, resolve};
-pub use cluster_control::admin::KeyChange;
-use cluster_control::admin::{Answer, Code};
+pub use cluster_ipc::control::admin::KeyChange;
+use cluster_ipc::control::admin::{Answer, Code};
 
 /// Longest name of a key.
 const MAX_NAME: usize = 255;

@@ -2,7 +2,7 @@
 //!
 //! This reads the file and checks its links; [`candidate`](crate::candidate) validates the rest.
 
-use cluster_control::admin::Answer;
+use cluster_ipc::control::admin::Answer;
 use cpg::configuration::{ClusterConfiguration, ConfigurationMap, Crypto, reload as merge_keys};
 use cpg::endpoint::Endpoint;
 

@@ -17,7 +17,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use cluster_control::admin::Answer;
+use cluster_ipc::control::admin::Answer;
 use cpg::configuration::Crypto;
 use cpg::driver::{read_key, read_replacement};
 use cpg::security::Key;
@@ -72,7 +72,7 @@ fn unless_missing(result: io::Result<()>) -> io::Result<()> {
 }
 
 fn sync_directory(of: &Path) -> io::Result<()> {
-    naming(directory_of(of), cluster_files::sync_parent(of))
+    naming(directory_of(of), cluster_types::files::sync_parent(of))
 }
 
 fn remove(path: &Path) -> io::Result<()> {

@@ -10,7 +10,6 @@ use std::time::Duration;
 use cib_model::configuration::watchdog::Setting;
 use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
-use cluster_fence_config::RaceDelay;
 use fencing::agent::Action;
 use fencing::clock::{Moment, Seconds};
 use fencing::device::Device;
@@ -24,6 +23,7 @@ use policy_engine::forecast::infrastructure::{
 };
 
 use crate::agents::{self, Outlet, Reach};
+use crate::fence_config::RaceDelay;
 use crate::operation::{self, Member, Played};
 use crate::votes::SUPPLY_VOTES;
 use crate::{Environment, Votes};
@@ -90,7 +90,7 @@ impl Fencers {
         fence_devices::of_nodes(cib, &nodes, now, |node, usable| {
             for device in usable.devices {
                 let entry = devices.entry((device.id.clone(), device.parameters.clone()));
-                let parse = || cluster_fence_config::definition(device).map(|it| Device::new(it).0);
+                let parse = || crate::fence_config::definition(device).map(|it| Device::new(it).0);
                 entry.or_insert_with(|| (parse(), BTreeSet::new())).1.insert(node.to_owned());
             }
         });
@@ -99,7 +99,7 @@ impl Fencers {
             .time(ClusterOption::FencingTimeout)
             .and_then(|time| u32::try_from(time.as_secs()).ok());
         let timeout = timeout.filter(|seconds| *seconds > 0);
-        let mut common = cluster_fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
+        let mut common = crate::fence_config::without_devices(cib, Some(WATCHDOG_TIMEOUT), now);
         if environment.watchdog == Some(false)
             || options.configured(ClusterOption::HaveWatchdog.name()).is_some()
                 && !options.flag(ClusterOption::HaveWatchdog)

@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod agents;
+pub mod fence_config;
 mod fencers;
 mod operation;
 mod parameters;

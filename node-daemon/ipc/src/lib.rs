@@ -59,6 +59,9 @@ pub mod ring_client;
 
 #[doc(hidden)]
 pub mod check;
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
+pub mod control;
 
 pub use endpoint::{Endpoint, Place};
 pub use identity::{Access, Credentials};

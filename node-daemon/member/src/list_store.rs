@@ -2,11 +2,10 @@
 //! has the header line `node-lists 1`, then one list of node ids per line.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 use crate::node_lists::List;
 
@@ -19,7 +18,7 @@ pub(crate) fn load(path: &Path) -> io::Result<BTreeSet<List>> {
         result => result?,
     };
     // The content was synced before the rename, but the rename itself may not be durable.
-    cluster_files::sync_parent(path)?;
+    cluster_types::files::sync_parent(path)?;
     let mut lines = text.lines();
     let list = |line: &str| line.split(' ').map(|id| id.parse().ok()).collect();
     let lists = (lines.next() == Some(HEADER)).then(|| lines.map(list).collect()).flatten();

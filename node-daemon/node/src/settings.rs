@@ -12,8 +12,8 @@ use cluster_configuration::edit::{Device, Document, Edit, EditError};
 use cluster_configuration::findings::with_next_step;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::{LogSettings, Places};
-use cluster_files::AtomicFile;
 use cluster_operations::init::DEFAULT_PORT;
+use cluster_types::files::AtomicFile;
 
 use crate::Error;
 

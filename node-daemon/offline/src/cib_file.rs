@@ -8,10 +8,9 @@ use std::path::{Path, PathBuf};
 use cib_model::acl::with_schema;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{CibVersion, Document, schema, validate};
-use cluster_files::AtomicFile;
-use cluster_input::Compression;
-use cluster_input::read;
+use cluster_policy::input::{Compression, read};
 use cluster_policy::{Store, StoreError};
+use cluster_types::files::AtomicFile;
 
 use crate::host::{Connection, Failure, Host};
 use crate::time::now;

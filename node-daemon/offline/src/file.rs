@@ -5,8 +5,8 @@ use std::path::Path;
 use anstream::eprintln;
 use cib_model::Document;
 use cluster_infrastructure::Environment;
-use cluster_input::report::CorosyncConf;
-use cluster_input::{Error, Input};
+use cluster_policy::input::report::CorosyncConf;
+use cluster_policy::input::{Error, Input};
 pub(crate) use cluster_policy::masked_objects as masked;
 use cluster_policy::{Context, Policy};
 
@@ -28,7 +28,7 @@ pub struct File {
 
 impl File {
     pub fn open(path: &Path) -> Result<File, Error> {
-        File::of(cluster_input::open(path)?)
+        File::of(cluster_policy::input::open(path)?)
     }
 
     /// Prints a note on the member that it takes from a report.
@@ -71,7 +71,7 @@ pub fn warn_of_masks(cib: &Document) {
 
 /// Refuses an output file that holds a policy or a report. Naming one is a slip, and it may be the only copy.
 pub(crate) fn check_output(path: &Path) -> std::io::Result<()> {
-    let form = match path.is_file().then(|| cluster_input::open(path)) {
+    let form = match path.is_file().then(|| cluster_policy::input::open(path)) {
         Some(Ok(Input::Report(_))) => "a report",
         Some(Ok(Input::Toml(text))) if !text.is_empty() && Policy::parse(&text).is_ok() => {
             "a policy"

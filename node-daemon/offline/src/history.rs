@@ -7,8 +7,8 @@ use std::process::ExitCode;
 
 use cib_model::Document;
 use clap::Args;
-use cluster_input::report::{self, Input};
-use cluster_input::{FileError, cause};
+use cluster_policy::input::report::Input;
+use cluster_policy::input::{FileError, cause, report};
 use cluster_policy::post_mortem::{Gaps, Head, Item, State, Transition, order};
 use cluster_policy::target::Target;
 use serde::Serialize;
@@ -153,13 +153,14 @@ fn print(host: &dyn Host, arguments: &Arguments) -> Result<(), Error> {
 
 /// The inputs in order, and the report's newest CIB.
 fn open(host: &dyn Host, path: &Path) -> Result<(Vec<Input>, Box<Input>), Error> {
-    let opened = cluster_input::open(path).map_err(|error| match error {
-        cluster_input::Error::NoCib { warnings, .. } if warnings.is_empty() => {
+    let opened = cluster_policy::input::open(path).map_err(|error| match error {
+        cluster_policy::input::Error::NoCib { warnings, .. } if warnings.is_empty() => {
             Error::NoInputs(path.to_owned())
         }
         error => FileError::at(path)(io::Error::other(error)).into(),
     })?;
-    let cluster_input::Input::Report(report::Report { mut inputs, cib, warnings, .. }) = opened
+    let cluster_policy::input::Input::Report(report::Report { mut inputs, cib, warnings, .. }) =
+        opened
     else {
         return Err(Error::NotAReport(path.to_owned()));
     };

@@ -78,7 +78,7 @@ impl Host for Standalone {
         };
         let named = |failure: Failure| {
             let cause = match path.metadata() {
-                Err(error) => cluster_input::cause(&error),
+                Err(error) => cluster_policy::input::cause(&error),
                 Ok(_) if failure.exit() == exit::CONFIGURATION => "not a valid CIB".to_owned(),
                 Ok(_) => failure.text().to_owned(),
             };
@@ -103,7 +103,7 @@ impl Host for Standalone {
     }
 
     fn votes(&self) -> Option<Votes> {
-        cluster_input::votes::of_file("/etc/corosync/corosync.conf".as_ref()).ok()
+        cluster_policy::input::votes::of_file("/etc/corosync/corosync.conf".as_ref()).ok()
     }
 }
 

@@ -30,8 +30,9 @@ pub mod exit;
 pub mod interrupt;
 mod progress;
 pub mod time {
-    pub use cluster_input::time::{local_time, now};
+    pub use cluster_policy::input::time::{local_time, now};
 }
+pub mod failover;
 pub mod xml;
 
 use std::process::ExitCode;

@@ -9,9 +9,9 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use cluster_infrastructure::Environment;
-use cluster_input::Report;
 use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Server};
+use cluster_policy::input::Report;
 use policy_engine::lint::{AgentLookup, Agents};
 
 use crate::agents::{AgentsArguments, Saved, secrets_in};
@@ -44,13 +44,13 @@ pub struct Arguments {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Agents(cluster_input::FileError),
+    Agents(cluster_policy::input::FileError),
     #[error(transparent)]
-    Votes(#[from] cluster_input::votes::Error),
+    Votes(#[from] cluster_policy::input::votes::Error),
     #[error("{}", reason(.0))]
     Input(#[from] input::InputError),
     #[error("{}: {}", .0.display(), .1)]
-    File(PathBuf, cluster_input::Error),
+    File(PathBuf, cluster_policy::input::Error),
     #[error(
         "--listen: {0} is not a loopback address; from another host, forward the port with `ssh -L`"
     )]
@@ -86,8 +86,8 @@ pub fn open(
     let board = with_agents(board, agents.saved(Some(path)).map_err(Error::Agents)?);
     let (time, failed) = (changed_at(path), |error| Error::File(path.to_owned(), error));
     // An invalid file is an error at the start, and only a notice later.
-    match cluster_input::open(path).map_err(failed)? {
-        cluster_input::Input::Report(report) => {
+    match cluster_policy::input::open(path).map_err(failed)? {
+        cluster_policy::input::Input::Report(report) => {
             let votes = votes.or_report(report.corosync_conf.as_deref()).given()?;
             return Ok(Arc::new(with_report(host, board, report, Environment::of(votes))));
         }

@@ -6,8 +6,8 @@ use anstream::eprintln;
 use cib_model::Document;
 use clap::Args;
 use cluster_infrastructure::{Environment, Votes};
-use cluster_input::report::CorosyncConf;
-use cluster_input::votes::{Error, of_file};
+use cluster_policy::input::report::CorosyncConf;
+use cluster_policy::input::votes::{Error, of_file};
 
 use crate::host::Host;
 

@@ -11,8 +11,8 @@ use agent_process::secrets::{self, MAX_SECRET, SecretError};
 use cib_text::digest::md5_hex;
 use cluster_client::ClientError;
 use cluster_configuration::settings::secrets_of;
-use cluster_files::AtomicFile;
-use cluster_input::FileError;
+use cluster_policy::input::FileError;
+use cluster_types::files::AtomicFile;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 
@@ -223,7 +223,8 @@ impl Store {
             None => self.name.files("").iter().map(|(file, _)| directory.join(file)).try_for_each(
                 |path| {
                     or_default_if_missing(
-                        fs::remove_file(&path).and_then(|()| cluster_files::sync_parent(&path)),
+                        fs::remove_file(&path)
+                            .and_then(|()| cluster_types::files::sync_parent(&path)),
                     )
                 },
             ),

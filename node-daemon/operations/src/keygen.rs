@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 /// Bytes of a key, as many as `corosync-keygen` makes by default.
 const LENGTH: usize = 256;
@@ -27,9 +27,10 @@ pub fn write(path: &Path, replace: bool) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use cpg::driver::read_key_file;
     use cpg::security::Cipher;
+
+    use super::*;
 
     #[test]
     fn a_new_key_is_one_that_a_node_accepts_and_is_never_replaced_unasked() {

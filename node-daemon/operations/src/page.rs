@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use cluster_client::control::{self, Control, RingReport};
 use cluster_client::controller::{Controller, Request, payload};
 use cluster_client::{ClientError, Cluster, Place, Status};
-use cluster_health::serving::{Answers, QuorumGrace};
+use cluster_policy::health::serving::{Answers, QuorumGrace};
 
 /// Receives each change of the reason why all health checks fail.
 type OnFault = fn(Option<&Fault>);

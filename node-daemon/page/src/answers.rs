@@ -21,6 +21,15 @@
 //! | `/metrics` | the state as OpenMetrics |
 //! | `/api/transitions` | the scheduler inputs of an incident; `?transition=N` on the paths above selects one, from 1 |
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use cib_model::Document;
+use cib_model::configuration::Secrets;
+use cluster_policy::health::Assessment;
+use policy_engine::explain::advice::advise;
+use serde::{Deserialize, Serialize};
+
 use crate::board::{Board, Seen};
 use crate::cache::Cache;
 use crate::change::Change;
@@ -30,13 +39,6 @@ use crate::secrets::{mask, mask_with};
 use crate::survival::Surveys;
 use crate::timeline::Timelines;
 use crate::{assets, health, metrics, policy, steps, whatif, why};
-use cib_model::Document;
-use cib_model::configuration::Secrets;
-use cluster_health::Assessment;
-use policy_engine::explain::advice::advise;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 
 const JSON: &str = "application/json";
 

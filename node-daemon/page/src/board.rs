@@ -1,18 +1,20 @@
 //! The cache of the current cluster state, shared by all connections.
 
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use cib_model::configuration::Secrets;
+use cib_model::{DateTime, Document};
+use cluster_incident::exchange::Records;
+use cluster_infrastructure::Environment;
+use cluster_policy::health::Assessment;
+use policy_engine::{Options, Plan, replay};
+use serde::Serialize;
+
 use crate::incident::Incident;
 use crate::metrics::Ring;
 use crate::picture::{Picture, is_masked};
 use crate::secrets::mask;
-use cib_model::configuration::Secrets;
-use cib_model::{DateTime, Document};
-use cluster_health::Assessment;
-use cluster_incident::exchange::Records;
-use cluster_infrastructure::Environment;
-use policy_engine::{Options, Plan, replay};
-use serde::Serialize;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
 
 /// Whether the cached cluster state is live, recorded or stale.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -143,7 +145,7 @@ impl Board {
     #[doc(hidden)]
     #[must_use]
     pub fn standalone(self) -> Board {
-        Board { program: cluster_health::STANDALONE, ..self }
+        Board { program: cluster_policy::health::STANDALONE, ..self }
     }
 
     /// Where the state comes from: `live`, `file` or `report`.
@@ -241,10 +243,10 @@ impl Board {
     }
 
     /// The result of the last drill, read from its file on each call.
-    pub(crate) fn drill(&self) -> Option<cluster_drill::Report> {
+    pub(crate) fn drill(&self) -> Option<cluster_policy::drill::Report> {
         let file = self.drill.as_ref()?;
         let failed = |error: &_| log::debug!("failed to read {}: {error}", file.display());
-        cluster_drill::load(file).inspect_err(failed).ok()?
+        cluster_policy::drill::load(file).inspect_err(failed).ok()?
     }
 
     /// Serves the recorded transitions of an incident instead of a live state.

@@ -1,8 +1,10 @@
 //! The result of the last `drill`, and its metrics.
 
-use crate::metrics::Family;
-use cluster_drill::{Report, Verdict};
 use std::time::{SystemTime, UNIX_EPOCH};
+
+use cluster_policy::drill::{Report, Verdict};
+
+use crate::metrics::Family;
 
 pub(crate) fn metrics(report: &Report) -> [Family; 5] {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -1,11 +1,13 @@
 //! The assessment that `status` prints, with secrets masked.
 
+use std::sync::Arc;
+
+use cib_model::Document;
+use cluster_policy::health::{Assessment, Facts, Probe, assess};
+
 use crate::board::{Board, Contact, Seen};
 use crate::cache::Cache;
 use crate::secrets::{mask, mask_sentence};
-use cib_model::Document;
-use cluster_health::{Assessment, Facts, Probe, assess};
-use std::sync::Arc;
 
 /// The health of a live node; `None` if the board has only a CIB.
 pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<Assessment>> {

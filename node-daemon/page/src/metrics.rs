@@ -1,15 +1,17 @@
 //! Exports the cluster state as [OpenMetrics](https://prometheus.io/docs/specs/om/open_metrics_spec/). Metric names and
 //! labels are those of `ha_cluster_exporter`, so that its dashboards and alerts keep working.
 
-use crate::board::{Board, Contact, Glance};
-use crate::secrets::mask_value;
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::time::{Duration, Instant};
+
 use cib_model::{DateTime, Document, Score};
 use policy_engine::report::monitor::{Details, Facts, monitor};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
 use policy_engine::report::status::Display;
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::time::{Duration, Instant};
+
+use crate::board::{Board, Contact, Glance};
+use crate::secrets::mask_value;
 
 /// The HTTP content type of the OpenMetrics output.
 pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -108,7 +110,7 @@ pub(crate) fn scrape(board: &Board) -> String {
 fn render(
     glance: &Glance,
     corosync: Option<(Option<&Ring>, Duration)>,
-    drill: Option<&cluster_drill::Report>,
+    drill: Option<&cluster_policy::drill::Report>,
 ) -> String {
     let mut out = String::new();
     let mut success = Family::new("ha_cluster_scrape_success", "Whether a collector succeeded");

@@ -8,10 +8,19 @@ mod assume;
 pub mod catalog;
 mod checks;
 mod context;
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
+pub mod drill;
 mod effects;
 mod error;
 mod export;
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
+pub mod health;
 pub mod history;
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
+pub mod input;
 #[doc(hidden)]
 pub mod installed;
 mod masks;
@@ -21,6 +30,9 @@ mod policy;
 #[doc(hidden)]
 #[allow(missing_debug_implementations, reason = "internal")]
 pub mod post_mortem;
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "internal")]
+pub mod progress;
 mod proposal;
 mod retry;
 mod simulation;

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 use cib_model::configuration::stage;
 use cib_model::configuration::trial::{self, Census, Phase, Revert};
 use cib_model::{DateTime, Document};
-use cluster_census::{Account, Pending, Unannounced, census, failing_new_checks, summary};
 use policy_engine::forecast::pending_dampening;
 use policy_engine::status::Status;
+use policy_engine::trial::{census, failing_new_checks};
 
 use crate::policy::for_scheduler;
+use crate::progress::{Account, Pending, Unannounced, summary};
 use crate::retry::{Failures, clearable};
 use crate::store::{epoch, wall_clock};
 use crate::wait::{Activity, follow, pending};
@@ -286,12 +287,11 @@ impl Applied {
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "the fixtures come from policy-engine alone")]
 mod tests {
-    use crate::StoreError;
     use cib_model::patch::Patch;
     use policy_engine::forecast::{Assumptions, settle};
 
     use super::*;
-    use crate::{Context, Policy, plan};
+    use crate::{Context, Policy, StoreError, plan};
 
     /// A cluster whose DC runs the scheduler only when the configuration changes.
     struct Idle(Document);

@@ -9,10 +9,10 @@ use cib_model::configuration::stage::Stage;
 use cib_model::configuration::trial::{self, Census, Instances};
 use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
 use cib_model::settings::{ClusterOption, Settings};
-use cluster_census::census;
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Condition, Forecast};
 use policy_engine::lint::{self, Code};
+use policy_engine::trial::census;
 use serde::Serialize;
 
 use crate::assume::Assumed;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{DateTime, Document};
-use cluster_census::{failure_attributes, without_failures};
+use policy_engine::healing::failure_attributes;
 use policy_engine::status::{NodeState, Status};
+use policy_engine::trial::without_failures;
 
 /// The failures that a change clears.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

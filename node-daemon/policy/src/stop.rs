@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::configuration::stage::{self, Stage};
-use cluster_census::{Account, Pending, summary};
 use policy_engine::forecast::{Forecast, settle};
 use policy_engine::status::Status;
 
@@ -14,6 +13,7 @@ use crate::assume::transient;
 use crate::effects::{active, unplanned_harm};
 use crate::outcome::record;
 use crate::policy::for_scheduler;
+use crate::progress::{Account, Pending, summary};
 use crate::store::commit;
 use crate::wait::{Activity, follow, pending};
 use crate::{ApplyOptions, Error, Plan, StopStage, Store};

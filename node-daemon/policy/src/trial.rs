@@ -7,10 +7,11 @@ use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element};
-use cluster_census::{census, failure_attributes, failures};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::healing;
+use policy_engine::healing::{failure_attributes, failures};
 use policy_engine::status::{InstanceKind, Resource, Status};
+use policy_engine::trial::census;
 
 use crate::assume::recorded;
 use crate::policy::for_scheduler;

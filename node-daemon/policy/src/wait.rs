@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use cib_model::settings::{ClusterOption, Editor, Scope, Settings};
 use cib_model::{CibVersion, DateTime, Document};
-use cluster_census::{Pending, in_flight, scheduled};
 
 use crate::policy::for_scheduler;
+use crate::progress::{Pending, in_flight, scheduled};
 use crate::store::{epoch, patch_for, wall_clock};
 use crate::{Error, Store};
 
@@ -68,7 +68,7 @@ pub(crate) fn follow<T, E: From<Error>>(
 ) -> Result<T, E> {
     let version_of = |cib: &Document| Some(CibVersion::of(cib.root(), 0));
     let (mut version, mut changed, mut prompted) = (None, Instant::now(), 0);
-    cluster_census::wait::poll(limit, || {
+    crate::progress::poll(limit, || {
         let cib = store.query().map_err(Error::from)?;
         let (latest, mut activity) = (version_of(&cib), store.activity(&cib));
         if activity.is_some_and(|it| it != Activity::Busy)

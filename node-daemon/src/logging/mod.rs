@@ -19,7 +19,7 @@ use std::thread;
 use std::time::Instant;
 
 use cluster_configuration::NodeSettings;
-use cluster_messaging::driver::logging::{HOOKS, Hooks};
+use cluster_subsystems::messaging::driver::logging::{HOOKS, Hooks};
 use cpg::configuration::{LogTarget, Logging};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -20,8 +20,8 @@ use cluster_ipc::Place;
 use cluster_node::wiring::rooms::{alert_user, journal};
 use cluster_operations::check::{Environment, Findings, variables};
 use cluster_subsystems::executor::RealExecutor;
-use cluster_transport::clock::Clock;
-use cluster_transport::make_private;
+use cluster_subsystems::transport::clock::Clock;
+use cluster_subsystems::transport::make_private;
 use cpg::configuration::Facility;
 use lrm::driver::DriverConfig;
 

@@ -4,7 +4,6 @@
 //! process receives an exit status, so each subsystem also writes its status to a file.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::fs::{self, File};
 use std::io::{self, Seek};
 use std::os::fd::OwnedFd;
@@ -13,12 +12,12 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::Sender;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use cluster_configuration::understood::{self, Understood};
 use cluster_mailbox::{Ending, Room};
-use cluster_transport::socket;
+use cluster_subsystems::transport::socket;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 

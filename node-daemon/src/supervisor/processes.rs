@@ -1,24 +1,22 @@
 //! Runs each subsystem in its own process, which isolates crashes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::{env, io, thread};
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_mailbox::{Ending, Room};
-use cluster_messaging::driver::Wish;
 use cluster_node::wiring::event_loop::EventLoop;
 use cluster_node::wiring::{attribute_snapshot, definitions, precedence, rooms};
-use cluster_transport::clock::Clock;
-use cluster_transport::connection::Connection;
-use cluster_transport::socket;
-use cluster_transport::{Mail, Mailboxes};
+use cluster_subsystems::messaging::driver::Wish;
+use cluster_subsystems::transport::clock::Clock;
+use cluster_subsystems::transport::connection::Connection;
+use cluster_subsystems::transport::{Mail, Mailboxes, socket};
 use rustix::process::{Signal, kill_process};
 
 use super::family::Family;
@@ -28,9 +26,8 @@ use super::threads::start_ring;
 use super::watchdog::{self, Guard};
 use super::{
     DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, boot_mark, failed_start, notify,
-    patience, send_news, stop_envelope,
+    patience, pulse, sbd, send_news, stop_envelope,
 };
-use super::{pulse, sbd};
 use crate::logging;
 use crate::signals::StopSignals;
 
@@ -53,7 +50,7 @@ pub(super) fn run_one(
 ) -> io::Result<Ending> {
     let follows = node.clone();
     logging::on_hangup(move || logging::follow(&follows))?;
-    cluster_transport::make_private(&node.state)?;
+    cluster_subsystems::transport::make_private(&node.state)?;
     let _presence = Presence::take(&node.state)?;
     // The next one knows of those that run, but not of one that has only begun.
     if supervisor.is_some_and(|supervisor| std::os::unix::process::parent_id() != supervisor) {
@@ -123,7 +120,7 @@ pub(super) fn run(
     sbd: Option<&Sbd>,
 ) -> io::Result<u8> {
     precedence::take(Room::Supervisor, node);
-    cluster_transport::make_private(&node.state)?;
+    cluster_subsystems::transport::make_private(&node.state)?;
     let (sender, receiver) = channel();
     let line = places.command_line();
     // Several nodes on one machine are no classic cluster: its daemons may start beside them.

@@ -1,14 +1,13 @@
 //! Health check of the messaging subsystem, which in turn checks the others.
 
-use std::io;
 use std::sync::mpsc::Sender;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use cluster_configuration::NodeSettings;
 use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target};
-use cluster_transport::connection::Connection;
-use cluster_transport::incoming::Incoming;
+use cluster_subsystems::transport::connection::Connection;
+use cluster_subsystems::transport::incoming::Incoming;
 
 use super::{News, send_news};
 

@@ -10,11 +10,10 @@ use std::time::Duration;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::Room;
-use cluster_messaging::driver::{RingLoop, Wish};
 use cluster_node::wiring::precedence;
-use cluster_transport::clock::Clock;
-use cluster_transport::socket;
-use cluster_transport::{Mail, Mailboxes};
+use cluster_subsystems::messaging::driver::{RingLoop, Wish};
+use cluster_subsystems::transport::clock::Clock;
+use cluster_subsystems::transport::{Mail, Mailboxes, socket};
 use rustix::process::{Signal, kill_process};
 
 use super::instance::{self, Instance};
@@ -27,7 +26,7 @@ const POLL: Duration = Duration::from_millis(20);
 
 /// Runs messaging until it is stopped. With `wait_for_node`, a node that runs its own messaging is no error.
 pub(super) fn run(node: &NodeSettings, wait_for_node: bool) -> io::Result<u8> {
-    cluster_transport::make_private(&node.state)?;
+    cluster_subsystems::transport::make_private(&node.state)?;
     let instance = Instance::claim_messaging(&node.state)?;
     if let Ok(other) = UnixStream::connect(socket::socket(&node.state)) {
         if !wait_for_node {

@@ -14,9 +14,7 @@
 
 #![doc(hidden)]
 #![deny(unsafe_code)]
-#![warn(missing_debug_implementations)]
 
-#[allow(missing_debug_implementations, reason = "internal")]
 pub mod clients;
 
 pub mod cib;
@@ -29,7 +27,8 @@ pub mod executor;
 
 pub mod fencer;
 
-#[allow(missing_debug_implementations, reason = "internal")]
 pub mod remote_node;
 
+pub mod messaging;
 mod ownership;
+pub mod transport;

@@ -67,7 +67,8 @@ impl Stored {
     /// Saves a changed copy of a compressed input as `edited.xml`.
     #[track_caller]
     fn edit_input(&self, name: &str, from: &str, to: &str) -> &'static str {
-        let text = String::from_utf8(cluster_input::read(&self.path(name)).unwrap()).unwrap();
+        let text =
+            String::from_utf8(cluster_policy::input::read(&self.path(name)).unwrap()).unwrap();
         assert!(text.contains(from), "{from}");
         fs::write(self.path("edited.xml"), text.replace(from, to)).unwrap();
         "edited.xml"

@@ -9,13 +9,13 @@ type Constant = (&'static str, &'static str);
 const ADMISSION: &str = "node-daemon/ipc/src/server/admission.rs";
 const ARBITER: &str = "quorum/src/device/net/server/mod.rs";
 const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
-const CALLS: &str = "node-daemon/messaging/src/calls/mod.rs";
+const CALLS: &str = "node-daemon/subsystems/src/messaging/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const JOINS: &str = "node-daemon/join/src/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
-const MEMBERS: &str = "node-daemon/input/src/members.rs";
+const MEMBERS: &str = "node-daemon/policy/src/input/members.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
-const HEALTH: &str = "node-daemon/messaging/src/driver/health.rs";
+const HEALTH: &str = "node-daemon/subsystems/src/messaging/driver/health.rs";
 
 /// A row's first cell, and the constants behind the numbers in its second cell.
 #[rustfmt::skip]
@@ -26,17 +26,17 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("envelope between subsystems or nodes", &[("node-daemon/mailbox/src/frame.rs", "MAX_FRAME:")]),
     ("process groups' clients at a node", &[("cpg/src/group/mod.rs", "MAX_CLIENTS:")]),
     ("clients of corosync's services at a node", &[("node-daemon/ipc/src/memory.rs", "MAX_SHARING:")]),
-    ("members of a group, for `libcpg`", &[("node-daemon/services/src/groups/messages.rs", "MAX_MEMBERS:")]),
+    ("members of a group, for `libcpg`", &[("node-daemon/subsystems/src/messaging/services/groups/messages.rs", "MAX_MEMBERS:")]),
     ("messages that wait for the ring", &[
-        ("node-daemon/messaging/src/lib.rs", "MAX_WAITING:"),
-        ("node-daemon/messaging/src/waiting.rs", "MAX_WAITING_BYTES:"),
+        ("node-daemon/subsystems/src/messaging/mod.rs", "MAX_WAITING:"),
+        ("node-daemon/subsystems/src/messaging/waiting.rs", "MAX_WAITING_BYTES:"),
     ]),
     ("clients of the control socket", &[
-        ("node-daemon/messaging/src/driver/control.rs", "MAX_CONNECTIONS:"),
-        ("node-daemon/messaging/src/driver/control.rs", "MAX_PENDING:"),
-        ("node-daemon/control/src/server.rs", "CLIENT_TIMEOUT:"),
+        ("node-daemon/subsystems/src/messaging/driver/control.rs", "MAX_CONNECTIONS:"),
+        ("node-daemon/subsystems/src/messaging/driver/control.rs", "MAX_PENDING:"),
+        ("node-daemon/ipc/src/control/server.rs", "CLIENT_TIMEOUT:"),
     ]),
-    ("calls between nodes", &[("node-daemon/control/src/calls.rs", "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
+    ("calls between nodes", &[("node-daemon/ipc/src/control/calls.rs", "MAX_PAYLOAD:"), (CALLS, "MAX_MADE:"), (CALLS, "MAX_SERVED:")]),
     ("nodes connected to an arbiter", &[(ARBITER, "MAX_NODES:"), (ARBITER, "MAX_CLUSTER_NODES:")]),
     ("handshakes at an arbiter", &[
         (ARBITER, "MAX_PENDING:"),
@@ -44,8 +44,8 @@ const ROWS: &[(&str, &[Constant])] = &[
     ]),
     ("unread events of a group member", &[("cpg/src/group/inbox.rs", "INBOX_BYTES:")]),
     ("unread messages of a subsystem", &[
-        ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING:"),
-        ("node-daemon/transport/src/outgoing.rs", "MAX_WAITING_BYTES:"),
+        ("node-daemon/subsystems/src/transport/outgoing.rs", "MAX_WAITING:"),
+        ("node-daemon/subsystems/src/transport/outgoing.rs", "MAX_WAITING_BYTES:"),
     ]),
     ("valid join tokens of a node", &[(JOINS, "MAX_TOKENS:")]),
     ("connections for a join that have not shown a token", &[(JOINS, "MAX_UNAUTHENTICATED:"), (JOINS, "HELLO_TIMEOUT:")]),
@@ -59,13 +59,13 @@ const ROWS: &[(&str, &[Constant])] = &[
         (PARSER, ", attributes_per_element: "),
     ]),
     ("CIB file for `simulate`, `survey` and `page`", &[
-        ("node-daemon/input/src/file.rs", "LARGEST:"),
-        ("node-daemon/input/src/cib.rs", " nodes: "),
+        ("node-daemon/policy/src/input/file.rs", "LARGEST:"),
+        ("node-daemon/policy/src/input/cib.rs", " nodes: "),
     ]),
     ("resources in such a file", &[
-        ("node-daemon/input/src/cib.rs", "MAX_ID:"),
-        ("node-daemon/input/src/cib.rs", "MAX_INSTANCES:"),
-        ("node-daemon/input/src/cib.rs", "MAX_PROBES:"),
+        ("node-daemon/policy/src/input/cib.rs", "MAX_ID:"),
+        ("node-daemon/policy/src/input/cib.rs", "MAX_INSTANCES:"),
+        ("node-daemon/policy/src/input/cib.rs", "MAX_PROBES:"),
     ]),
     ("scheduler inputs, CIBs and records in a report", &[(MEMBERS, "MAX_INPUTS:"), (MEMBERS, "MAX_BYTES:")]),
     ("all files of a report, unpacked", &[(MEMBERS, "MAX_MEMBERS:"), (MEMBERS, "MAX_UNPACKED:")]),
@@ -73,7 +73,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("time to read a report", &[(MEMBERS, "MAX_TIME:")]),
     ("archives within archives", &[(MEMBERS, "MAX_NESTING:")]),
     ("folders of an unpacked report", &[(MEMBERS, "MAX_DEPTH:")]),
-    ("memory of an xz decoder", &[("node-daemon/input/src/compression.rs", "MAX_XZ_MEMORY:")]),
+    ("memory of an xz decoder", &[("node-daemon/policy/src/input/compression.rs", "MAX_XZ_MEMORY:")]),
     ("instances of a clone; replicas of a bundle", &[
         ("policy-engine/src/cluster/input/resources/clone.rs", "MAX_INSTANCES:"),
         ("policy-engine/src/cluster/input/bundle_description.rs", "MAX_REPLICAS:"),

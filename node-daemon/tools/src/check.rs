@@ -170,7 +170,7 @@ fn describe(node: &NodeSettings) -> String {
         let arbiter = if device.is_some() { ", with a quorum device" } else { "" };
         lines.push(format!("Votes expected: {}{arbiter}.", votes.expected_votes));
     }
-    let tolerance = cluster_health::describe_tolerance(cluster.timing.tolerance());
+    let tolerance = cluster_policy::health::describe_tolerance(cluster.timing.tolerance());
     lines.push(format!("Before it is excluded, {tolerance}."));
     lines.push(match &cluster.crypto {
         Crypto::Off => "Messages are not encrypted.".to_owned(),

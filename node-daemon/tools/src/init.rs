@@ -116,7 +116,10 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             if options.preshared.iter().any(|token| token.is_for_nodes()) {
                 println!("It is in standby until another node has joined.");
             }
-            println!("Before it is excluded, {}.", cluster_health::describe_tolerance(tolerance));
+            println!(
+                "Before it is excluded, {}.",
+                cluster_policy::health::describe_tolerance(tolerance)
+            );
             advice.inspect(|advice| println!("{advice}"));
             println!("\n{}\n", fencing_advice());
             issued.inspect(|issued| token::invite(issued, DEFAULT_LIFETIME, false));

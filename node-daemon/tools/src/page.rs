@@ -10,15 +10,15 @@ use std::time::{Duration, Instant};
 use cib_model::acl;
 use clap::Args;
 use cluster_client::{Event, Status, Watch};
-use cluster_health::assess;
 use cluster_infrastructure::Environment;
-use cluster_input::FileError;
 use cluster_ipc::server::Authority;
 use cluster_operations::installed::advised_timeouts;
 use cluster_operations::page;
 use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
+use cluster_policy::health::assess;
+use cluster_policy::input::FileError;
 use understudy_policy::agents::AgentsArguments;
 use understudy_policy::simulate::{Voice, input};
 use understudy_policy::votes::VotesArguments;
@@ -77,7 +77,7 @@ pub struct Arguments {
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
-    Votes(#[from] cluster_input::votes::Error),
+    Votes(#[from] cluster_policy::input::votes::Error),
     #[error(transparent)]
     Input(#[from] understudy_policy::page::Error),
     #[error(transparent)]

@@ -15,7 +15,7 @@ use understudy_policy::host::Connection;
 
 pub use cluster_client::cib::Call;
 pub use cluster_client::now;
-pub use cluster_input::{cause, read};
+pub use cluster_policy::input::{cause, read};
 pub use understudy_policy::cib_file::{USER_VARIABLE, shadow, write};
 pub use understudy_policy::host::Failure;
 

@@ -12,7 +12,7 @@ use cluster_incident::event::Event;
 use cluster_incident::exchange::{Record, Records};
 use cluster_incident::report::{Incident, Report};
 use cluster_incident::{analysis, files};
-use cluster_input::Input;
+use cluster_policy::input::Input;
 
 use crate::arguments::StateDirectory;
 
@@ -84,9 +84,9 @@ pub(crate) fn read_cluster(state: &Path) -> io::Result<Records> {
 
 fn read_report(report: &Path) -> io::Result<Records> {
     let failure = |error| io::Error::other(format!("failed to read {}: {error}", report.display()));
-    let (records, warnings) = match cluster_input::open(report) {
+    let (records, warnings) = match cluster_policy::input::open(report) {
         Ok(Input::Report(report)) => (report.records, report.warnings),
-        Err(cluster_input::Error::NoCib { records, warnings }) => (records, warnings),
+        Err(cluster_policy::input::Error::NoCib { records, warnings }) => (records, warnings),
         Ok(_) => (None, Vec::new()),
         Err(error) => return Err(failure(error.to_string())),
     };

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-const LAYERS: [&str; 23] = [
+const LAYERS: [&str; 24] = [
     "model",
     "options",
     "cluster",
@@ -22,6 +22,7 @@ const LAYERS: [&str; 23] = [
     "lint",
     "plan",
     "healing",
+    "trial",
     "simulate",
     "survey",
     "forecast",

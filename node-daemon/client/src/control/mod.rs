@@ -7,14 +7,16 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-pub use cluster_control::admin::{Answer, Code, Counters, KeyChange, Order, Refused, StagedOrder};
-pub use cluster_control::calls::{
+use cluster_incident::exchange::{Message, Records, Transport, collect};
+pub use cluster_ipc::control::admin::{
+    Answer, Code, Counters, KeyChange, Order, Refused, StagedOrder,
+};
+pub use cluster_ipc::control::calls::{
     CallError, Here, MAX_PAYLOAD, MAX_TIMEOUT, Request as CallRequest,
 };
-pub use cluster_control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
-pub use cluster_control::{Claim, Claims, Failure, Holder, TenureState};
-use cluster_control::{Request, Response, TRANSFER_TIMEOUT, exchange, socket};
-use cluster_incident::exchange::{Message, Records, Transport, collect};
+pub use cluster_ipc::control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
+pub use cluster_ipc::control::{Claim, Claims, Failure, Holder, TenureState};
+use cluster_ipc::control::{Request, Response, TRANSFER_TIMEOUT, exchange, socket};
 use nix::sys::socket::{getsockopt, sockopt};
 
 pub use self::calls::{Reply, retry_while_busy};

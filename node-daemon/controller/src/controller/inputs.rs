@@ -296,10 +296,13 @@ impl Controller {
         let limit = values.configured(ClusterOption::FencingMaxAttempts.name());
         self.cx.fencing_limit = limit.map_or(u32::MAX, |_| self.cx.options.fencing_max_attempts);
         self.cx.arms_watchdogs = cib_model::configuration::watchdog::is_on(configuration);
-        let timeout = cluster_fence_config::watchdog_option(configuration);
+        let timeout = cluster_infrastructure::fence_config::watchdog_option(configuration);
         if std::mem::replace(&mut self.has_watchdog_option, timeout.is_some()) || timeout.is_some()
         {
-            let remotes = cluster_fence_config::remotes_with_watchdog(configuration, &self.cx.name);
+            let remotes = cluster_infrastructure::fence_config::remotes_with_watchdog(
+                configuration,
+                &self.cx.name,
+            );
             let required =
                 remotes.into_iter().filter_map(|node| Some((node.to_owned(), timeout?.to_owned())));
             self.cx.out.send(ToExecutor::RemoteWatchdogs(required.collect()));

@@ -57,7 +57,7 @@ struct View<'c> {
     now: Duration,
     settings: Settings<'c>,
     status: Status,
-    failures: Vec<cluster_census::Failure<'c>>,
+    failures: Vec<policy_engine::healing::Failure<'c>>,
     sets: OnceCell<BTreeMap<String, usize>>,
     next_review: Cell<Option<Duration>>,
 }
@@ -87,7 +87,7 @@ impl<'c> View<'c> {
             .copied()
     }
 
-    fn attribute(&self, failure: &cluster_census::Failure<'_>, name: &str) -> &'c str {
+    fn attribute(&self, failure: &policy_engine::healing::Failure<'_>, name: &str) -> &'c str {
         self.cib.element(failure.element).attribute(name).unwrap_or_default()
     }
 }
@@ -102,7 +102,7 @@ impl Announcements {
             now: cx.now.elapsed,
             settings: Settings::at(cib, date),
             status: Status::of_current(cib, date),
-            failures: cluster_census::failures(cib).collect(),
+            failures: policy_engine::healing::failures(cib).collect(),
             sets: OnceCell::new(),
             next_review: Cell::new(None),
         };
@@ -290,7 +290,7 @@ fn nodes(state: &str) -> impl Iterator<Item = &str> {
     state.split(' ').skip(1)
 }
 
-fn describe(view: &View<'_>, failure: &cluster_census::Failure<'_>) -> String {
+fn describe(view: &View<'_>, failure: &policy_engine::healing::Failure<'_>) -> String {
     let number = |name| view.attribute(failure, name).parse().unwrap_or(1);
     let cause = Cause::OperationFailed {
         resource: failure.primitive.to_owned(),

@@ -8,12 +8,13 @@ use cib_model::configuration::stage::{Stage, retired_by};
 use cib_model::configuration::trial::{self, Baseline, Outcome, Phase, Revert, Trial};
 use cib_model::settings::Settings;
 use cib_model::{CibVersion, DateTime, Document, Element, schema};
-use cluster_census::{Failure, FailureAttribute, census, failure_attributes, failures};
 use cluster_mailbox::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,
 };
+use policy_engine::healing::{Failure, FailureAttribute, failure_attributes, failures};
 use policy_engine::start_rules;
 use policy_engine::status::{Action, Instance, NodeState, Resource, Status};
+use policy_engine::trial::census;
 
 use super::{Leader, Timer};
 use crate::attributes;
@@ -143,7 +144,7 @@ impl Step<'_> {
         }
         let mut causes = trial.required.shortfall(&actual);
         if let Ok(before) = trial.revert(self.cib) {
-            causes.extend(cluster_census::failing_new_checks(&before, self.cib, self.now));
+            causes.extend(policy_engine::trial::failing_new_checks(&before, self.cib, self.now));
         }
         // Nor does a resource count against the change while an administrator's command restarts or moves it.
         let is_commanded = matches!(

@@ -1,12 +1,11 @@
 //! Runs all subsystems as threads of one process. If one fails, all end.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
-use std::thread;
+use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
 use cluster_mailbox::{Ending, Room};
@@ -26,7 +25,7 @@ use crate::wiring::{
 
 /// Takes a state directory for a node that runs its own messaging.
 pub fn claim(state: &Path) -> io::Result<Instance> {
-    cluster_transport::make_private(state)?;
+    cluster_subsystems::transport::make_private(state)?;
     let (instance, running) = Instance::claim(state)?;
     if instance::messaging(state)?.is_some() {
         return Err(instance::in_use(state));
@@ -86,7 +85,7 @@ impl Spawner {
         tell: Box<dyn Fn(Wish) + Send>,
         calls: Option<CallHandler>,
     ) -> io::Result<Arc<Mailboxes>> {
-        cluster_transport::make_private(&node.state)?;
+        cluster_subsystems::transport::make_private(&node.state)?;
         let ring = RingLoop::start_in(node, clock, calls)
             .map_err(|error| io::Error::other(error.to_string()))?
             .with_checks(cluster_operations::check::RELOAD)

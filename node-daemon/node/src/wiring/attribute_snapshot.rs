@@ -1,12 +1,11 @@
 //! The file from which a restarted attribute manager recovers its node's values.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use cib_model::Document;
-use cluster_files::AtomicFile;
 use cluster_subsystems::attributes::Attributes;
+use cluster_types::files::AtomicFile;
 
 use super::NodeSettings;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use cluster_controller::Controller;
-use cluster_transport::make_private;
+use cluster_subsystems::transport::make_private;
 
 use super::NodeSettings;
 use super::attribute_snapshot::{remove, write};

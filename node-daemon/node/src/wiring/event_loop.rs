@@ -6,8 +6,8 @@ use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem};
-use cluster_transport::incoming::Incoming;
-use cluster_transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
+use cluster_subsystems::transport::incoming::Incoming;
+use cluster_subsystems::transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 

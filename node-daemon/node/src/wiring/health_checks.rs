@@ -4,7 +4,7 @@ use std::sync::mpsc::channel;
 use std::{fs, io, thread};
 
 use cluster_controller::Controller;
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 use cluster_types::threads::inherit;
 
 use super::NodeSettings;

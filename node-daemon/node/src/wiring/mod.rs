@@ -19,9 +19,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 pub use cluster_configuration::NodeSettings;
-pub use cluster_messaging::driver as ring;
-pub use cluster_transport::clock::Clock;
-pub use cluster_transport::{Inbox, Mail, Mailboxes, Outbox};
+pub use cluster_subsystems::messaging::driver as ring;
+pub use cluster_subsystems::transport::clock::Clock;
+pub use cluster_subsystems::transport::{Inbox, Mail, Mailboxes, Outbox};
 use lrm::in_process::Factories;
 use lrm::operation::ResourceId;
 

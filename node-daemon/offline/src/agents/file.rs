@@ -27,7 +27,7 @@ pub(crate) struct Saved {
 impl Saved {
     pub fn read(path: &Path) -> io::Result<Saved> {
         let invalid = |text: String| Err(io::Error::other(text));
-        let document = match Document::parse_bytes(&cluster_input::read(path)?) {
+        let document = match Document::parse_bytes(&cluster_policy::input::read(path)?) {
             Ok(document) if document.root().name() == ROOT => document,
             Ok(_) => return invalid(format!("not a file of `save-agents`: expected <{ROOT}>")),
             Err(error) => return invalid(format!("not a file of `save-agents`: {error}")),

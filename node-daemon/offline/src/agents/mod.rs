@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 use cib_model::Document;
 use cib_model::configuration::Secrets;
 use clap::Args;
-use cluster_input::FileError;
 use cluster_policy::Context;
 use cluster_policy::catalog::Catalog;
+use cluster_policy::input::FileError;
 use policy_engine::lint::{AgentLookup, Agents};
 
 use crate::host::Host;

@@ -7,8 +7,8 @@ use std::process::ExitCode;
 
 use anstream::eprintln;
 use clap::Args;
-use cluster_files::AtomicFile;
 use cluster_policy::catalog::{STANDARDS, standard_of, used_by};
+use cluster_types::files::AtomicFile;
 
 use super::{FILE_NAME, beside, file};
 use crate::host::Host;
@@ -59,7 +59,7 @@ pub(crate) fn save(host: &dyn Host, arguments: &SaveArguments) -> Result<ExitCod
     let default = || arguments.file.as_deref().map_or(FILE_NAME.into(), beside);
     let path = arguments.output.clone().unwrap_or_else(default);
     write(&path, file::to_xml(&agents).as_bytes())
-        .map_err(|error| about(&path, cluster_input::cause(&error)))?;
+        .map_err(|error| about(&path, cluster_policy::input::cause(&error)))?;
     let (all, described) = (agents.len(), agents.values().flatten().count());
     eprintln!(
         "Saved the names of {all} agents, and the metadata of {described}, to {}",

@@ -20,9 +20,9 @@ pub enum CommandError {
     #[error(transparent)]
     Export(#[from] cib_model::configuration::Error),
     #[error(transparent)]
-    Votes(#[from] cluster_input::votes::Error),
+    Votes(#[from] cluster_policy::input::votes::Error),
     #[error(transparent)]
-    Agents(#[from] cluster_input::FileError),
+    Agents(#[from] cluster_policy::input::FileError),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error("failed to {0}: {1}")]

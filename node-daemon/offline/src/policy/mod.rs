@@ -17,7 +17,7 @@ use anstream::{eprintln, print, println};
 use cib_model::configuration::{Configuration, ExportOptions, KeyPath, OnConflict};
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
-use cluster_input::cause;
+use cluster_policy::input::cause;
 use cluster_policy::{Context, Error, Plan, Policy, Store};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
@@ -204,7 +204,7 @@ pub fn show(plan: &Plan) {
 
 /// As [`open`], and also the directory of a stopped `cluster-failover` daemon.
 fn open_for_export(path: &Path) -> Result<File, CommandError> {
-    let recovered = cluster_input::failover::read(path).map_err(|error| about(path, error))?;
+    let recovered = crate::failover::read(path).map_err(|error| about(path, error))?;
     let Some(recovered) = recovered else { return open(path) };
     recovered.notes.iter().for_each(|note| eprintln!("note: {note}"));
     recovered.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
@@ -267,7 +267,7 @@ pub fn verify(host: &dyn Host, arguments: &VerifyArguments) -> ExitCode {
     let VerifyArguments { policy: input, json, strict } = arguments;
     let run = || -> Result<ExitCode, CommandError> {
         let file = match File::open(&input.file) {
-            Err(error) if *json && !matches!(error, cluster_input::Error::Io(_)) => {
+            Err(error) if *json && !matches!(error, cluster_policy::input::Error::Io(_)) => {
                 let error = KeyPath::default().error(error.to_string()).into();
                 return print_json(&invalid(&error)).map(|()| ExitCode::FAILURE);
             }

@@ -1,18 +1,20 @@
 //! Reading and preparing the simulator's input.
 
-use super::Voice;
-use crate::cib_file::visible;
-use crate::file::{File, whole_cib};
-use crate::host::{Failure, Host};
 use cib_model::Document;
 use cib_model::acl::with_schema;
 use cib_model::schema::{UpgradeError, claimed, upgrade};
 use cib_model::validate::{Finding, conforms, validate};
 use cluster_infrastructure::Environment;
-pub use cluster_input::cause;
-use cluster_input::{Error, Input};
+
+use super::Voice;
+use crate::cib_file::visible;
+use crate::file::{File, whole_cib};
+use crate::host::{Failure, Host};
+pub use cluster_policy::input::cause;
 use std::io::ErrorKind;
 use std::path::Path;
+
+use cluster_policy::input::{Error, Input};
 
 /// Findings that are printed at most.
 const SHOWN_FINDINGS: usize = 10;
@@ -94,8 +96,8 @@ pub fn read(voice: Voice, path: Option<&Path>) -> Result<Vec<u8>, InputError> {
 /// `crm_simulate` takes only XML.
 pub(crate) fn open(voice: Voice, path: &Path) -> Result<File, InputError> {
     let input = match voice.classic {
-        true => cluster_input::read(path).map(Input::Xml).map_err(Error::Io),
-        false => cluster_input::open(path),
+        true => cluster_policy::input::read(path).map(Input::Xml).map_err(Error::Io),
+        false => cluster_policy::input::open(path),
     };
     input.and_then(File::of).map_err(|error| {
         let is_too_large = matches!(&error, Error::Io(it) if it.kind() == ErrorKind::FileTooLarge);
@@ -147,7 +149,8 @@ pub fn prepare(
     warn: &mut dyn FnMut(&str),
 ) -> Result<Document, InputError> {
     let unnamed = Path::new("-");
-    let mut document = cluster_input::cib::parse(bytes).map_err(unreadable(voice, unnamed))?;
+    let mut document =
+        cluster_policy::input::cib::parse(bytes).map_err(unreadable(voice, unnamed))?;
     if !voice.classic {
         document = whole_cib(document).map_err(unreadable(voice, unnamed))?;
     }

@@ -1,16 +1,18 @@
 //! `--profile`: schedule every file of a directory, and print how long each took.
 
-use super::{Voice, input};
-use crate::host::Host;
-use anstream::println;
-use cib_model::DateTime;
-use cluster_input::{Error, Input};
-use policy_engine::simulate::Request;
-use rayon::prelude::*;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
+
+use anstream::println;
+use cib_model::DateTime;
+use cluster_policy::input::{Error, Input};
+use policy_engine::simulate::Request;
+use rayon::prelude::*;
+
+use super::{Voice, input};
+use crate::host::Host;
 
 /// Schedules `repeat` times every file `*.xml` of a directory, in alphabetical order. Files that cannot
 /// be upgraded or validated are skipped. Files are scheduled in parallel, on all cores. Without such files, it takes
@@ -28,7 +30,7 @@ pub fn run(
         if is_listed { xml_files(voice, directory).map_err(failed)? } else { Vec::new() };
     let mut members = Vec::new();
     if files.is_empty() && !voice.classic {
-        match cluster_input::open(directory) {
+        match cluster_policy::input::open(directory) {
             Ok(Input::Report(report)) => {
                 report.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
                 members = report.inputs;
@@ -57,7 +59,8 @@ fn xml_files(voice: Voice, directory: &Path) -> Result<Vec<PathBuf>, Error> {
         Vec::from_iter(std::fs::read_dir(directory)?.flatten().map(|entry| entry.path()));
     files.retain(|path| {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let name = if voice.classic { name } else { cluster_input::uncompressed_name(name) };
+        let name =
+            if voice.classic { name } else { cluster_policy::input::uncompressed_name(name) };
         name.ends_with(".xml") && !name.starts_with('.') && path.is_file()
     });
     files.sort();

@@ -8,22 +8,24 @@ mod table;
 
 pub use arguments::Arguments;
 
-use crate::host::Host;
-use crate::progress::with_progress;
-use crate::simulate::{Voice, input};
-use crate::time::now;
-use cluster_infrastructure::Environment;
-use cluster_policy::Simulation;
-use cluster_policy::target::Target;
-use findings::Findings;
-use policy_engine::forecast::Basis;
-use policy_engine::simulate::Request;
-use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
-use rayon::prelude::*;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+use cluster_infrastructure::Environment;
+use cluster_policy::Simulation;
+use cluster_policy::target::Target;
+use policy_engine::forecast::Basis;
+use policy_engine::simulate::Request;
+use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
+use rayon::prelude::*;
+
+use crate::host::Host;
+use crate::progress::with_progress;
+use crate::simulate::{Voice, input};
+use crate::time::now;
+use findings::Findings;
 
 /// Why there is no survey.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +41,7 @@ enum SurveyError {
     #[error("nothing to survey: no {0} is up or active")]
     Nothing(&'static str),
     #[error("{0}")]
-    Votes(cluster_input::votes::Error),
+    Votes(cluster_policy::input::votes::Error),
     #[error("could not write '{path}': {reason}")]
     Output { path: String, reason: std::io::Error },
     #[error("could not write JSON: {0}")]

@@ -11,7 +11,7 @@ use cib_model::Document;
 use cib_model::scalar::is_true;
 use cib_model::settings::{Editor, Scope};
 use cluster_configuration::settings::default_state;
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 use serde::{Deserialize, Serialize};
 
 use super::hosts::{Host, for_all};

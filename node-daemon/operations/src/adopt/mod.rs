@@ -178,7 +178,7 @@ fn migrate(
         resources: before.running.len(),
     });
     if to.name == UNDERSTUDY.name {
-        let text = cluster_health::describe_tolerance(node.cluster().timing.tolerance());
+        let text = cluster_policy::health::describe_tolerance(node.cluster().timing.tolerance());
         on_event(Event::Warning { nodes: vec![here.name.clone()], text });
     }
     let has_device = node.map().text("quorum.device.model").is_some();

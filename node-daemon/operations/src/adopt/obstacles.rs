@@ -62,7 +62,7 @@ fn in_cib(planned: &Migration, cib: &Document) -> Vec<String> {
         );
     }
     let is_set = |text: &str| parse_interval_ms(text).ok() != Some(0);
-    if cluster_fence_config::watchdog_option(cib).is_some_and(is_set) {
+    if cluster_infrastructure::fence_config::watchdog_option(cib).is_some_and(is_set) {
         let remotes = before.built_in.iter().filter(|(id, _)| {
             before.remote.contains(id) && cib.get_by_id(id).is_some_and(|e| e.name() == "primitive")
         });

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use cluster_configuration::service_manager;
-use cluster_control::server::{Framing, Server};
+use cluster_ipc::control::server::{Framing, Server};
 use quorum::device::net::server::{Identity, Listener, Notice};
 use quorum::mio::{Events, Poll, Token};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

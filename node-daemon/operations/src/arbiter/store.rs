@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use cluster_files::sync_parent;
+use cluster_types::files::sync_parent;
 use quorum::device::net::der;
 
 use super::Error;

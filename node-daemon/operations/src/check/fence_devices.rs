@@ -85,7 +85,7 @@ pub(super) fn shifted_keys(old: &NodeSettings, new: &NodeSettings) -> Option<Str
     };
     let after = names(new);
     names(old).into_iter().find(|(name, key)| after.get(name).is_some_and(|now| now != key))?;
-    let read = cluster_fence_config::read(
+    let read = cluster_infrastructure::fence_config::read(
         &super::stored_cib(old)?,
         &old.name,
         None,

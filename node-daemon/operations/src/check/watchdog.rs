@@ -92,8 +92,8 @@ pub(super) fn check_cib(
     findings: &mut Findings,
 ) {
     let sbd = Some(Sbd::below(Path::new("/"), environment)).filter(|sbd| guards(sbd, node));
-    let is_on =
-        WatchdogOption::parse(cluster_fence_config::watchdog_option(cib)) != WatchdogOption::Off;
+    let is_on = WatchdogOption::parse(cluster_infrastructure::fence_config::watchdog_option(cib))
+        != WatchdogOption::Off;
     if is_on && sbd.as_ref().is_some_and(|sbd| !sbd.resets_failed_node()) {
         findings.warning(
             "CIB: stonith-watchdog-timeout does not fence this node: with a disk or SBD_PACEMAKER=no, \
@@ -107,7 +107,9 @@ pub(super) fn check_cib(
     {
         findings.error(format!("CIB: `watchdog on` was run, but this node {error}"));
     }
-    if let Err(mismatch) = cluster_fence_config::check_watchdog(cib, &node.name, timeout) {
+    if let Err(mismatch) =
+        cluster_infrastructure::fence_config::check_watchdog(cib, &node.name, timeout)
+    {
         findings.error(format!(
             "CIB: {mismatch}. Next step: set stonith-watchdog-timeout to twice \
              SBD_WATCHDOG_TIMEOUT, or to 0 if there is no watchdog."
@@ -233,11 +235,11 @@ fn check_token(node: &NodeSettings, own: &WatchdogSettings, findings: &mut Findi
 #[cfg(test)]
 mod tests {
     use std::fs;
-
     use std::os::unix::fs::symlink;
 
-    use super::*;
     use cluster_configuration::settings::{LogSettings, Places};
+
+    use super::*;
 
     const CONFIGURATION: &str = "totem {\n version: 2\n cluster_name: c\n token: 1000\n}\nnodelist {\n \
         node {\n nodeid: 1\n name: n1\n ring0_addr: 127.0.0.1\n }\n}\n\

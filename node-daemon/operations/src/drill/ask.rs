@@ -6,9 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use cluster_drill::answer::{NoAnswer, ResourceAnswer};
-use cluster_drill::question::ResourceQuestion;
-use cluster_drill::{Answers, Drill, Hosts, Report};
+use cluster_policy::drill::answer::{NoAnswer, ResourceAnswer};
+use cluster_policy::drill::question::ResourceQuestion;
+use cluster_policy::drill::{Answers, Drill, Hosts, Report};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
 use super::store;
@@ -156,7 +156,7 @@ mod tests {
             id: "r".into(),
             agent: "ocf:p:T".into(),
             parameters: [("text".to_owned(), "x".repeat(bytes))].into(),
-            role: cluster_drill::question::Role::Standby,
+            role: cluster_policy::drill::question::Role::Standby,
             timeout: None,
             may_validate: true,
         };

@@ -13,7 +13,7 @@ use cib_model::{Document, acl};
 use cluster_client::Place;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::control::{self, Control};
-use cluster_drill::{Drill, Report, Start};
+use cluster_policy::drill::{Drill, Report, Start};
 
 use self::ask::Asker;
 pub use self::store::last_result;
@@ -60,7 +60,9 @@ pub enum Error {
 /// The stored result of the last drill.
 pub fn last(state: &Path) -> Result<Report, Error> {
     let file = last_result(state);
-    cluster_drill::load(&file).map_err(|error| Error::Read { file, error })?.ok_or(Error::NoResult)
+    cluster_policy::drill::load(&file)
+        .map_err(|error| Error::Read { file, error })?
+        .ok_or(Error::NoResult)
 }
 
 /// Runs a drill, and stores its result on every member.

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
-use cluster_drill::Proof;
-use cluster_files::AtomicFile;
+use cluster_policy::drill::Proof;
+use cluster_types::files::AtomicFile;
 use serde::{Deserialize, Serialize};
 
 use crate::calls::{Call, Here};

@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 use super::contents::{Content, MARK, PROGRAM};
 
@@ -75,7 +75,7 @@ pub fn put(path: &Path, content: &Content) -> io::Result<()> {
         return Ok(());
     }
     create_directories(path.parent().unwrap_or(Path::new("/")))?;
-    cluster_files::remove_leftovers(path)?;
+    cluster_types::files::remove_leftovers(path)?;
     let (file, program) = (AtomicFile::new(path), path.with_file_name(PROGRAM));
     match content {
         Content::Link(to) | Content::Obsolete(to) => file.create_with(|new| symlink(to, new)),

@@ -10,7 +10,7 @@ use cluster_client::control::Control;
 use cluster_configuration::edit::{Document, Edit, EditError};
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::{NodeSettings, SettingsError};
-use cluster_control::release::RELEASE;
+use cluster_ipc::control::release::RELEASE;
 use cluster_join::{Bytes, Scope, Session};
 use cpg::configuration::Crypto;
 use quorum::device::net::{TLS_FILE, TlsMode};

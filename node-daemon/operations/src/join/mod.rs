@@ -18,7 +18,7 @@ use cluster_configuration::environment::Environment;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::secrets_of;
 use cluster_configuration::staged::Vote;
-use cluster_control::release::{RELEASE, is_compatible};
+use cluster_ipc::control::release::{RELEASE, is_compatible};
 use cluster_join::{Channel, Kind, Token};
 
 use self::messages::{Admitted, Application, Offer, PROMPT, Place, SLOW, Started, Welcome};
@@ -117,7 +117,7 @@ pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
     if let Some(settings) = existing.filter(|it| has_node(it, &options.contact.member)) {
         let report = Control::at(&host.state).status().ok().filter(|it| !it.quorate);
         if report.is_some_and(|it| {
-            crate::status::host::of_report(&it) == cluster_health::Host::RejectsPeers
+            crate::status::host::of_report(&it) == cluster_policy::health::Host::RejectsPeers
         }) {
             return Err(Error::LockedOut(host.cluster_files()));
         }

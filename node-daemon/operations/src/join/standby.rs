@@ -56,5 +56,7 @@ fn is_unfenceable(cib: &Document, name: &str) -> bool {
             .elements()
             .any(|it| it.name() == "primitive" && it.attribute("class") == Some("stonith"))
         && !watchdog::is_on(cib)
-        && !nodes.any(|node| node != name && cluster_fence_config::has_device(cib, node, name, now))
+        && !nodes.any(|node| {
+            node != name && cluster_infrastructure::fence_config::has_device(cib, node, name, now)
+        })
 }

@@ -75,7 +75,7 @@ pub(super) fn node(
     for (name, path) in files(state, INPUTS) {
         if name.extension().is_some_and(|extension| extension == "bz2")
             && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
-            && let Ok(text) = cluster_input::read(&path)
+            && let Ok(text) = cluster_policy::input::read(&path)
         {
             add(&name, &text)?;
         }

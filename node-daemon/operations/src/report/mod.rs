@@ -16,9 +16,9 @@ use bzip2::read::BzDecoder;
 use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
-use cluster_files::AtomicFile;
-use cluster_input::FileError;
-use cluster_input::archive::{self, Member};
+use cluster_policy::input::archive::Member;
+use cluster_policy::input::{FileError, archive};
+use cluster_types::files::AtomicFile;
 
 pub use self::collect::Selection;
 use crate::peers::{self, Unreachable, is_file_name};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use cluster_health::{Code, Finding, Severity, assess};
+use cluster_policy::health::{Code, Finding, Severity, assess};
 use serde::{Deserialize, Serialize};
 
 use super::files::{COMMAND, DRIVER, Files, RESULT, WAITING};
@@ -26,7 +26,7 @@ pub fn ask<C: Call>(state: &Path, node: &str, call: &C) -> Result<C::Answer, Cal
 pub enum Task {
     Drive { roll: u64, driver: Driver },
     Run { roll: u64, node: String, attempt: u32 },
-    AwaitReset { roll: u64, attempt: u32, method: cluster_drill::Method },
+    AwaitReset { roll: u64, attempt: u32, method: cluster_policy::drill::Method },
 }
 
 /// Starts the task, and returns when it has begun. Starting it twice is harmless.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use cluster_health::Probe;
+use cluster_policy::health::Probe;
 
 use super::calls::{Conclude, Inspect, TIMEOUT, Task, ask, driver_file};
 use super::fencing::Test;

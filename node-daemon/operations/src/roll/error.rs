@@ -3,7 +3,7 @@
 use std::io;
 
 use cluster_client::cib::CibError;
-use cluster_input::FileError;
+use cluster_policy::input::FileError;
 use policy_engine::forecast::{self, End};
 
 use super::record::Record;

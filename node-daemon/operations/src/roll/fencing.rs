@@ -11,8 +11,8 @@ use std::{io, thread};
 
 use cluster_client::control::Control;
 use cluster_client::{Cluster, Fence, NodeState, Place};
-use cluster_drill::question::DeviceQuestion;
-use cluster_drill::{Method, Proof};
+use cluster_policy::drill::question::DeviceQuestion;
+use cluster_policy::drill::{Method, Proof};
 use fencing::watchdog::{FeedingPlan, HardwareWatchdog, Watchdog, least_wait};
 use serde::{Deserialize, Serialize};
 

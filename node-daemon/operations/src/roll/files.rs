@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -55,7 +55,7 @@ impl Files {
     pub fn write(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
         AtomicFile::new(&self.path(name)).write(&serde_json::to_vec(value)?)?;
-        self.0.ancestors().take(2).try_for_each(cluster_files::sync_parent)
+        self.0.ancestors().take(2).try_for_each(cluster_types::files::sync_parent)
     }
 
     pub fn read<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {

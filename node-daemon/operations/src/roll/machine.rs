@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_client::{in_flight, scheduled, summary};
-use cluster_drill::Method;
+use cluster_policy::drill::Method;
 
 use super::plan::Planner;
 use super::record::{Baseline, Options, Phase, Record, Standby, State, Step};

@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_client::without_number;
-use cluster_drill::Method;
+use cluster_policy::drill::Method;
 
 use self::calls::{Inspect, Prepare, Task, ask};
 pub use self::error::{Error, Refusal};

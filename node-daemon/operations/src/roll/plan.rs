@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
-use cluster_health::Membership;
+use cluster_policy::health::Membership;
 use cluster_policy::{Facts, Impact, Prediction, Simulation};
 use policy_engine::forecast::{Change, End, Event, Places};
 use policy_engine::status::{Instance, InstanceKind, Status};

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster_input::FileError;
+use cluster_policy::input::FileError;
 
 use super::calls::{Inspect, Output, Progress, ask};
 use super::files::{Files, RESULT};

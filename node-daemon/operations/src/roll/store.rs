@@ -8,7 +8,7 @@ use cluster_client::Place;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
 use cluster_client::fencer::element;
-use cluster_health::ROLL_SUMMARY;
+use cluster_policy::health::ROLL_SUMMARY;
 
 use super::Error;
 use super::plan::is_on;

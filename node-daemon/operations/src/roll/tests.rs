@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document};
-use cluster_health::{Membership, QuorumDevice, Voter};
+use cluster_policy::health::{Membership, QuorumDevice, Voter};
 use policy_engine::forecast::{Assumptions, Event, settle};
 
 use super::machine::{self, Action, Machine};

@@ -5,7 +5,7 @@ use std::fmt;
 
 use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document, Element};
-use cluster_health::Membership;
+use cluster_policy::health::Membership;
 use serde::{Deserialize, Serialize};
 
 use super::Refusal;

@@ -5,9 +5,8 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use cluster_files::AtomicFile;
-use cluster_files::sync_parent;
-pub use cluster_input::FileError;
+pub use cluster_policy::input::FileError;
+use cluster_types::files::{AtomicFile, sync_parent};
 
 use super::{Error, Event};
 
@@ -87,7 +86,7 @@ impl Journal {
     /// Removes the files, and restores those that they replaced.
     pub fn undo(self) -> Result<(), Error> {
         for (path, replaces) in self.written.iter().rev() {
-            let removed = [fs::remove_file(path), cluster_files::remove_leftovers(path)];
+            let removed = [fs::remove_file(path), cluster_types::files::remove_leftovers(path)];
             let restored = replaces.then(|| fs::rename(with_suffix(path, REPLACED), path));
             removed.into_iter().chain(restored).try_for_each(unless_missing).map_err(at(path))?;
         }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use cluster_configuration::settings::default_state;
-use cluster_health::Membership;
+use cluster_policy::health::Membership;
 
 use crate::calls::{Call, Here, ask};
 use crate::systemd::{self, UNIT};

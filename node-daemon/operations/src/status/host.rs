@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster_client::control::RingReport;
-use cluster_health::{Host, Probe};
+use cluster_policy::health::{Host, Probe};
 
 /// For a host on which no daemon of a node runs. `config` is `corosync.conf` or its directory.
 pub(super) fn without_daemons(config: &Path, timeout: Duration) -> Host {

@@ -5,13 +5,12 @@ pub(crate) mod host;
 pub(crate) mod processes;
 
 use std::collections::BTreeSet;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::LazyLock;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use cib_model::{Document, schema};
 use cluster_client::cib::{Cib, CibError, with_schema};
@@ -21,11 +20,11 @@ use cluster_client::store::ring_addresses;
 use cluster_client::{ClientError, Place, now};
 use cluster_configuration::directories::local_state;
 use cluster_configuration::{drift, program};
-use cluster_health::{
-    Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
-};
 use cluster_incident::report::NearMiss;
 use cluster_incident::{analysis, files, format};
+use cluster_policy::health::{
+    Drift, Facts, FenceOperation, FenceState, Link, Membership, Probe, QuorumDevice, Voter,
+};
 use policy_engine::lint::Agents;
 
 pub use self::boot::disabled_nodes;
@@ -124,7 +123,8 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
     facts.tolerance = report.tolerance();
     facts.late_tokens = late_tokens(options.state, &report);
     // With ACLs, only the owner may read the result.
-    let drill = cluster_drill::load(&crate::drill::last_result(options.state)).ok().flatten();
+    let drill =
+        cluster_policy::drill::load(&crate::drill::last_result(options.state)).ok().flatten();
     facts.drill_alarm = drill.filter(|drill| drill.verdict.is_alarm()).map(|drill| drill.time);
     let supervisor = facts.cib.known().map(|_| processes::supervisor(options.state));
     let running = supervisor.iter().flatten().copied().chain(pid);

@@ -1,13 +1,12 @@
 //! What `/proc` shows of the node's processes. Nothing here opens a watchdog, which would arm it.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use cluster_configuration::sbd::{Sbd, parse_timeout};
-use cluster_health::Watchdog;
 use cluster_ipc::Place;
+use cluster_policy::health::Watchdog;
 
 /// The kernel appends this to the target of a link in `/proc` once the file is unlinked.
 const DELETED: &str = " (deleted)";

@@ -9,8 +9,8 @@ use cib_model::configuration::watchdog::Setting;
 use cluster_configuration::environment::Environment;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::{WatchdogSettings, directories};
-use cluster_files::AtomicFile;
 use cluster_ipc::Place;
+use cluster_types::files::AtomicFile;
 use fencing::watchdog::FeedingPlan;
 use serde::{Deserialize, Serialize};
 

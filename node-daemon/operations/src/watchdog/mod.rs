@@ -20,7 +20,7 @@ use cib_model::{Document, Element};
 use cluster_client::control::Control;
 use cluster_client::edit::{self, Edit};
 use cluster_configuration::program;
-use cluster_fence_config::{remotes_with_watchdog, watchdog_option};
+use cluster_infrastructure::fence_config::{remotes_with_watchdog, watchdog_option};
 use fencing::watchdog::{FeedingPlan, WatchdogOption, least_wait};
 use policy_engine::forecast::infrastructure::Partition;
 use policy_engine::status::NodeKind;

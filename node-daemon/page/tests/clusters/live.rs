@@ -1,11 +1,12 @@
 //! What a running node adds to a CIB: its facts, its record of events, and the result of a drill.
 
-use super::now;
 use cib_model::Document;
-use cluster_health::{Drift, Facts, Link, Membership, Probe, Voter, Watchdog, assess};
 use cluster_incident::exchange::{Record, Records};
 use cluster_page::Board;
+use cluster_policy::health::{Drift, Facts, Link, Membership, Probe, Voter, Watchdog, assess};
 use serde_json::{Value, json};
+
+use super::now;
 
 /// A board whose node has all votes that the CIB's online nodes have.
 pub fn board() -> Board {

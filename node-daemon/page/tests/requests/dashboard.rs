@@ -1,14 +1,16 @@
 //! The routes behind the health line, the pictures and the TOML export.
 
-use crate::clusters::{BUNDLES, STORE, at_rest, live, now, serve, without};
-use crate::{ask, ask_for_text, get};
-use cib_model::Document;
-use cluster_health::{Facts, Probe, assess};
-use cluster_page::{Access, Board};
-use cluster_policy::{Context, Policy, plan, verify};
-use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::sync::Arc;
+
+use cib_model::Document;
+use cluster_page::{Access, Board};
+use cluster_policy::health::{Facts, Probe, assess};
+use cluster_policy::{Context, Policy, plan, verify};
+use serde_json::{Value, json};
+
+use crate::clusters::{BUNDLES, STORE, at_rest, live, now, serve, without};
+use crate::{ask, ask_for_text, get};
 
 fn served(board: Board, cib: Document) -> (Arc<Board>, SocketAddr) {
     let board = Arc::new(board);

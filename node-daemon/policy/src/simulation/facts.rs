@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use cluster_infrastructure::Environment;
-use cluster_input::votes;
 
 use crate::Error;
+use crate::input::votes;
 
 /// What a [`Simulation`](crate::Simulation) knows of a cluster beyond its CIB. The default knows nothing, so each node
 /// has one vote.

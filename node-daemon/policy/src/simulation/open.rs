@@ -6,10 +6,10 @@ use std::sync::{Arc, OnceLock};
 
 use cib_model::validate::{conforms, validate};
 use cib_model::{DateTime, Document, schema};
-use cluster_input::{Input, time};
 use policy_engine::simulate::Request;
 
 use super::{Facts, Simulation, Source};
+use crate::input::{Input, time};
 use crate::target::Target;
 use crate::{Error, Policy, mask_warning};
 
@@ -27,7 +27,7 @@ impl Simulation {
     /// [`Error::Input`] if it is unreadable, invalid or too large.
     pub fn open(path: impl AsRef<Path>) -> Result<Simulation, Error> {
         let path = path.as_ref();
-        let opened = cluster_input::open(path).map_err(unreadable).and_then(Simulation::of_input);
+        let opened = crate::input::open(path).map_err(unreadable).and_then(Simulation::of_input);
         opened.map_err(|error| Error::Input(format!("{}: {error}", path.display())))
     }
 
@@ -37,7 +37,7 @@ impl Simulation {
     /// If it is invalid or too large.
     pub fn parse(content: impl AsRef<[u8]>) -> Result<Simulation, Error> {
         Simulation::of_input(
-            cluster_input::from_reader(Path::new(""), content.as_ref()).map_err(unreadable)?,
+            crate::input::from_reader(Path::new(""), content.as_ref()).map_err(unreadable)?,
         )
     }
 
@@ -126,7 +126,7 @@ impl Simulation {
     fn of_input(input: Input) -> Result<Simulation, Error> {
         let report = match input {
             Input::Xml(bytes) => {
-                return Simulation::from_cib(cluster_input::cib::parse(bytes).map_err(unreadable)?);
+                return Simulation::from_cib(crate::input::cib::parse(bytes).map_err(unreadable)?);
             }
             Input::Toml(bytes) => return Simulation::from_policy(&Policy::parse(&bytes)?),
             Input::Report(report) => report,

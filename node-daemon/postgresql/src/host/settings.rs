@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::Path;
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 use super::command::Run;
 use super::runtime::Runtime;

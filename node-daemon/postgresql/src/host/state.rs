@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use cluster_files::{AtomicFile, sync_parent};
+use cluster_types::files::{AtomicFile, sync_parent};
 
 use super::cluster::Cluster;
 use super::data::Data;

@@ -4,11 +4,10 @@
 //! Resources can outlive the subsystems that started them. A restarted subsystem must know that other nodes may rely on
 //! this node self-fencing, and must not treat it as freshly booted.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use cluster_files::AtomicFile;
+use cluster_types::files::AtomicFile;
 
 /// Names the boot of a machine.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";

@@ -30,13 +30,13 @@ pub fn read(
     own_watchdog: Option<Duration>,
     now: DateTime,
 ) -> Reading {
-    let read = cluster_fence_config::read(document, node, own_watchdog, now);
+    let read = cluster_infrastructure::fence_config::read(document, node, own_watchdog, now);
     Reading { configuration: read.configuration, recheck_by: read.recheck_by }
 }
 
 /// The configured watchdog fencing timeout. Rules do not apply to it.
 pub fn watchdog_option(document: &Document) -> Option<&str> {
-    cluster_fence_config::watchdog_option(document)
+    cluster_infrastructure::fence_config::watchdog_option(document)
 }
 
 /// Whether a CIB update may change the watchdog fencing timeout. Assumes that the id of an `nvpair` contains the name
@@ -76,7 +76,7 @@ impl WatchdogCheck {
         {
             return Ok(());
         }
-        cluster_fence_config::check_watchdog(after, &self.node, self.own)
+        cluster_infrastructure::fence_config::check_watchdog(after, &self.node, self.own)
     }
 }
 

@@ -23,7 +23,13 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::configuration::watchdog::Setting;
-use cluster_fence_config::RaceDelay;
+use cluster_infrastructure::fence_config::RaceDelay;
+use cluster_mailbox::tenure::TenureRequest;
+use cluster_mailbox::{
+    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
+    FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
+    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer,
+};
 use fencing::agent::Action;
 use fencing::executor::CallId;
 use fencing::fencer::{Fencer, Input, Notification, Output, Request, Response};
@@ -38,12 +44,6 @@ use self::own_watchdog::{OwnWatchdog, Quorum};
 use self::peer_watchdogs::PeerWatchdogs;
 use self::request::{monitor, record, result_of, translate};
 use self::tickets::Tickets;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{
-    Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
-    FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
-    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer,
-};
 
 /// Most requests that may wait for an answer.
 const MAX_CALLS: usize = 10_000;

@@ -186,12 +186,20 @@ impl<A: FenceAgents> FencerRoom<A> {
         }
         self.watchdog.allows_more_activity = is_relied_on
             && (policy_engine::allows_activity_without_quorum(configuration, date)
-                || !cluster_fence_config::remotes_with_watchdog(configuration, &self.name)
-                    .is_empty());
+                || !cluster_infrastructure::fence_config::remotes_with_watchdog(
+                    configuration,
+                    &self.name,
+                )
+                .is_empty());
         if is_relied_on && self.watchdog.join_check == JoinCheck::AwaitsConfiguration {
             let mut others = self.names.values().filter(|name| **name != self.name);
             self.watchdog.has_device = others.any(|other| {
-                cluster_fence_config::has_device(configuration, other, &self.name, date)
+                cluster_infrastructure::fence_config::has_device(
+                    configuration,
+                    other,
+                    &self.name,
+                    date,
+                )
             });
         }
         let option = watchdog_option(configuration);

@@ -14,8 +14,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use cib_model::{CibVersion, Version};
-use cluster_files::AtomicFile;
 use cluster_mailbox::SharedDocument;
+use cluster_types::files::AtomicFile;
 
 use crate::clients::legacy::for_old_clients;
 use crate::ownership::share;

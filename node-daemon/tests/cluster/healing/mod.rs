@@ -93,9 +93,12 @@ impl Scene {
     fn findings(&self) -> String {
         let cib = self.world.nodes[&self.dc()].cib.document().clone();
         let now = cib_model::DateTime::from_epoch(0, 0);
-        let facts =
-            cluster_health::Facts::of_cib(cluster_health::Probe::Known(cib), now, "understudy");
-        let lines = cluster_health::assess(&facts).findings.into_iter();
+        let facts = cluster_policy::health::Facts::of_cib(
+            cluster_policy::health::Probe::Known(cib),
+            now,
+            "understudy",
+        );
+        let lines = cluster_policy::health::assess(&facts).findings.into_iter();
         Vec::from_iter(lines.map(|finding| format!("{}. {}", finding.title, finding.reason)))
             .join("\n")
     }

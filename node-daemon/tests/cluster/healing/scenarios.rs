@@ -576,7 +576,10 @@ fn maintenance_cancels_a_wait_for_health() {
         scene.set_option("maintenance-mode", "true");
         scene.run(3.0);
         assert!(scene.world.is_stable());
-        assert_eq!(cluster_census::in_flight(scene.world.nodes[&id(1)].cib.document()).count(), 0);
+        assert_eq!(
+            cluster_policy::progress::in_flight(scene.world.nodes[&id(1)].cib.document()).count(),
+            0
+        );
         scene.set_option("maintenance-mode", "false");
         scene.run(55.0);
         assert_eq!(scene.changes(), ["start d node2", "start next node2"]);

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use cib_model::DateTime;
-use cluster_health::{Facts, Probe, assess};
 use cluster_incident::analysis::explain;
 use cluster_mailbox::tenure::TenureRequest;
 use cluster_mailbox::{
     CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Room, Scope,
 };
+use cluster_policy::health::{Facts, Probe, assess};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};

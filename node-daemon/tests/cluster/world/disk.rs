@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cluster_mailbox::{CibKept, NodeId, Room};
-use cluster_messaging::VotesStore;
+use cluster_subsystems::messaging::VotesStore;
 use quorum::store::Persistent;
 
 use super::{Disk, Event, World};

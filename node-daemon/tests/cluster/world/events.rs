@@ -10,7 +10,7 @@ use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
 use cluster_mailbox::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
-use cluster_messaging::Messaging;
+use cluster_subsystems::messaging::Messaging;
 
 use super::{EPOCH, World, name};
 

@@ -28,11 +28,11 @@ use cluster_mailbox::{
     Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
     Subsystem, Target, ToController, ToExecutor, encode,
 };
-use cluster_messaging::Messaging;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::CibManager;
 use cluster_subsystems::executor::ExecutorRoom;
 use cluster_subsystems::fencer::FencerRoom;
+use cluster_subsystems::messaging::Messaging;
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_tenure::Refusal;
 use cpg::Reservation;

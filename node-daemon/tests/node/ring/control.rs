@@ -11,7 +11,7 @@ use std::{fs, thread};
 use cluster_client::control::{
     CallError, CallRequest, Control, Error, Failure, KeyChange, MAX_PAYLOAD, Order,
 };
-use cluster_control::{MAX_REQUEST, Request, exchange, socket};
+use cluster_ipc::control::{MAX_REQUEST, Request, exchange, socket};
 use cluster_lab::{Signal, TIMEOUT};
 use rustix::thread::{Uid, set_thread_res_uid};
 

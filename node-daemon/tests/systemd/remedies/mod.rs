@@ -203,7 +203,8 @@ fn for_hosts() {
 /// Every code that the checks name is reported with a command in some situation.
 #[test]
 fn every_code_has_a_case() {
-    let mut paths = vec![PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/health/src/checks"))];
+    let mut paths =
+        vec![PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/policy/src/health/checks"))];
     let mut source = String::new();
     while let Some(path) = paths.pop() {
         match path.read_dir() {

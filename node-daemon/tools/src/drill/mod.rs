@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use clap::Args;
 use cluster_configuration::program;
-use cluster_drill::{Report, Verdict};
 use cluster_operations::drill::{self, Event, Options};
+use cluster_policy::drill::{Report, Verdict};
 
 use crate::arguments::{StateDirectory, duration_in};
 

@@ -1,6 +1,6 @@
 //! The result as a table.
 
-use cluster_drill::{Check, Estimate, Failure, Finding, Part, Report, Takeover, Verdict};
+use cluster_policy::drill::{Check, Estimate, Failure, Finding, Part, Report, Takeover, Verdict};
 
 const GAP: &str = "   ";
 

@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use cluster_client::control::Control;
 use cluster_configuration::edit::Edit;
 use cluster_configuration::program;
-
 use cluster_operations::arbiter::REVOKE_CERTIFICATE;
 use cluster_operations::ring::{self, Difference, Outcome, Request, removal};
 
@@ -125,7 +124,7 @@ fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
         && let Some(tolerance) =
             Control::at(state).status().ok().and_then(|report| report.tolerance())
     {
-        println!("Now {}.", cluster_health::describe_tolerance(tolerance));
+        println!("Now {}.", cluster_policy::health::describe_tolerance(tolerance));
     }
     if removes_device && !dry_run {
         let (program, name) = (program::name(), outcome.cluster);

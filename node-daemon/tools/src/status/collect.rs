@@ -4,10 +4,10 @@ use std::path::Path;
 
 use cib_model::Document;
 use cluster_configuration::program;
-use cluster_health::{Facts, Probe};
 use cluster_infrastructure::Environment;
 pub(crate) use cluster_operations::status::local_ring_addresses;
 use cluster_operations::status::{self, Options};
+use cluster_policy::health::{Facts, Probe};
 use understudy_policy::file::{File, warn_of_masks, whole_cib};
 use understudy_policy::votes::VotesArguments;
 

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use cluster_health::{Assessment, Health, assess};
+use cluster_policy::health::{Assessment, Health, assess};
 use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
 use policy_engine::lint::Suppression;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use anstyle::{AnsiColor, Style};
-use cluster_health::{Assessment, Finding, Health, Placement, Severity};
+use cluster_policy::health::{Assessment, Finding, Health, Placement, Severity};
 
 /// The width of the column with labels and severities.
 const MARGIN: usize = 11;

@@ -6,8 +6,8 @@ use std::{fs, io, thread};
 
 use cluster_configuration::directories;
 use cluster_configuration::sbd::Sbd;
-use cluster_files::AtomicFile;
 use cluster_mailbox::{Body, HealthQuestion, Room};
+use cluster_types::files::AtomicFile;
 use fencing::watchdog::least_wait;
 
 use super::{Input, Link, now};

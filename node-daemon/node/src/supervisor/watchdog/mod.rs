@@ -13,11 +13,10 @@ mod vigil;
 
 pub use beside_sbd::ResetTimer;
 
-use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
 use cluster_incident::event::Event;
@@ -27,7 +26,7 @@ use cluster_mailbox::{
 };
 use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
-use cluster_transport::Mailbox;
+use cluster_subsystems::transport::Mailbox;
 use cluster_types::threads::inherit;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -224,10 +223,11 @@ mod tests {
     use std::sync::mpsc::channel;
     use std::time::Instant;
 
-    use super::*;
     use cluster_configuration::WatchdogSettings;
     use cluster_mailbox::HealthAnswer;
     use fencing::watchdog::{Watchdog, WatchdogError};
+
+    use super::*;
 
     /// A device that notes what is done to it.
     #[derive(Clone, Default)]

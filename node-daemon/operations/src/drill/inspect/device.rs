@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cluster_configuration::settings::secrets_of;
-use cluster_drill::answer::{DeviceAnswer, Reach};
-use cluster_drill::question::DeviceQuestion;
+use cluster_policy::drill::answer::{DeviceAnswer, Reach};
+use cluster_policy::drill::question::DeviceQuestion;
 use fencing::agent::{Action, Metadata, build_parameters};
 use fencing::clock::Seconds;
 use fencing::device::{AgentKnowledge, Device, DeviceDefinition, HostCheck};

@@ -6,11 +6,11 @@ use std::path::Path;
 use cluster_client::control::{self, Control, RingReport};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::{NodeSettings, drift};
-use cluster_drill::answer::{Fencing, Host, Votes};
 use cluster_incident::event::{Entry, Event};
 use cluster_incident::exchange::Record;
 use cluster_incident::files;
 use cluster_ipc::endpoint::DIRECTORY_VARIABLE;
+use cluster_policy::drill::answer::{Fencing, Host, Votes};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 

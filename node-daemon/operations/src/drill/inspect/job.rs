@@ -1,15 +1,13 @@
 //! Passes each inspection that runs an agent to the executor, which starts this binary for it.
 
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::{fs, io, thread};
 
 use agent_process::Command;
-use cluster_drill::question::{DeviceQuestion, ResourceQuestion};
-use cluster_ipc::check;
 use cluster_ipc::client::Client;
-use cluster_ipc::{Endpoint, Place};
+use cluster_ipc::{Endpoint, Place, check};
+use cluster_policy::drill::question::{DeviceQuestion, ResourceQuestion};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -19,8 +19,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use cluster_client::control::{self, MAX_TIMEOUT};
-use cluster_drill::answer::{DeviceAnswer, Host, Reach, ResourceAnswer};
-use cluster_drill::question::{DeviceQuestion, ResourceQuestion, Role};
+use cluster_policy::drill::answer::{DeviceAnswer, Host, Reach, ResourceAnswer};
+use cluster_policy::drill::question::{DeviceQuestion, ResourceQuestion, Role};
 use serde::{Deserialize, Serialize};
 
 use self::job::Job;

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
 
 use cib_text::secret::mask_with;
-use cluster_drill::answer::{Found, Need, Origin};
+use cluster_policy::drill::answer::{Found, Need, Origin};
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use nix::unistd::{Group, User};

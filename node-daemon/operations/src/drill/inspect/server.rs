@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cluster_drill::answer::Validation;
+use cluster_policy::drill::answer::Validation;
 
 use super::program::Censor;
 use super::sandbox::{NotRun, Sandboxed};

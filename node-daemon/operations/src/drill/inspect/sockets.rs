@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use cluster_drill::answer::{Listener, Need};
+use cluster_policy::drill::answer::{Listener, Need};
 
 use super::read_text;
 use crate::check;

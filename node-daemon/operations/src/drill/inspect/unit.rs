@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use agent_process::Command;
-use cluster_drill::answer::{Origin, ResourceAnswer, Validation};
-use cluster_drill::question::Role;
+use cluster_policy::drill::answer::{Origin, ResourceAnswer, Validation};
+use cluster_policy::drill::question::Role;
 use lrm::systemd::UnitName;
 
 use super::needs::Needs;
