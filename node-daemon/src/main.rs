@@ -175,7 +175,7 @@ fn main() -> ExitCode {
             .get(1)
             .is_some_and(|word| word == cluster_subsystems::messaging::calls::SUBCOMMAND) =>
         {
-            cluster_operations::calls::serve(io::stdin().lock(), io::stdout())
+            cluster_operations::calls::answer::serve(io::stdin().lock(), io::stdout())
                 .inspect_err(|error| eprintln!("{error}"))
                 .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
         }

@@ -57,3 +57,6 @@ pub mod sbd;
 pub mod service_manager;
 
 pub use settings::{NodeSettings, SettingsError, WatchdogSettings};
+
+/// corosync's port for the first link.
+pub const DEFAULT_PORT: u16 = 5405;

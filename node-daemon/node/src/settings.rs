@@ -7,12 +7,11 @@ use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster_configuration::NodeSettings;
 use cluster_configuration::edit::{Device, Document, Edit, EditError};
 use cluster_configuration::findings::with_next_step;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::{LogSettings, Places};
-use cluster_operations::init::DEFAULT_PORT;
+use cluster_configuration::{DEFAULT_PORT, NodeSettings};
 use cluster_types::files::AtomicFile;
 
 use crate::Error;

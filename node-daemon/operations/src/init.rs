@@ -8,18 +8,17 @@ use cib_model::configuration::initial::AWAITS_JOIN;
 use cib_model::operation::Operation;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::Edit;
-use cluster_configuration::NodeSettings;
 use cluster_configuration::edit::Document;
+use cluster_configuration::{DEFAULT_PORT, NodeSettings};
 use cluster_join::{Scope, Token};
 
+use crate::files::at;
 pub use crate::setup::Event;
-use crate::setup::files::{Journal, at};
+use crate::setup::files::Journal;
 use crate::setup::host::{DEFAULT_DIRECTORY, Host};
 use crate::setup::{self, Node, addresses, platform, runner};
 use crate::{keygen, token};
 
-/// corosync's port for the first link.
-pub const DEFAULT_PORT: u16 = 5405;
 /// Members ping each listed node every 250 ms, unless the cluster is large.
 const LISTEN_FOR: Duration = Duration::from_millis(600);
 
@@ -39,7 +38,7 @@ pub struct Options {
 
 pub struct Outcome {
     pub node: Node,
-    pub issued: Option<token::Issued>,
+    pub issued: Option<crate::calls::tokens::Issued>,
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -49,6 +49,7 @@ pub mod demo;
 mod bus;
 pub mod calls;
 pub mod fencing_events;
+pub mod files;
 pub mod installed;
 pub mod peers;
 pub mod shell;

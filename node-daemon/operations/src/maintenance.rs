@@ -10,7 +10,6 @@ use policy_engine::unmanaged;
 use crate::pipeline::goal::Goal;
 use crate::pipeline::settings::{Change, switch};
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
-use crate::resource::subject;
 
 /// Begins or ends the maintenance of the named node or resource, or else of the cluster. Ending it also makes an
 /// unmanaged resource managed.
@@ -32,7 +31,7 @@ pub fn set(
                 return Err(pipeline.unknown("node or resource", name));
             }
             (_, None) => {}
-            (_, Some(id)) => scopes.push(subject(pipeline, id).map(|_| Scope::Resource(id))?),
+            (_, Some(id)) => scopes.push(pipeline.subject(id).map(|_| Scope::Resource(id))?),
         }
         let request = Request { name, scopes };
         if on { request.begin(pipeline) } else { request.end(pipeline) }

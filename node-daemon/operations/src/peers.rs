@@ -1,13 +1,12 @@
 //! The other nodes, for the operations that fall back to a remote shell when a call fails.
 
 use std::path::Path;
-use std::time::Duration;
 
-use cluster_client::control::{Control, retry_while_busy};
+use cluster_client::control::Control;
 use cluster_client::controller::{Controller, Request};
 use cluster_client::{ClientError, Place};
 
-use crate::calls::{self, Call, CallError};
+use crate::calls::CallError;
 use crate::shell;
 
 /// Neither a call nor the remote shell has worked.
@@ -45,16 +44,6 @@ pub(crate) fn list(state: &Path, client: &str) -> Result<(String, Vec<String>), 
     Ok((own, others))
 }
 
-/// Like [`calls::ask`], but retries for a while if a node is busy.
-pub(crate) fn ask<C: Call>(
-    state: &Path,
-    node: &str,
-    call: &C,
-    timeout: Duration,
-) -> Result<C::Answer, CallError> {
-    retry_while_busy(|| calls::ask(state, node, call, timeout))
-}
-
 /// Runs a command line at `destination` with `rsh`, or else with ssh.
 pub(crate) fn run(
     rsh: Option<&str>,
@@ -68,11 +57,6 @@ pub(crate) fn run(
     }
     words.push(destination);
     shell::run(&words, line, input)
-}
-
-/// Whether a name is that of a visible file directly in a directory.
-pub(crate) fn is_file_name(name: &str) -> bool {
-    !name.is_empty() && !name.starts_with('.') && !name.contains('/')
 }
 
 /// Adds a file that only root may read.

@@ -1,29 +1,12 @@
 //! `self-healing on` and `off`.
 
-use std::convert::Infallible;
-
 use cib_model::Document;
 use cib_model::configuration::initial::switch_self_healing;
 use cib_model::operation::{CallOptions, Operation};
 use cluster_client::edit::Edit;
 
-use crate::calls::{Call, Here};
 use crate::pipeline::goal::Goal;
 use crate::pipeline::{self, Error, Events, Options, Outcome};
-
-/// `self-healing on` of 0.5.0 refuses to act unless all nodes answer this call.
-#[derive(serde::Serialize, serde::Deserialize)]
-pub(crate) struct Supported;
-
-impl Call for Supported {
-    const NAME: &'static str = "self-healing";
-    type Answer = ();
-    type Error = Infallible;
-
-    fn answer(self, _: &Here) -> Result<(), Infallible> {
-        Ok(())
-    }
-}
 
 /// Gives a cluster the handling of failures that `init` sets up, or takes it away. `apply` keeps either choice.
 pub fn set(on: bool, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {

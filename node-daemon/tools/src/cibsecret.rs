@@ -11,12 +11,14 @@ use agent_process::secrets::PLACEHOLDER;
 use anstream::println;
 use clap::{Arg, ArgMatches, Command};
 use cluster_configuration::directories::local_state;
-use cluster_operations::cibsecret::{self, Error, Event, Name, Options, Store};
+use cluster_operations::calls::secrets;
+use cluster_operations::calls::secrets::{Name, Store};
+use cluster_operations::cibsecret;
+use cluster_operations::cibsecret::{Error, Event, Options};
 
 use super::commands::{flag, given, long_value, text, tool};
-use super::local_node;
 use super::source::{self, Source};
-use super::{commands, crm_resource, exit};
+use super::{commands, crm_resource, exit, local_node};
 
 const ABOUT: &str = "Keep passwords and other secret parameters of resources out of the CIB
 
@@ -86,9 +88,9 @@ fn execute(matches: &ArgMatches, words: &[&str], state: &Path) -> Done {
     };
     let name = Name { resource: resource.to_owned(), parameter: parameter.to_owned() };
     if !name.is_valid() {
-        return Err(failure(Error::InvalidName));
+        return Err(failure(secrets::Error::InvalidName.into()));
     }
-    let get = || cibsecret::get(state, &name).map_err(failure);
+    let get = || secrets::get(state, &name).map_err(|error| failure(error.into()));
     let store = |value| sync(local, Some(Store { name: name.clone(), value }));
     let set_in_cib = |value: &str| change_cib(resource, &["-p", parameter, "-v", value]);
     // The CIB refers to a secret only while every node that can run the resource has it.
@@ -141,11 +143,14 @@ fn execute(matches: &ArgMatches, words: &[&str], state: &Path) -> Done {
 
 fn failure(error: Error) -> (u8, String) {
     let code = match &error {
-        Error::InvalidName => return usage(&error.to_string()),
-        Error::InvalidValue => exit::DATA,
-        Error::Damaged(_) => exit::DIGEST,
-        Error::File(it) if it.error.kind() == ErrorKind::NotFound => exit::NO_SUCH,
-        Error::File(it) if it.error.kind() == ErrorKind::PermissionDenied => exit::PERMISSION,
+        Error::Secret(secrets::Error::InvalidName) => return usage(&error.to_string()),
+        Error::Secret(secrets::Error::InvalidValue) => exit::DATA,
+        Error::Secret(secrets::Error::Damaged(_)) => exit::DIGEST,
+        Error::Secret(secrets::Error::File(it)) => match it.error.kind() {
+            ErrorKind::NotFound => exit::NO_SUCH,
+            ErrorKind::PermissionDenied => exit::PERMISSION,
+            _ => exit::ERROR,
+        },
         Error::Nodes(error) => local_node::exit_of(error),
         _ => exit::ERROR,
     };

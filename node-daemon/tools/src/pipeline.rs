@@ -125,8 +125,7 @@ fn outcome_of(error: &Error) -> &'static str {
         | (_, Error::Failed { .. } | Error::Client(_) | Error::Policy(_) | Error::Control(_)) => {
             "failed"
         }
-        (Error::Ring(error), _) if error.is_in_doubt() => "failed",
-        (Error::Token(_), _) => "failed",
+        (Error::Step { is_refused: false, .. }, _) => "failed",
         _ => "refused",
     }
 }

@@ -10,11 +10,10 @@ use std::time::Duration;
 use anstream::println;
 use clap::Args;
 use clap::builder::RangedI64ValueParser;
-use cluster_configuration::{command_name, program};
-use cluster_operations::init::DEFAULT_PORT;
-use cluster_operations::token::{
-    self, DEFAULT_LIFETIME, Issued, MAX_LIFETIME, MAX_TOKENS, Member, Scope, Token,
-};
+use cluster_configuration::{DEFAULT_PORT, command_name, program};
+use cluster_operations::calls::tokens::Issued;
+use cluster_operations::token;
+use cluster_operations::token::{DEFAULT_LIFETIME, MAX_LIFETIME, MAX_TOKENS, Member, Scope, Token};
 
 use crate::arguments::{StateDirectory, duration_in};
 
@@ -87,7 +86,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         if arguments.listen {
             token::listen(state, log)?;
         } else if arguments.revoke {
-            println!("Revoked {} token(s).", token::revoke(state)?);
+            println!("Revoked {} token(s).", cluster_operations::calls::tokens::revoke(state)?);
         } else if arguments.generate {
             println!("{}", Token::generate(arguments.port, lifetime, count, arbiter)?.reveal());
         } else {

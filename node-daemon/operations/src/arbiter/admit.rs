@@ -1,7 +1,5 @@
 //! The member's side of `arbiter --join`: adds the quorum device on all nodes, or on none.
 
-use std::io;
-use std::net::{TcpStream, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,43 +8,16 @@ use cluster_configuration::edit::{Device, Edit};
 use cluster_join::Session;
 use quorum::status::Status;
 use quorum::votes::NodeState;
-use serde::{Deserialize, Serialize};
 
 use super::messages::{Enrollment, Introduction, Outcome};
-use crate::calls::{self, Call, CallError, Here};
-use crate::ring::{self, Change};
+use crate::calls::arbiter::{CREDENTIALS, Probe};
+use crate::calls::{self, CallError, Here};
+use crate::ring;
+use crate::ring::files::Change;
 use crate::setup::wait_for;
 
-/// The cluster's credentials, beside `corosync.conf`.
-pub(crate) const CREDENTIALS: &str = "arbiter.pem";
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the arbiter's enrollment, a probe, and the votes.
 const TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Checks that a node reaches the arbiter's port.
-#[derive(Serialize, Deserialize)]
-pub struct Probe {
-    host: String,
-    port: u16,
-}
-
-impl Call for Probe {
-    const NAME: &'static str = "probe-arbiter";
-    type Answer = ();
-    type Error = io::Error;
-
-    fn answer(self, _: &Here) -> io::Result<()> {
-        let mut failure = io::Error::other("the name has no address");
-        let addresses = (self.host.as_str(), self.port).to_socket_addrs();
-        for address in addresses?.take(4) {
-            match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
-                Ok(_) => return Ok(()),
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
-    }
-}
 
 /// Its text is sent to the arbiter.
 #[derive(Debug, thiserror::Error)]

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Error;
 use super::store::Store;
-use crate::setup::files::at;
+use crate::files::at;
 
 pub(super) const STATUS: &[u8] = b"status\n";
 /// Reads the enrolled clusters again.

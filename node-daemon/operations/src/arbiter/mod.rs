@@ -12,16 +12,15 @@ mod store;
 use std::io::{self, Read};
 use std::path::Path;
 
-pub use admit::Probe;
-pub(crate) use admit::{CREDENTIALS, admit};
+pub(crate) use admit::admit;
 pub use control::Node;
 pub use join::{Joined, join};
 use serde::Serialize;
 pub use serve::{how_to_start, serve};
 pub use store::{DEFAULT, Store};
 
+use crate::files::at;
 use crate::setup::FileError;
-use crate::setup::files::at;
 
 /// Advice for when a former node has the cluster's certificate.
 pub const REVOKE_CERTIFICATE: &str = "To revoke it, run `understudy ring remove-device` if the cluster has \

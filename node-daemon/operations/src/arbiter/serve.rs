@@ -13,7 +13,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::Error;
 use super::control::{self, Node, Report};
 use super::store::Store;
-use crate::setup::files::at;
+use crate::files::at;
 use crate::systemd::{self, ARBITER_UNIT};
 
 const CONTROL: Token = Token(0);

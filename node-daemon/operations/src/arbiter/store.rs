@@ -11,7 +11,7 @@ use quorum::device::net::der;
 
 use super::Error;
 use super::authority::{self, Authority};
-use crate::setup::files::{at, write};
+use crate::files::{at, write};
 
 pub const DEFAULT: &str = "/var/lib/understudy-arbiter";
 /// The unit's `RuntimeDirectory`.

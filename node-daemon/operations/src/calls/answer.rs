@@ -2,50 +2,35 @@
 
 use std::io::{self, BufRead, Write};
 
-use super::{Call, Here, Reply, Version, run};
+use cluster_client::control::Reply;
 
-pub(super) fn answer(here: &Here, name: &str, json: &str) -> Reply {
-    type Run = fn(&Here, &str) -> Reply;
-    const fn entry<C: Call>() -> (&'static str, Run) {
-        (C::NAME, run::<C>)
-    }
-    #[rustfmt::skip]
-    const CALLS: &[(&str, Run)] = &[
-        entry::<Version>(),
-        entry::<crate::arbiter::Probe>(),
-        entry::<crate::ring::files::Read>(),
-        entry::<crate::ring::files::KeyId>(),
-        entry::<crate::ring::Recipient>(),
-        entry::<crate::ring::files::Stage>(),
-        entry::<crate::ring::files::Discard>(),
-        entry::<crate::ring::files::Retire>(),
-        entry::<crate::join::standby::StandbyIfUnfenceable>(),
-        entry::<crate::token::Locate>(),
-        entry::<crate::token::Revoke>(),
-        entry::<crate::roll::fencing::Boot>(),
-        entry::<crate::roll::fencing::Cancel>(),
-        entry::<crate::roll::calls::Conclude>(),
-        entry::<crate::roll::calls::Inspect>(),
-        entry::<crate::roll::calls::Output>(),
-        entry::<crate::roll::calls::Prepare>(),
-        entry::<crate::roll::calls::Progress>(),
-        entry::<crate::roll::calls::Task>(),
-        entry::<crate::drill::inspect::InspectHost>(),
-        entry::<crate::drill::inspect::InspectResources>(),
-        entry::<crate::drill::inspect::InspectDevice>(),
-        entry::<crate::drill::inspect::Switch>(),
-        entry::<crate::drill::proofs::Store>(),
-        entry::<crate::drill::store::StorePiece>(),
-        entry::<crate::report::calls::Collect>(),
-        entry::<crate::report::calls::NextPiece>(),
-        entry::<crate::cibsecret::List>(),
-        entry::<crate::cibsecret::Store>(),
-        entry::<crate::self_healing::Supported>(),
-        entry::<crate::watchdog::inspect::Inspect>(),
-        entry::<crate::status::boot::IsDisabled>(),
-        entry::<crate::unit_log::Read>(),
-    ];
-    let known = CALLS.iter().find(|(known, _)| *known == name);
+use crate::calls::{Entry, Here, OF_ALL_NODES, entry};
+
+/// The calls that need a process of their own.
+const OF_THE_DAEMON: &[Entry] = &[
+    entry::<crate::join::standby::StandbyIfUnfenceable>(),
+    entry::<crate::roll::fencing::Boot>(),
+    entry::<crate::roll::fencing::Cancel>(),
+    entry::<crate::roll::calls::Conclude>(),
+    entry::<crate::roll::calls::Inspect>(),
+    entry::<crate::roll::calls::Output>(),
+    entry::<crate::roll::calls::Prepare>(),
+    entry::<crate::roll::calls::Progress>(),
+    entry::<crate::roll::calls::Task>(),
+    entry::<crate::drill::inspect::InspectHost>(),
+    entry::<crate::drill::inspect::InspectResources>(),
+    entry::<crate::drill::inspect::InspectDevice>(),
+    entry::<crate::drill::inspect::Switch>(),
+    entry::<crate::drill::proofs::Store>(),
+    entry::<crate::report::calls::Collect>(),
+    entry::<crate::report::calls::NextPiece>(),
+    entry::<crate::watchdog::inspect::Inspect>(),
+    entry::<crate::status::boot::IsDisabled>(),
+    entry::<crate::unit_log::Read>(),
+];
+
+fn answer(here: &Here, name: &str, json: &str) -> Reply {
+    let known = OF_ALL_NODES.iter().chain(OF_THE_DAEMON).find(|(known, _)| *known == name);
     known.map_or(Reply::UnknownCall, |(_, run)| run(here, json))
 }
 

@@ -1,31 +1,15 @@
 //! Answers calls on a thread of a program that embeds the node. That program must not be started again, and the thread
-//! must not change the process, so only the calls that are listed here are answered.
+//! must not change the process, so only some calls are answered.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 
 use cluster_ipc::Place;
 
-use super::answer::answer;
-use super::{Call, Here, Reply, Version, run_with};
-use crate::drill::inspect::InspectResources;
-use crate::ring::files::{Discard, KeyId, Read, Retire, Stage};
+use super::agents::{INSPECT, LookUp};
+use super::{Call, Here, OF_ALL_NODES, Reply, run_with};
+use crate::ring::files::{Retire, Stage};
 use crate::watchdog::inspect::Inspect;
-
-/// These only read and write the node's files, or connect to a socket.
-const AS_IN_THE_DAEMON: [&str; 12] = [
-    Version::NAME,
-    Read::NAME,
-    KeyId::NAME,
-    Discard::NAME,
-    crate::ring::Recipient::NAME,
-    crate::arbiter::Probe::NAME,
-    crate::token::Locate::NAME,
-    crate::token::Revoke::NAME,
-    crate::drill::store::StorePiece::NAME,
-    crate::cibsecret::List::NAME,
-    crate::cibsecret::Store::NAME,
-    crate::self_healing::Supported::NAME,
-];
 
 /// What an embedded node knows besides [`Here`].
 #[derive(Debug, Clone)]
@@ -51,16 +35,17 @@ impl Embedded {
                 "{} is an embedded node whose program sets the nodes, the key and the arbiter; change them there",
                 here.node
             )),
-            Stage::NAME | Retire::NAME => answer(here, name, json),
             Inspect::NAME => run_with(json, |call: Inspect| call.inspect(here, &self.place, None)),
-            InspectResources::NAME => {
-                run_with(json, |call: InspectResources| Ok(call.look_up(here, &self.agents)))
+            INSPECT => {
+                run_with(json, |call: LookUp| Ok::<_, Infallible>(call.answer(here, &self.agents)))
             }
-            _ if AS_IN_THE_DAEMON.contains(&name) => answer(here, name, json),
-            _ => Reply::Failed(format!(
-                "{} is an embedded node, which does not answer the request {name:.64}",
-                here.node
-            )),
+            _ => match OF_ALL_NODES.iter().find(|(known, _)| *known == name) {
+                Some((_, run)) => run(here, json),
+                None => Reply::Failed(format!(
+                    "{} is an embedded node, which does not answer the request {name:.64}",
+                    here.node
+                )),
+            },
         }
     }
 }

@@ -1,7 +1,11 @@
 //! Runs a function of this program on another member of the ring, in a process that its node starts.
 
-mod answer;
+pub mod agents;
+pub mod answer;
+pub mod arbiter;
 mod embedded;
+pub mod secrets;
+pub mod tokens;
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -9,11 +13,10 @@ use std::path::Path;
 use std::time::Duration;
 
 pub use cluster_client::control::{CallError, Here};
-use cluster_client::control::{Control, Reply};
+use cluster_client::control::{Control, Reply, retry_while_busy};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub use self::answer::serve;
 pub use self::embedded::Embedded;
 
 /// A request that the addressed node answers with the rights and environment of its daemon.
@@ -43,13 +46,36 @@ pub fn ask<C: Call>(
     Control::at(state).ask(node, (C::NAME, call), C::SECRET, timeout)
 }
 
-/// Answers a call of type `C`.
-fn run<C: Call>(here: &Here, json: &str) -> Reply {
-    run_with(json, |call: C| call.answer(here))
+/// The name of a call, and the function that answers its JSON.
+pub type Entry = (&'static str, fn(&Here, &str) -> Reply);
+
+pub const fn entry<C: Call>() -> Entry {
+    (C::NAME, |here, json| run_with(json, |call: C| call.answer(here)))
 }
 
-fn run_with<C: Call>(json: &str, answer: impl FnOnce(C) -> Result<C::Answer, C::Error>) -> Reply {
-    let answer = match serde_json::from_str::<C>(json) {
+/// The calls that an embedded node answers too. They only use the node's files, or connect to a socket.
+pub const OF_ALL_NODES: &[Entry] = &[
+    entry::<Version>(),
+    entry::<SelfHealing>(),
+    entry::<arbiter::Probe>(),
+    entry::<crate::drill::store::StorePiece>(),
+    entry::<crate::ring::files::Discard>(),
+    entry::<crate::ring::files::KeyId>(),
+    entry::<crate::ring::files::Read>(),
+    entry::<crate::ring::files::Retire>(),
+    entry::<crate::ring::files::Stage>(),
+    entry::<crate::ring::sealing::Recipient>(),
+    entry::<secrets::List>(),
+    entry::<secrets::Store>(),
+    entry::<tokens::Locate>(),
+    entry::<tokens::Revoke>(),
+];
+
+fn run_with<R: DeserializeOwned, A: Serialize, E: Display>(
+    json: &str,
+    answer: impl FnOnce(R) -> Result<A, E>,
+) -> Reply {
+    let answer = match serde_json::from_str(json) {
         Ok(call) => answer(call).map_err(|error| error.to_string()),
         Err(error) => return Reply::invalid(&error),
     };
@@ -68,5 +94,29 @@ impl Call for Version {
 
     fn answer(self, _: &Here) -> Result<String, Infallible> {
         Ok(env!("CARGO_PKG_VERSION").to_owned())
+    }
+}
+
+/// Like [`ask`], but retries for a while if a node is busy.
+pub fn ask_when_free<C: Call>(
+    state: &Path,
+    node: &str,
+    call: &C,
+    timeout: Duration,
+) -> Result<C::Answer, CallError> {
+    retry_while_busy(|| ask(state, node, call, timeout))
+}
+
+/// `self-healing on` of 0.5.0 refuses to act unless all nodes answer this call.
+#[derive(Serialize, Deserialize)]
+pub struct SelfHealing;
+
+impl Call for SelfHealing {
+    const NAME: &'static str = "self-healing";
+    type Answer = ();
+    type Error = Infallible;
+
+    fn answer(self, _: &Here) -> Result<(), Infallible> {
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@
 
 mod agents;
 mod cib;
-pub(crate) mod dlm;
+pub mod dlm;
 pub mod fence_devices;
 mod files;
 mod network;
@@ -22,7 +22,7 @@ pub use cib::unsupported;
 pub use cluster_configuration::environment::Environment;
 pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;
-pub(crate) use ports::socket;
+pub use ports::socket;
 pub use services::service_warnings;
 pub use unit_files::{REPLACES, replaced_units};
 
@@ -42,7 +42,7 @@ pub fn check(node: &NodeSettings, environment: &Environment) -> Findings {
     findings
 }
 
-pub(crate) fn stored_cib(node: &NodeSettings) -> Option<cib_model::Document> {
+pub fn stored_cib(node: &NodeSettings) -> Option<cib_model::Document> {
     cib::read(&cib::path(node)).ok()?
 }
 

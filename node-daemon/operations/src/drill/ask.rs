@@ -10,9 +10,10 @@ use cluster_policy::drill::answer::{NoAnswer, ResourceAnswer};
 use cluster_policy::drill::question::ResourceQuestion;
 use cluster_policy::drill::{Answers, Drill, Hosts, Report};
 
-use super::inspect::{InspectDevice, InspectHost, InspectResources, Terms};
+use super::inspect::{InspectDevice, InspectHost, InspectResources};
 use super::store;
 use crate::calls::Call;
+use crate::calls::agents::Terms;
 
 /// Calls in flight. A node serves 8, and other commands need some too.
 const WORKERS: usize = 6;
@@ -42,7 +43,7 @@ impl Asker<'_> {
     /// `agents` is how long the call's agents may take.
     fn ask<C: Call>(&self, node: &str, call: &C, agents: Duration) -> Result<C::Answer, NoAnswer> {
         let timeout = OVERHEAD.saturating_add(agents).min(LONGEST_CALL);
-        crate::peers::ask(self.state, node, call, timeout)
+        crate::calls::ask_when_free(self.state, node, call, timeout)
             .map_err(|error| NoAnswer(error.to_string()))
     }
 

@@ -55,7 +55,7 @@ pub struct StorePiece {
     is_private: bool,
 }
 
-pub(super) fn pieces(json: &str, is_private: bool) -> Vec<StorePiece> {
+pub fn pieces(json: &str, is_private: bool) -> Vec<StorePiece> {
     let (run, mut start, mut pieces) = (fastrand::u64(..), 0, Vec::new());
     while start < json.len() {
         let end = (start + PIECE_BYTES..json.len()).find(|at| json.is_char_boundary(*at));

@@ -17,8 +17,10 @@ use quorum::device::net::{TLS_FILE, TlsMode};
 
 use super::messages::{Admitted, Application, Content, Offer, PROMPT, Place, Started, Welcome};
 use crate::calls::Here;
-use crate::ring::{self, Change, Ring};
-use crate::setup::files::at;
+use crate::files::at;
+use crate::ring;
+use crate::ring::Ring;
+use crate::ring::files::Change;
 use crate::setup::{FileError, InvalidName, host, wait_for};
 
 /// How long a new node may take to enter the ring, besides [`TOKEN_TIMEOUTS`].

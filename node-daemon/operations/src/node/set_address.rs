@@ -14,14 +14,13 @@ use cib_model::settings::Settings;
 use cluster_client::control::{self, Control};
 use cluster_client::{Cluster, now};
 use cluster_configuration::edit::{Document, Edit, Node};
-use cluster_configuration::program;
 use cluster_configuration::staged::Staged;
+use cluster_configuration::{DEFAULT_PORT, program};
 
 use super::wait_until;
-use crate::init::DEFAULT_PORT;
+use crate::files::at;
 use crate::pipeline::{Error, Event, Events, Options, Outcome};
 use crate::ring::{self, Cause, Request, Ring};
-use crate::setup::files::at;
 
 const TEMPORARY_LINK: u8 = 7;
 /// For a link to come up.

@@ -57,10 +57,9 @@ pub enum Error {
     Client(#[from] cluster_client::Error),
     #[error(transparent)]
     Policy(#[from] cluster_policy::Error),
-    #[error(transparent)]
-    Ring(#[from] crate::ring::Error),
-    #[error(transparent)]
-    Token(#[from] crate::token::Error),
+    /// A step that only one command has. It is refused if it has certainly changed nothing.
+    #[error("{cause}")]
+    Step { cause: Box<dyn std::error::Error + Send + Sync>, is_refused: bool },
     #[error(transparent)]
     Forecast(#[from] policy_engine::forecast::Error),
     #[error(transparent)]
@@ -87,12 +86,6 @@ impl From<EditError> for Error {
     fn from(error: EditError) -> Error {
         let (subject, wanted) = ("the change".to_owned(), "in force".to_owned());
         Error::Impossible { subject, wanted, reason: error.to_string() }
-    }
-}
-
-impl From<crate::ring::Cause> for Error {
-    fn from(cause: crate::ring::Cause) -> Error {
-        Error::Ring(cause.into())
     }
 }
 

@@ -154,6 +154,13 @@ impl Pipeline<'_> {
         }
     }
 
+    /// Looks up the resource on which the operation acts.
+    pub fn subject(&mut self, name: &str) -> Result<Resource, Error> {
+        let resource = self.resource(name)?;
+        self.affects(resource.instances().map(status::Instance::name));
+        Ok(resource)
+    }
+
     /// A node of any kind, by name or id.
     pub fn node(&self, name: &str) -> Result<Node, Error> {
         let status = self.status.typed();

@@ -1,12 +1,28 @@
 //! Changes settings through the editor, and removes the transient attribute that would override a node's.
 
 use cib_model::Document;
-use cib_model::settings::{EditError, Editor, Scope};
+use cib_model::settings::hold::Holder;
+use cib_model::settings::{EditError, Editor, Scope, Settings};
 use cluster_client::Lifetime;
 use cluster_client::edit::{self, Edit};
 
 use super::{Error, Pipeline};
-use crate::roll;
+
+/// The id of the set, and the name of the option, with the record of an unfinished `roll`.
+pub const ROLL_RECORD: &str = "understudy-roll";
+
+/// Removes the roll's hold from a node, and returns whether it had one.
+pub fn release_from_roll(editor: &mut Editor, node: &str) -> bool {
+    editor.release(Holder::Roll, |set| {
+        let name = set.parent().and_then(|entry| entry.attribute("uname"));
+        name.is_some_and(|name| name.eq_ignore_ascii_case(node))
+    })
+}
+
+fn has_no_roll(cib: &Document) -> bool {
+    let record = Settings::unconditional(cib).options().get(ROLL_RECORD);
+    record.is_none_or(|json| json.trim() == "null")
+}
 
 #[derive(Default)]
 pub(crate) struct Change {
@@ -47,8 +63,8 @@ impl Change {
     ) -> Result<Change, Error> {
         let edits = edit::settings(cib, |editor| {
             // The record of a roll may have been discarded, or removed by a release that knows no holds.
-            if name == "standby" && matches!(roll::store::read(cib), Ok(None)) {
-                roll::store::release(editor, node);
+            if name == "standby" && has_no_roll(cib) {
+                release_from_roll(editor, node);
             }
             switch(editor, Scope::Node(node), name, on)
         })?;

@@ -22,8 +22,8 @@ use nix::sys::time::TimeVal;
 use serde::{Deserialize, Serialize};
 
 use super::collect::{self, Selection};
-use crate::calls::{Call, CallError, Here};
-use crate::peers::{append, ask};
+use crate::calls::{Call, CallError, Here, ask_when_free};
+use crate::peers::append;
 
 /// Only the last piece is shorter.
 const PIECE_BYTES: usize = 96 << 10;
@@ -108,10 +108,10 @@ pub(super) fn fetch(state: &Path, node: &str, selection: &Selection) -> Result<V
     let (transfer, timeout) = (fastrand::u64(..), Duration::from_secs(PIECE_TIMEOUT.into()));
     let collect = Collect { transfer, selection: selection.clone() };
     thread::scope(|scope| {
-        let collecting = scope.spawn(|| ask(state, node, &collect, MAX_TIMEOUT));
+        let collecting = scope.spawn(|| ask_when_free(state, node, &collect, MAX_TIMEOUT));
         let mut part = Vec::new();
         while !collecting.is_finished() {
-            let Some(piece) = ask(state, node, &NextPiece { transfer }, timeout)? else {
+            let Some(piece) = ask_when_free(state, node, &NextPiece { transfer }, timeout)? else {
                 thread::sleep(POLL);
                 continue;
             };

@@ -21,7 +21,9 @@ use cluster_policy::input::{FileError, archive};
 use cluster_types::files::AtomicFile;
 
 pub use self::collect::Selection;
-use crate::peers::{self, Unreachable, is_file_name};
+use crate::files::is_file_name;
+use crate::peers;
+use crate::peers::Unreachable;
 use crate::shell::{self, quoted};
 
 /// The limits of another node's part, unpacked.

@@ -17,14 +17,14 @@ use cluster_client::{Cleanup, without_number};
 use policy_engine::status::{Instance, InstanceKind, Resource, Role, Status};
 
 use crate::pipeline::goal::{Goal, final_status, instances, is_promotable, places};
-use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
+use crate::pipeline::{self, Error, Events, Options, Outcome};
 
 const TARGET_ROLE: &str = MetaAttribute::TargetRole.name();
 
 /// Enables a resource with all its members, and waits until it runs and, if it is promotable, has a primary.
 pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        let resource = subject(pipeline, name)?;
+        let resource = pipeline.subject(name)?;
         let cib = pipeline.status.cib();
         let mut edits = temporary::replace(cib, name, &[]);
         let part_of = |whole: &str| Error::Impossible {
@@ -73,7 +73,7 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
 /// Disables a resource, and waits until it has stopped.
 pub fn stop(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        subject(pipeline, name)?;
+        pipeline.subject(name)?;
         let edits = edit::settings(pipeline.status.cib(), |editor| {
             editor.set(Scope::Resource(name), TARGET_ROLE, "Stopped")
         })?;
@@ -103,7 +103,7 @@ pub fn clear(
     events: Events<'_>,
 ) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
-        subject(pipeline, name)?;
+        pipeline.subject(name)?;
         let status = pipeline.status.clone();
         // A constraint may name a node that has been removed.
         let mut found = location::affecting(status.cib(), name, node);
@@ -170,13 +170,6 @@ pub fn cleanup(
         let state = name.map(|name| format!("; {}", describe(status.typed(), name)));
         Ok(Outcome::Reached(format!("Cleaned up{}", state.unwrap_or_default())))
     })
-}
-
-/// Looks up the resource on which the operation acts.
-pub(crate) fn subject(pipeline: &mut Pipeline<'_>, name: &str) -> Result<Resource, Error> {
-    let resource = pipeline.resource(name)?;
-    pipeline.affects(resource.instances().map(Instance::name));
-    Ok(resource)
 }
 
 fn primitives(resource: &Resource, is_wanted: impl Fn(&Instance) -> bool) -> BTreeSet<String> {

@@ -10,7 +10,7 @@ use policy_engine::forecast::{ChangeKind, Event, Forecast};
 use policy_engine::healing::obstacles;
 use policy_engine::status::{InstanceKind, NodeState, Resource};
 
-use super::{describe, primitives, subject, temporary};
+use super::{describe, primitives, temporary};
 use crate::pipeline::goal::{Goal, final_status, is_promotable, places};
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
 
@@ -108,7 +108,7 @@ impl Move {
         pipeline.resource(name)?;
         let status = pipeline.status.clone();
         let id = edit::resource::top(status.cib(), name).and_then(Element::xml_id).unwrap_or(name);
-        let resource = subject(pipeline, id)?;
+        let resource = pipeline.subject(id)?;
         let to = node.map(|node| pipeline.node(node)).transpose()?;
         let is_switchover = resource.instances().any(is_promotable);
         let from = match places(status.typed(), id, is_switchover)[..] {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cluster_client::{Constraint, edit};
 
 use super::relocate::{running_on, swapped_scores};
-use super::{describe, primitives, subject, temporary};
+use super::{describe, primitives, temporary};
 use crate::pipeline::goal::{Goal, final_status, hosts, instances, is_promotable, places};
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
 
@@ -19,7 +19,7 @@ pub fn restart(
 ) -> Result<Outcome, Error> {
     pipeline::run(options, events, |pipeline| {
         let id = unit(pipeline, name)?;
-        let resource = subject(pipeline, &id)?;
+        let resource = pipeline.subject(&id)?;
         let node = node.map(|node| pipeline.node(node)).transpose()?.map(|node| node.name);
         let before = pipeline.status.clone();
         let (cib, status) = (before.cib(), before.typed());

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use cluster_configuration::edit::{Document, Edit};
 use cpg::security::{Cipher, Key};
 
-use super::{Applied, CALL_TIMEOUT, Cause, Change, Error, Ring, Staged};
+use super::{Applied, CALL_TIMEOUT, Cause, Error, Ring, Staged};
 use crate::calls;
-use crate::token;
+use crate::ring::files::Change;
 
 /// Ten keys in a row have the id of the present one with a probability of 85^-10.
 const KEY_ATTEMPTS: usize = 10;
@@ -127,7 +127,7 @@ fn revoke_tokens(
     report: &mut dyn FnMut(Event),
 ) -> Result<(), Cause> {
     for node in nodes.iter().map(|id| ring.name(*id)) {
-        match calls::ask(&ring.state, &node, &token::Revoke, CALL_TIMEOUT) {
+        match calls::ask(&ring.state, &node, &crate::calls::tokens::Revoke, CALL_TIMEOUT) {
             Ok(0) => {}
             Ok(tokens) => report(Event::Revoked { node, tokens }),
             Err(error) => return Err(Cause::Nodes(vec![(node, error)])),

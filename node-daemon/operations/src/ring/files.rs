@@ -8,13 +8,30 @@ use cluster_configuration::edit::{Device, Document, Edit, EditError};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::staged::{self, Staged};
 use cluster_configuration::{NodeSettings, SettingsError};
+use cluster_policy::input::FileError;
 use cpg::configuration::Crypto;
 use cpg::security::Key;
 use serde::{Deserialize, Serialize};
 
-use super::{Change, sealing};
+use super::sealing;
 use crate::calls::{Call, Here};
-use crate::setup::files::{FileError, at, unless_missing};
+use crate::files::{at, unless_missing};
+
+/// What to change on every node. It may hold secrets, so it has no `Debug`.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Change {
+    pub edit: Edit,
+    /// New content of the key file.
+    pub key: Option<Vec<u8>>,
+    /// Private files to write, relative to the directory of `corosync.conf`.
+    pub files: Vec<(PathBuf, Vec<u8>)>,
+}
+
+impl From<Edit> for Change {
+    fn from(edit: Edit) -> Change {
+        Change { edit, key: None, files: Vec::new() }
+    }
+}
 
 /// A failure on the addressed node.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +62,7 @@ fn read(here: &Here) -> Result<(Vec<u8>, Document), Error> {
 }
 
 /// The node's configuration as its file has it now.
-pub(crate) fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
+pub fn settings(here: &Here) -> Result<NodeSettings, SettingsError> {
     let read = |name| {
         NodeSettings::read(&Places {
             config: here.configuration.clone(),
@@ -103,10 +120,10 @@ impl Call for KeyId {
 pub struct Stage {
     pub id: u64,
     pub version: u64,
-    pub(super) change: Change,
+    pub change: Change,
     /// In place of the change's key, which only a node of 0.5.0 sends or needs.
     #[serde(default)]
-    pub(super) sealed_key: Option<Vec<u8>>,
+    pub sealed_key: Option<Vec<u8>>,
 }
 
 impl Call for Stage {
@@ -174,7 +191,7 @@ impl Call for Retire {
 
     fn answer(self, here: &Here) -> Result<(), Error> {
         staged::retire(&here.configuration)?;
-        let credentials = here.configuration.with_file_name(crate::arbiter::CREDENTIALS);
+        let credentials = here.configuration.with_file_name(crate::calls::arbiter::CREDENTIALS);
         unless_missing(fs::remove_file(&credentials)).map_err(at(&credentials))?;
         Control::at(&here.state).order(&Order::ShutDown)?;
         Ok(())

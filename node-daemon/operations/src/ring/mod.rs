@@ -7,14 +7,13 @@
 mod change;
 pub mod files;
 pub mod removal;
-mod sealing;
+pub mod sealing;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_client::control::{self, Answer, Code, Control, RingReport, StagedOrder};
 use cluster_configuration::edit::{Document, Edit, EditError, Node};
-use serde::{Deserialize, Serialize};
 
 pub use self::change::{Difference, Event, Options, Outcome, Request, change};
 use self::files::{Discard, KeyId, Read, Stage};
@@ -22,23 +21,8 @@ pub(crate) use self::sealing::Recipient;
 use crate::calls::{self, Call, CallError};
 
 /// A call reads or writes a few small files.
+use crate::ring::files::Change;
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// What to change on every node. It may hold secrets, so it has no `Debug`.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Change {
-    pub edit: Edit,
-    /// New content of the key file.
-    pub key: Option<Vec<u8>>,
-    /// Private files to write, relative to the directory of `corosync.conf`.
-    pub files: Vec<(PathBuf, Vec<u8>)>,
-}
-
-impl From<Edit> for Change {
-    fn from(edit: Edit) -> Change {
-        Change { edit, key: None, files: Vec::new() }
-    }
-}
 
 /// A change that all nodes have applied, or have found valid.
 #[derive(Debug)]
@@ -358,4 +342,16 @@ pub(crate) fn stage(state: &Path, change: &Change) -> Result<Staged, Error> {
 /// Stages and commits a change.
 pub(crate) fn apply(state: &Path, change: &Change) -> Result<Applied, Error> {
     stage(state, change)?.commit()
+}
+
+impl From<Error> for crate::pipeline::Error {
+    fn from(error: Error) -> Self {
+        Self::Step { is_refused: !error.is_in_doubt(), cause: error.into() }
+    }
+}
+
+impl From<Cause> for crate::pipeline::Error {
+    fn from(cause: Cause) -> Self {
+        Error::from(cause).into()
+    }
 }

@@ -34,12 +34,12 @@ impl Call for Recipient {
 
     fn answer(self, here: &Here) -> io::Result<Vec<u8>> {
         let pair = noise().and_then(|it| it.generate_keypair()).map_err(io::Error::other)?;
-        crate::setup::files::write(&private_key_file(here), &pair.private, 0o600)?;
+        crate::files::write(&private_key_file(here), &pair.private, 0o600)?;
         Ok(pair.public)
     }
 }
 
-pub(super) fn seal(secret: &[u8], recipient: &[u8]) -> io::Result<Vec<u8>> {
+pub fn seal(secret: &[u8], recipient: &[u8]) -> io::Result<Vec<u8>> {
     let mut message = vec![0; MAX_MESSAGE];
     let mut write = || {
         noise()?
@@ -51,7 +51,7 @@ pub(super) fn seal(secret: &[u8], recipient: &[u8]) -> io::Result<Vec<u8>> {
     Ok(message[..length].to_vec())
 }
 
-pub(super) fn open(message: &[u8], here: &Here) -> io::Result<Vec<u8>> {
+pub fn open(message: &[u8], here: &Here) -> io::Result<Vec<u8>> {
     let private = fs::read(private_key_file(here))?;
     fs::remove_file(private_key_file(here))?;
     let mut secret = vec![0; MAX_MESSAGE];

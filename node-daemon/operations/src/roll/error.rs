@@ -7,9 +7,9 @@ use cluster_policy::input::FileError;
 use policy_engine::forecast::{self, End};
 
 use super::record::Record;
-use super::store::NAME;
 use super::view::Concern;
 use crate::calls::CallError;
+use crate::pipeline::settings::ROLL_RECORD;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -66,7 +66,7 @@ pub enum Error {
     #[error("this node's CIB does not show the roll")]
     NotAppointed,
     #[error(
-        "the roll's record in the option set {NAME} is invalid ({0}); `roll --abort` removes it"
+        "the roll's record in the option set {ROLL_RECORD} is invalid ({0}); `roll --abort` removes it"
     )]
     InvalidRecord(serde_json::Error),
 

@@ -14,9 +14,8 @@ use super::Error;
 use super::plan::is_on;
 use super::record::{Record, State, Step};
 use super::view::{self, STANDBY};
+use crate::pipeline::settings::{ROLL_RECORD, release_from_roll};
 
-/// The id of the set, and the name of the option that has the record.
-pub const NAME: &str = "understudy-roll";
 /// The value of the hold. crmsh writes into any pair that it finds, so another spelling is an administrator's.
 const HELD: &str = "yes";
 const SECTION: &str = "crm_config";
@@ -36,7 +35,9 @@ fn connect() -> Result<Cib, CibError> {
 }
 
 pub fn read(cib: &Document) -> Result<Option<Record>, Error> {
-    let Some(record) = Settings::unconditional(cib).options().get(NAME) else { return Ok(None) };
+    let Some(record) = Settings::unconditional(cib).options().get(ROLL_RECORD) else {
+        return Ok(None);
+    };
     serde_json::from_str(record).map_err(Error::InvalidRecord)
 }
 
@@ -72,7 +73,7 @@ pub fn discard() -> Result<(), Error> {
 }
 
 fn deletion() -> Edit {
-    Edit::new(Operation::Delete, SECTION, element("cluster_property_set", &[("id", NAME)]))
+    Edit::new(Operation::Delete, SECTION, element("cluster_property_set", &[("id", ROLL_RECORD)]))
 }
 
 fn replace(
@@ -101,12 +102,15 @@ fn replace(
 fn pair_of(record: &Record) -> Document {
     element(
         "nvpair",
-        &[("id", &format!("{NAME}-{:x}-{}", record.id, record.revision)), ("name", NAME)],
+        &[
+            ("id", &format!("{ROLL_RECORD}-{:x}-{}", record.id, record.revision)),
+            ("name", ROLL_RECORD),
+        ],
     )
 }
 
 fn set(record: &Record) -> Document {
-    let mut set = element("cluster_property_set", &[("id", NAME)]);
+    let mut set = element("cluster_property_set", &[("id", ROLL_RECORD)]);
     let summary = element("nvpair", &[("id", ROLL_SUMMARY), ("name", ROLL_SUMMARY)]);
     let json = serde_json::to_string(record).unwrap_or_default();
     for (pair, value) in [(summary, record.summary()), (pair_of(record), json)] {
@@ -114,14 +118,6 @@ fn set(record: &Record) -> Document {
         set.set_attribute(pair, "value", &value);
     }
     set
-}
-
-/// Removes the roll's hold from a node, and returns whether it had one.
-pub fn release(editor: &mut Editor, node: &str) -> bool {
-    editor.release(Holder::Roll, |set| {
-        let name = set.parent().and_then(|entry| entry.attribute("uname"));
-        name.is_some_and(|name| name.eq_ignore_ascii_case(node))
-    })
 }
 
 /// A stored roll of 0.3.0 has its standby in the node's own pair, and not in a hold.
@@ -136,7 +132,7 @@ pub(super) fn standby(
     let restore = |editor: &mut Editor, value| drop(editor.set(node, STANDBY, value));
     match (&old.standby, &new.standby) {
         (None, Some(_)) => {
-            release(editor, &old.node);
+            release_from_roll(editor, &old.node);
             if !editor.own_value(node, STANDBY).is_some_and(is_on) {
                 editor.unset(node, STANDBY)?;
             }
@@ -150,7 +146,8 @@ pub(super) fn standby(
             if value.is_some_and(|value| value != HELD && is_on(value)) {
                 restore(editor, "on");
             }
-            if !release(editor, &old.node) && !held.previous.as_deref().is_some_and(is_on) {
+            if !release_from_roll(editor, &old.node) && !held.previous.as_deref().is_some_and(is_on)
+            {
                 editor.unset(node, STANDBY)?;
             }
             if let Some(off) = held.previous.as_deref().filter(|value| !is_on(value))
@@ -160,7 +157,7 @@ pub(super) fn standby(
             }
         }
         (_, left) if is_over => {
-            release(editor, &old.node);
+            release_from_roll(editor, &old.node);
             // A standby that outlasts the roll becomes the administrator's.
             left.iter().for_each(|_| restore(editor, "on"));
         }

@@ -5,10 +5,10 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-pub use cluster_policy::input::FileError;
-use cluster_types::files::{AtomicFile, sync_parent};
+use cluster_types::files::sync_parent;
 
 use super::{Error, Event};
+use crate::files::{at, unless_missing, write};
 
 /// Exists in the state directory while a setup is unfinished. Each line is the JSON of a path that is about to be
 /// written, and of whether a file was in the way.
@@ -94,28 +94,10 @@ impl Journal {
     }
 }
 
-pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> FileError {
-    FileError::at(path)
-}
-
-pub(crate) fn unless_missing(result: io::Result<()>) -> io::Result<()> {
-    use io::ErrorKind::{NotADirectory, NotFound};
-    result.or_else(|error| {
-        matches!(error.kind(), NotFound | NotADirectory).then_some(()).ok_or(error)
-    })
-}
-
 fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
-}
-
-pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    if let Some(directory) = path.parent() {
-        DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
-    }
-    AtomicFile::new(path).mode(mode).write(content)
 }
 
 #[cfg(test)]

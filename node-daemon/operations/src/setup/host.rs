@@ -8,9 +8,10 @@ use cluster_configuration::settings::{LogSettings, Places, host_name};
 use cluster_configuration::{NodeSettings, directories};
 use rustix::fs::{Access, access};
 
-use super::files::{Journal, at};
+use super::files::Journal;
 use super::{Error, Event, addresses, runner};
 use crate::check::{self, Environment};
+use crate::files::at;
 use crate::systemd;
 
 pub const DEFAULT_DIRECTORY: &str = "/etc/corosync";

@@ -11,9 +11,9 @@ use cluster_client::control::{Control, Order};
 use cluster_client::{Cluster, NodeState, Status};
 use cluster_ipc::Place;
 
-use super::files::at;
 use super::host::Host;
 use super::{Error, Event, FileError, wait_for};
+use crate::files::at;
 use crate::systemd::{self, MESSAGING_UNIT, REMOTE_UNIT, UNIT};
 
 /// For messaging to start or to stop.

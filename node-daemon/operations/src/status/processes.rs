@@ -21,7 +21,7 @@ fn at<T>(path: &Path, access: impl FnOnce(&Path) -> io::Result<T>) -> io::Result
 }
 
 /// The process id of the supervisor.
-pub(crate) fn supervisor(state: &Path) -> io::Result<u32> {
+pub fn supervisor(state: &Path) -> io::Result<u32> {
     at(&state.join("supervisor.lock"), |lock| {
         let pid = fs::read_to_string(lock)?.trim().parse().ok();
         let running = pid.filter(|pid| in_proc(*pid, "").exists());
@@ -30,7 +30,7 @@ pub(crate) fn supervisor(state: &Path) -> io::Result<u32> {
 }
 
 /// The path of the first of these processes' binaries that now has other content, or none.
-pub(crate) fn replaced_binary(pids: impl Iterator<Item = u32>) -> io::Result<Option<String>> {
+pub fn replaced_binary(pids: impl Iterator<Item = u32>) -> io::Result<Option<String>> {
     for pid in pids {
         let running = in_proc(pid, "exe");
         let target = at(&running, |link| fs::read_link(link))?;
@@ -51,7 +51,7 @@ fn is_same(running: &Path, installed: &Path) -> bool {
 }
 
 /// Which of the supervisor and sbd has a watchdog device open.
-pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
+pub fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
     if let Some(device) = open_watchdog(supervisor)? {
         return Ok(Watchdog::Own(device));
     }
@@ -70,11 +70,7 @@ pub(crate) fn watchdog(supervisor: u32) -> io::Result<Watchdog> {
 }
 
 /// The timeout that the other nodes assume for that watchdog.
-pub(crate) fn watchdog_timeout(
-    state: &Path,
-    supervisor: u32,
-    watchdog: &Watchdog,
-) -> Option<Duration> {
+pub fn watchdog_timeout(state: &Path, supervisor: u32, watchdog: &Watchdog) -> Option<Duration> {
     match watchdog {
         Watchdog::Unused => None,
         Watchdog::Sbd(_) => Some(Sbd::in_use(&Place::from_environment())?.watchdog().timeout),
@@ -86,7 +82,7 @@ pub(crate) fn watchdog_timeout(
 }
 
 /// The timeout of the watchdog that the supervisor's arguments or variables name.
-pub(crate) fn fixed_watchdog_timeout(supervisor: u32) -> Option<Duration> {
+pub fn fixed_watchdog_timeout(supervisor: u32) -> Option<Duration> {
     let value = |file, name| {
         let text = fs::read_to_string(in_proc(supervisor, file)).ok()?;
         text.split(['\0', '=']).skip_while(|word| *word != name).nth(1).map(str::to_owned)
@@ -105,7 +101,7 @@ fn open_watchdog(pid: u32) -> io::Result<Option<String>> {
 }
 
 /// Whether sbd may keep feeding this host's watchdog after the node has failed.
-pub(crate) fn is_always_fed() -> bool {
+pub fn is_always_fed() -> bool {
     Sbd::in_use(&Place::from_environment()).is_some_and(|sbd| !sbd.resets_failed_node())
 }
 

@@ -1,14 +1,10 @@
 //! The background process that holds a member's tokens and serves joins. It exits when no token is valid any more.
-//!
-//! `token` reaches it over a Unix socket in the state directory: one JSON request, ended by the end of the stream, and
-//! one JSON answer.
 
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::net::{Ipv6Addr, Shutdown, SocketAddr};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -18,13 +14,11 @@ use rustix::fs::Mode;
 use serde::{Deserialize, Serialize};
 
 use super::{Error, MAX_LIFETIME};
-use crate::calls::{self, Call, CallError, Here};
+use crate::calls::tokens::{Issued, Locate, MAX_MESSAGE, socket_of};
+use crate::calls::{self, CallError, Here};
+use crate::files::at;
 use crate::join::messages::PROMPT;
 use crate::setup::POLL;
-use crate::setup::files::at;
-
-/// The longest request or answer, in bytes.
-const MAX_MESSAGE: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
@@ -41,42 +35,6 @@ pub(super) enum Request {
     /// Pre-shared tokens.
     Accept(Vec<String>),
     Revoke,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-pub struct Issued {
-    /// This node's address on its first link.
-    pub address: String,
-    pub port: u16,
-    pub tokens: Vec<String>,
-    pub(super) revoked: usize,
-}
-
-/// Asks a node for its name and paths.
-#[derive(Serialize, Deserialize)]
-pub struct Locate;
-
-impl Call for Locate {
-    const NAME: &'static str = "locate";
-    type Answer = Here;
-    type Error = Infallible;
-
-    fn answer(self, here: &Here) -> Result<Here, Infallible> {
-        Ok(here.clone())
-    }
-}
-
-fn socket_of(state: &Path) -> PathBuf {
-    state.join("join.socket")
-}
-
-/// Sends a request. The outer error means that no listener answered.
-pub(super) fn ask(state: &Path, request: &Request) -> io::Result<Result<Issued, String>> {
-    let stream = UnixStream::connect(socket_of(state))?;
-    serde_json::to_writer(&stream, request)?;
-    stream.shutdown(Shutdown::Write)?;
-    stream.set_read_timeout(Some(2 * PROMPT))?;
-    Ok(serde_json::from_reader(io::BufReader::new(stream.take(MAX_MESSAGE)))?)
 }
 
 /// Runs the listener, unless another one does.

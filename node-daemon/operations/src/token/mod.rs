@@ -12,13 +12,13 @@ use cluster_client::control::{self, Control};
 use cluster_configuration::SettingsError;
 use cluster_configuration::settings::default_state;
 pub use cluster_join::{MAX_TOKENS, Scope, Token, TokenError};
-use serde::{Deserialize, Serialize};
 
 use self::listener::Request;
-pub use self::listener::{Issued, Locate, listen};
-use crate::calls::{Call, CallError, Here};
+pub use self::listener::listen;
+use crate::calls::CallError;
+use crate::calls::tokens::{self, Issued};
+use crate::files::at;
 use crate::join::messages::PROMPT;
-use crate::setup::files::at;
 use crate::setup::{FileError, runner, wait_for};
 use crate::systemd::{self, JOIN_UNIT};
 
@@ -42,6 +42,8 @@ pub enum Error {
     /// The text of an error in the listener's process.
     #[error("{0}")]
     Refused(String),
+    #[error(transparent)]
+    Revoke(#[from] tokens::Error),
     #[error("this node has no address")]
     NoAddress,
     #[error("the local node: {0}")]
@@ -50,6 +52,12 @@ pub enum Error {
     Settings(#[from] SettingsError),
     #[error(transparent)]
     File(#[from] FileError),
+}
+
+impl From<Error> for crate::pipeline::Error {
+    fn from(error: Error) -> Self {
+        Self::Step { is_refused: false, cause: error.into() }
+    }
 }
 
 /// The node on this host, as the issuer of tokens.
@@ -79,7 +87,7 @@ impl Member {
         let mut started: Option<Instant> = None;
         let mut failure = None;
         let answer = wait_for(PROMPT, || {
-            let answer = listener::ask(state, request).ok();
+            let answer = tokens::ask(state, request).ok();
             if answer.is_none() && started.is_none_or(|at| at.elapsed() > RESTART) {
                 started = Some(Instant::now());
                 failure = start(state, has_systemd).err();
@@ -114,31 +122,5 @@ fn start(state: &Path, has_systemd: bool) -> Result<(), Error> {
         output => {
             Err(Error::Systemd(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())))
         }
-    }
-}
-
-/// Invalidates the tokens of the node on this host. Returns how many were valid.
-pub fn revoke(state: &Path) -> Result<usize, Error> {
-    use io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, NotFound};
-    let is_absent =
-        |kind| matches!(kind, NotFound | ConnectionRefused | ConnectionReset | BrokenPipe);
-    match listener::ask(state, &Request::Revoke) {
-        Ok(answer) => Ok(answer.map_err(Error::Refused)?.revoked),
-        Err(error) if is_absent(error.kind()) && state.is_dir() => Ok(0),
-        Err(error) => Err(at(state)(error).into()),
-    }
-}
-
-/// [`revoke`] on another node.
-#[derive(Serialize, Deserialize)]
-pub struct Revoke;
-
-impl Call for Revoke {
-    const NAME: &'static str = "token-revoke";
-    type Answer = usize;
-    type Error = Error;
-
-    fn answer(self, here: &Here) -> Result<usize, Error> {
-        revoke(&here.state)
     }
 }

@@ -13,12 +13,12 @@ use crate::calls::{Call, Here};
 use crate::status::processes;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Inspect {
+pub struct Inspect {
     pub wanted: Option<Setting>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Inspection {
+pub struct Inspection {
     /// The shortest timeout that suits the node's `corosync.conf`.
     pub least_timeout: Duration,
     /// The timeout of the watchdog that the host's settings name.
@@ -77,7 +77,7 @@ impl Inspect {
 
 /// The device gets four fifths of the timeout. It must outlast a stall of 1.2 token timeouts, and the 1.2 of its own
 /// timeouts for which an arbiter keeps the vote of a failed node.
-pub(crate) fn least_timeout(node: &NodeSettings) -> Duration {
+pub fn least_timeout(node: &NodeSettings) -> Duration {
     let arbiter =
         node.votes().ok().and_then(|(votes, _)| votes.device).map(|device| device.timeout);
     let longest = node.cluster().ring().timing.token.max(arbiter.unwrap_or_default());

@@ -3,9 +3,9 @@
 //! Each takes two changes of the CIB: one arms or disarms the watchdogs, and one makes the nodes rely on them or stop
 //! to. Nobody relies on a disarmed watchdog in between, so either command may be interrupted.
 
-pub(crate) mod device;
+pub mod device;
 mod host;
-pub(crate) mod inspect;
+pub mod inspect;
 
 pub use host::{DeviceError, Host, Record};
 
@@ -26,7 +26,6 @@ use policy_engine::forecast::infrastructure::Partition;
 use policy_engine::status::NodeKind;
 
 use self::inspect::{Inspect, Inspection};
-use crate::peers;
 use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
 use crate::status::processes;
 
@@ -278,7 +277,7 @@ fn inspect(
     node: &str,
     wanted: Option<&Setting>,
 ) -> Result<Inspection, crate::calls::CallError> {
-    peers::ask(state, node, &Inspect { wanted: wanted.cloned() }, CALL_TIMEOUT)
+    crate::calls::ask_when_free(state, node, &Inspect { wanted: wanted.cloned() }, CALL_TIMEOUT)
 }
 
 /// Waits until each node has armed the wanted watchdog, or none.

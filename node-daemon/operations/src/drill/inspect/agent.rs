@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,6 @@ use cib_model::configuration::is_secret_name;
 use cluster_configuration::settings::secrets_of;
 use cluster_policy::drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_policy::drill::question::{ResourceQuestion, Role};
-use fencing::name::AgentName;
 use fencing::outcome::bounded;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::driver::AgentPaths;
@@ -23,8 +21,9 @@ use lrm::operation::{Action, Interval, OpKey, Parameters, ResourceId};
 use super::needs::{Needs, own_addresses};
 use super::program::{self, Censor, Ran};
 use super::sandbox::{NotRun, Sandboxed};
-use super::{Terms, read, read_text, server, sockets, unit};
+use super::{read_text, server, sockets, unit};
 use crate::calls::Here;
+use crate::calls::agents::{Terms, fence_agent, script, unknown};
 
 const MAX_OUTPUT: usize = 2000;
 /// OCF exit codes.
@@ -65,11 +64,6 @@ pub(super) fn inspect(here: &Here, terms: &Terms, question: &ResourceQuestion) -
     })
 }
 
-pub(super) fn unknown(reason: &str) -> ResourceAnswer {
-    let validation = Some(Validation::Inconclusive(format!("not checked: {reason}")));
-    ResourceAnswer { validation, ..ResourceAnswer::default() }
-}
-
 impl Inspector<'_> {
     fn try_inspect(&self, question: &ResourceQuestion) -> Result<ResourceAnswer, String> {
         let name = &question.agent;
@@ -80,18 +74,10 @@ impl Inspector<'_> {
             }
             (Standard::Ocf, Some(path)) => (Standard::Ocf, path),
             (Standard::Lsb | Standard::Service, Some(path)) => (Standard::Lsb, path),
-            (Standard::Stonith, _) => return self.fence_agent(spec.kind()),
+            (Standard::Stonith, _) => return fence_agent(self.here, spec.kind()),
             _ => return Err(format!("{name} is not installed")),
         };
-        let is_executable = path.metadata().is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
-        let content = read(&path).filter(|_| is_executable);
-        let content = content.ok_or_else(|| format!("{} is not executable", path.display()))?;
-        let text = String::from_utf8_lossy(&content);
-        let mut answer = ResourceAnswer {
-            fingerprint: Some(self.terms.fingerprint(&content)),
-            makes_directories: text.contains("mkdir") || text.contains("makedirs"),
-            ..ResourceAnswer::default()
-        };
+        let (mut answer, text) = script(self.terms, &path)?;
         let agent = Agent { spec: Arc::new(spec), standard, path: &path, question };
         match agent.standard {
             Standard::Ocf if question.role == Role::Bystander => {}
@@ -103,16 +89,6 @@ impl Inspector<'_> {
             _ => self.init_script(&agent, &text, &mut answer),
         }
         Ok(answer)
-    }
-
-    fn fence_agent(&self, name: &str) -> Result<ResourceAnswer, String> {
-        match self.here.fence_agents.join(name) {
-            path if path.is_file() => Ok(ResourceAnswer::default()),
-            _ if AgentName::new(name).is_ok_and(|it| it.is_plugin()) => {
-                Ok(unknown("it is a Linux-HA plugin"))
-            }
-            path => Err(format!("{} is not installed", path.display())),
-        }
     }
 
     fn ocf(&self, agent: &Agent<'_>, answer: &mut ResourceAnswer) -> Result<(), NotRun> {

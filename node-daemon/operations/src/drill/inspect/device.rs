@@ -16,9 +16,10 @@ use fencing::process::{SecretStore, ask_agent_with, fencer_environment};
 use fencing::secret::Parameters;
 use fencing::targets::parse_list;
 
+use super::Switch;
 use super::program::{self, Censor};
-use super::{Switch, Terms};
 use crate::calls::Here;
+use crate::calls::agents::Terms;
 
 /// As the fencer's default. The first attempt may collide with the device's monitor.
 const ATTEMPTS: usize = 2;

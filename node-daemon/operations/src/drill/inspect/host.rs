@@ -14,8 +14,9 @@ use cluster_policy::drill::answer::{Fencing, Host, Votes};
 use cpg::configuration::{ConfigurationMap, Crypto};
 use quorum::votes::NodeState;
 
-use super::{Terms, needs, read, sockets, unit};
+use super::{needs, sockets, unit};
 use crate::calls::Here;
+use crate::calls::agents::{Terms, read};
 use crate::check::{self, Environment};
 use crate::status::processes;
 use crate::systemd::UNIT;

@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 use signal_hook::iterator::Signals;
 
 use super::sandbox::Sandboxed;
-use super::{Terms, agent, device, program, read_text};
+use super::{agent, device, program, read_text};
 use crate::calls::Here;
+use crate::calls::agents::Terms;
 
 /// How long a job waits for the cluster's own actions.
 pub(super) const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -11,10 +11,8 @@ mod server;
 mod sockets;
 mod unit;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,41 +24,8 @@ use serde::{Deserialize, Serialize};
 use self::job::Job;
 
 pub use self::job::serve;
+use crate::calls::agents::{INSPECT, Terms, read, unknown};
 use crate::calls::{Call, Here};
-
-/// How much of a file is read.
-const MAX_FILE: u64 = 4 << 20;
-
-/// What all calls of one drill have in common.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Terms {
-    /// Makes fingerprints useless outside this drill.
-    pub salt: String,
-    /// For one run of an agent.
-    pub timeout: Duration,
-    /// Whether a configured timeout takes its place.
-    #[serde(default)]
-    pub prefers_configured: bool,
-}
-
-impl Terms {
-    fn timeout_for(&self, configured: Option<Duration>) -> Duration {
-        let configured = configured.filter(|it| self.prefers_configured && !it.is_zero());
-        configured.unwrap_or(self.timeout).min(MAX_TIMEOUT)
-    }
-
-    fn fingerprint(&self, content: impl AsRef<[u8]>) -> String {
-        let salted = [self.salt.as_bytes(), content.as_ref()].concat();
-        cib_text::digest::md5_hex(salted)[..10].to_owned()
-    }
-}
-
-/// The content of a regular file. Opening anything else may block or have an effect.
-fn read(path: impl AsRef<Path>) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let file = path.as_ref().is_file().then(|| File::open(path))?.ok()?;
-    file.take(MAX_FILE).read_to_end(&mut bytes).ok().map(|_| bytes)
-}
 
 fn read_text(path: impl AsRef<Path>) -> String {
     String::from_utf8_lossy(&read(path).unwrap_or_default()).into_owned()
@@ -93,25 +58,6 @@ impl InspectResources {
         self.questions.iter().map(|it| job::QUEUE_TIMEOUT + self.timeout_of(it)).sum()
     }
 
-    /// Answers only whether an agent is installed or `built_in`, which runs no process.
-    pub(crate) fn look_up(
-        &self,
-        here: &Here,
-        built_in: &BTreeSet<String>,
-    ) -> BTreeMap<String, ResourceAnswer> {
-        let look_up =
-            |question: &ResourceQuestion| match (question.role, question.agent.split(':').next()) {
-                (Role::Bystander, _) if built_in.contains(&question.agent) => {
-                    ResourceAnswer::default()
-                }
-                (Role::Bystander, Some("ocf" | "stonith")) => {
-                    agent::inspect(here, &self.terms, question)
-                }
-                _ => agent::unknown("the node is embedded in a program"),
-            };
-        self.questions.iter().map(|question| (question.id.clone(), look_up(question))).collect()
-    }
-
     fn timeout_of(&self, question: &ResourceQuestion) -> Duration {
         3 * (self.terms.timeout_for(question.timeout) + sandbox::SETUP)
     }
@@ -127,12 +73,12 @@ impl InspectResources {
         };
         let job = Job::Resource(here.clone(), terms, question.clone());
         job::in_executor(queue, &job, self.timeout_of(question))
-            .unwrap_or_else(|it| agent::unknown(&it.to_string()))
+            .unwrap_or_else(|it| unknown(&it.to_string()))
     }
 }
 
 impl Call for InspectResources {
-    const NAME: &'static str = "drill-resources-2";
+    const NAME: &'static str = INSPECT;
     type Answer = BTreeMap<String, ResourceAnswer>;
     type Error = Infallible;
 

@@ -11,8 +11,9 @@ use nix::net::if_::InterfaceFlags;
 use nix::unistd::{Group, User};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
-use super::{Terms, read, read_text};
+use super::read_text;
 use crate::calls::Here;
+use crate::calls::agents::{Terms, read};
 
 /// With these bounds, the answers about a batch of resources fit into a call.
 const MAX_NEEDS: usize = 32;

@@ -5,9 +5,10 @@ use std::path::Path;
 
 use cluster_policy::drill::answer::Validation;
 
+use super::agent;
 use super::program::Censor;
 use super::sandbox::{NotRun, Sandboxed};
-use super::{Terms, agent};
+use crate::calls::agents::Terms;
 
 /// The program, its options for a test, and the options with a value that select its configuration.
 const TESTS: [(&str, &[&str], &[&str]); 6] = [

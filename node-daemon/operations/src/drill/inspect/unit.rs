@@ -10,8 +10,9 @@ use lrm::systemd::UnitName;
 
 use super::needs::Needs;
 use super::program::{self, Censor};
-use super::{Terms, read_text, server, sockets};
+use super::{read_text, server, sockets};
 use crate::calls::Here;
+use crate::calls::agents::Terms;
 use crate::check::Environment;
 
 const PROPERTIES: &str = "Id,LoadState,ActiveState,UnitFileState,RefuseManualStart,FragmentPath,DropInPaths,\
