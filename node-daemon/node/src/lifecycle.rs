@@ -1,16 +1,15 @@
 //! The thread that starts an embedded node, supervises it, and waits until nothing of it is left.
 
-use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, OnceLock};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
+use cluster_admin::calls::Embedded;
+use cluster_admin::preflight::{Environment, check_start_with};
 use cluster_client::Cluster;
 use cluster_configuration::NodeSettings;
-use cluster_operations::calls::Embedded;
-use cluster_operations::check::{Environment, check_start_with};
 use cluster_policy::Policy;
 use cluster_types::threads::{ThreadGroup, inherit};
 use lrm::in_process::PROVIDER;

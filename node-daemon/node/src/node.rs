@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, Once, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use cluster_admin::{maintenance, watchdog};
 use cluster_client::Cluster;
-use cluster_operations::{maintenance, watchdog};
 
 use crate::lifecycle::Shared;
 use crate::supervisor::{News, send_news};

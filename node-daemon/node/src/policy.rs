@@ -6,11 +6,11 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::configuration::initial;
 use cib_model::operation::Operation;
+use cluster_admin::pipeline;
 use cluster_client::cib::Cib;
 use cluster_client::edit::Edit;
 use cluster_client::{Status, now};
 use cluster_infrastructure::Environment;
-use cluster_operations::pipeline;
 use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy};
 
 use crate::lifecycle::Shared;

@@ -2,7 +2,7 @@
 
 use clap::{Arg, Command, CommandFactory};
 use cluster_configuration::program::LINK;
-use cluster_tools::manual::{self, Sections};
+use cluster_tools::internal::{self as manual, Sections};
 
 use super::{Page, code};
 use crate::{Cli, links};

@@ -16,9 +16,9 @@ use std::io;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
+use cluster_admin::preflight::{Environment, Findings, variables};
 use cluster_ipc::Place;
 use cluster_node::wiring::rooms::{alert_user, journal};
-use cluster_operations::check::{Environment, Findings, variables};
 use cluster_subsystems::executor::RealExecutor;
 use cluster_subsystems::transport::clock::Clock;
 use cluster_subsystems::transport::make_private;

@@ -17,6 +17,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use cluster_admin::preflight;
+use cluster_admin::preflight::Environment;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
@@ -28,7 +30,6 @@ use cluster_node::supervisor::{
     News, boot_mark, failed_start, instance, patience, sbd, send_news, status, stop_envelope,
     take_down,
 };
-use cluster_operations::check::{self, Environment};
 
 use crate::logging;
 use crate::memory::{self, Hold};
@@ -75,7 +76,7 @@ fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
 fn read_settings(places: &Places, addresses: Option<&str>) -> Result<NodeSettings, String> {
     let quick = addresses.and_then(|known| NodeSettings::read_resolved(places, known).ok());
     let node = quick.map_or_else(|| NodeSettings::read_when_ready(places), Ok);
-    let node = node.map_err(|error| check::with_next_step(&error))?;
+    let node = node.map_err(|error| preflight::with_next_step(&error))?;
     logging::add_detail(&node);
     logging::configure_at_start(&node.cluster().logging);
     Ok(node)
@@ -91,7 +92,8 @@ fn run_logged(command: &RunCommand) -> ExitCode {
             return ExitCode::from(78);
         }
     };
-    let check = if arguments.messaging_only { check::check_messaging } else { check::check_start };
+    let check =
+        if arguments.messaging_only { preflight::check_messaging } else { preflight::check_start };
     let findings = check(&node, &Environment::of_process());
     findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
     findings.errors().iter().for_each(|error| log::error!("{error}"));

@@ -59,7 +59,7 @@ fn outlast(mut other: UnixStream) {
 fn serve(node: &NodeSettings) -> io::Result<u8> {
     let signals = StopSignals::catch()?;
     let ring = RingLoop::start(node, Clock::start()).map_err(io::Error::other)?;
-    let ring = ring.with_checks(cluster_operations::check::RELOAD);
+    let ring = ring.with_checks(cluster_admin::preflight::RELOAD);
     if !ring.serves_programs() {
         let text = "failed to open the corosync IPC sockets; is corosync already running?";
         return Err(io::Error::new(io::ErrorKind::AddrInUse, text));

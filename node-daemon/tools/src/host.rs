@@ -5,11 +5,11 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use cib_model::Document;
+use cluster_admin::installed::InstalledAgents;
 use cluster_client::store::votes_of_node;
 use cluster_configuration::directories::local_state;
 use cluster_infrastructure::Votes;
 use cluster_ipc::Place;
-use cluster_operations::installed::InstalledAgents;
 use cluster_policy::catalog::Catalog;
 use cluster_policy::target::Target;
 use understudy_policy::cibadmin::Cibadmin;

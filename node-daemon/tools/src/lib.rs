@@ -16,179 +16,57 @@
 //! ```
 
 #![deny(unsafe_code)]
-#![warn(missing_debug_implementations)]
 
-mod access_view;
-#[doc(hidden)]
-pub mod adopt;
-#[doc(hidden)]
-pub mod agent;
-#[doc(hidden)]
-pub mod alert;
-#[doc(hidden)]
-pub mod arbiter;
-mod arguments;
-mod attrd_updater;
-#[doc(hidden)]
-pub mod check;
-mod cibadmin;
-mod cibsecret;
-#[doc(hidden)]
-pub mod claims;
+// What a user can run.
 mod commands;
-#[doc(hidden)]
-pub mod completion;
-mod crm_attribute;
-mod crm_diff;
-mod crm_error;
-mod crm_failcount;
-mod crm_mon;
-mod crm_node;
-mod crm_report;
-mod crm_resource;
-mod crm_rule;
-mod crm_shadow;
-mod crm_ticket;
-mod crm_verify;
-mod crmadmin;
-#[doc(hidden)]
-pub mod demo;
-#[doc(hidden)]
-pub mod drill;
-mod exit;
-#[doc(hidden)]
-pub mod force_start;
-#[doc(hidden)]
-#[allow(missing_debug_implementations, reason = "internal")]
-pub mod host;
-#[doc(hidden)]
-#[allow(missing_debug_implementations, reason = "internal")]
-pub mod init;
-#[doc(hidden)]
-pub mod install;
-mod iso8601;
-#[doc(hidden)]
-#[allow(missing_debug_implementations, reason = "internal")]
-pub mod join;
-#[doc(hidden)]
-pub mod keygen;
+mod corosync;
+mod pacemaker;
+mod postgresql;
+
+// Access to the cluster and to other hosts.
+mod calls;
+mod fencing_events;
+mod host;
+mod join_channel;
 mod local_node;
-#[doc(hidden)]
-pub mod maintenance;
-#[doc(hidden)]
-pub mod manual;
-#[doc(hidden)]
-pub mod node;
-mod options;
-mod output;
-mod pacemakerd;
-#[doc(hidden)]
-pub mod page;
-mod patch_text;
-mod pipeline;
-#[doc(hidden)]
-pub mod resource;
-#[doc(hidden)]
-pub mod ring;
-#[doc(hidden)]
-pub mod roll;
-#[doc(hidden)]
-pub mod rollback;
-#[doc(hidden)]
-pub mod self_healing;
-#[doc(hidden)]
-pub mod simulate;
+mod peers;
+mod setup;
+mod shell;
 mod source;
-mod spellings;
-#[doc(hidden)]
-pub mod status;
-mod stonith_admin;
-#[doc(hidden)]
-pub mod token;
-mod validity;
-mod version;
-#[doc(hidden)]
-pub mod watchdog;
-#[doc(hidden)]
-pub mod why;
+mod unit_log;
+
+// Options, output and help.
+mod arguments;
+mod completion;
+mod manual;
+mod pipeline;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use cib_model::Document;
-use clap::Command;
-use cluster_operations::fencing_events;
+pub use pacemaker::{TOOLS, Tool};
+
+/// What the binary `node-daemon` and its tests need.
 #[doc(hidden)]
-pub use options::daemons;
-use understudy_policy::interrupt;
-
-/// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
-pub struct Tool {
-    /// The name of the link, such as `crm_mon`.
-    pub name: &'static str,
-    run: fn(&[OsString]) -> u8,
-    /// Builds the tool's option definitions, for manual pages and shell completion.
-    pub command: fn() -> Command,
-}
-
-impl std::fmt::Debug for Tool {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Tool").field("name", &self.name).finish_non_exhaustive()
-    }
-}
-
-const fn tool(name: &'static str, run: fn(&[OsString]) -> u8, command: fn() -> Command) -> Tool {
-    Tool { name, run, command }
-}
-
-/// All of them, by name.
-pub const TOOLS: &[Tool] = &[
-    tool("attrd_updater", attrd_updater::run, attrd_updater::command),
-    tool("cibadmin", cibadmin::run, cibadmin::command),
-    tool("cibsecret", cibsecret::run, cibsecret::command),
-    tool("corosync", check::run_as_corosync, check::classic_command),
-    tool("crm_attribute", crm_attribute::run, crm_attribute::command),
-    tool("crm_diff", crm_diff::run, crm_diff::command),
-    tool("crm_error", crm_error::run, crm_error::command),
-    tool("crm_failcount", crm_failcount::run, crm_failcount::command),
-    tool("crm_master", crm_attribute::run_as_master, crm_attribute::master_command),
-    tool("crm_mon", crm_mon::run, crm_mon::command),
-    tool("crm_node", crm_node::run, crm_node::command),
-    tool("crm_report", crm_report::run, crm_report::command),
-    tool("crm_resource", crm_resource::run, crm_resource::command),
-    tool("crm_rule", crm_rule::run, crm_rule::command),
-    tool("crm_shadow", crm_shadow::run, crm_shadow::command),
-    tool("crm_standby", crm_attribute::run_as_standby, crm_attribute::standby_command),
-    tool("crm_ticket", crm_ticket::run, crm_ticket::command),
-    tool("crm_verify", crm_verify::run, crm_verify::command),
-    tool("crmadmin", crmadmin::run, crmadmin::command),
-    tool("iso8601", iso8601::run, iso8601::command),
-    tool("pacemakerd", pacemakerd::run, pacemakerd::command),
-    tool("stonith_admin", stonith_admin::run, stonith_admin::command),
-];
-
-/// The names of all tools with their options, as [`install`] takes them.
-#[doc(hidden)]
-pub fn links() -> Vec<install::Link> {
-    let tools = TOOLS.iter().map(|tool| (tool.name, Some((tool.command)())));
-    let of_ring = ring::classic::TOOLS.map(|name| (name, None));
-    tools.chain([("crm_simulate", Some(simulate::command()))]).chain(of_ring).collect()
+pub mod internal {
+    pub use crate::commands::install::cli::Link;
+    pub use crate::commands::roll::Record as RollRecord;
+    pub use crate::commands::status::cli::USAGE as STATUS_USAGE;
+    pub use crate::commands::{Command, Program, links, run_hidden};
+    pub use crate::join_channel::{Channel, Kind, connect};
+    pub use crate::manual::{Sections, TASKS, named};
+    pub use crate::pacemaker::crm_simulate::main_as_tool as crm_simulate;
 }
 
 /// Runs the named tool and returns its exit code, or `None` if the name is unknown. `arguments` starts with the program
 /// name.
 pub fn run(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
-    if options::is_daemon(name) {
-        return Some(ExitCode::from(options::metadata(arguments)));
+    if pacemaker::options::is_daemon(name) {
+        return Some(ExitCode::from(pacemaker::options::metadata(arguments)));
     }
-    if ring::classic::TOOLS.contains(&name) {
-        return Some(ExitCode::from(ring::classic::run(name, arguments)));
+    if corosync::TOOLS.contains(&name) {
+        return Some(ExitCode::from(corosync::run(name, arguments)));
     }
     let tool = TOOLS.iter().find(|tool| tool.name == name)?;
     Some(ExitCode::from((tool.run)(arguments)))
-}
-
-/// A cluster option as it is in force now.
-fn cluster_option<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
-    cib_model::settings::Settings::at(cib, source::now()).options().get(name)
 }

@@ -1,10 +1,10 @@
 //! Connects to the local node, and resolves node names and ids through it.
 
+pub use cluster_admin::host_name;
 use cluster_client::controller::Controller;
 use cluster_client::{ClientError, Cluster, Place};
-pub use cluster_operations::host_name;
 
-use super::exit;
+use crate::pacemaker::exit;
 
 /// The exit code for a failed request to a daemon.
 pub fn exit_of(error: &ClientError) -> u8 {

@@ -5,16 +5,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use cluster_admin::pipeline::{Error, Event, Events, Options, Outcome};
 use cluster_client::{ErrorKind, Place};
 use cluster_configuration::directories::local_state;
 use cluster_configuration::program;
 use cluster_infrastructure::Environment;
-use cluster_operations::pipeline::{Error, Event, Events, Options, Outcome};
 use serde_json::json;
+use understudy_policy::interrupt;
+use understudy_policy::interrupt::Interrupt;
 use understudy_policy::policy::text;
 
 use crate::arguments::duration;
-use crate::interrupt::{self, Interrupt};
 use crate::source;
 
 #[derive(Debug, Args)]

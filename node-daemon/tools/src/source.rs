@@ -19,8 +19,8 @@ pub use cluster_policy::input::{cause, read};
 pub use understudy_policy::cib_file::{USER_VARIABLE, shadow, write};
 pub use understudy_policy::host::Failure;
 
-use super::exit;
 use super::host::Native;
+use crate::pacemaker::exit;
 
 /// Names the directory of `crm_shadow`'s copies.
 const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";

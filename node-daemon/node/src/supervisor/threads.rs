@@ -88,7 +88,7 @@ impl Spawner {
         cluster_subsystems::transport::make_private(&node.state)?;
         let ring = RingLoop::start_in(node, clock, calls)
             .map_err(|error| io::Error::other(error.to_string()))?
-            .with_checks(cluster_operations::check::RELOAD)
+            .with_checks(cluster_admin::preflight::RELOAD)
             .telling(tell);
         attribute_snapshot::discard(node);
         definitions::discard_remote(node);

@@ -4,6 +4,8 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
+use cluster_admin::calls::drill_result;
+use cluster_admin::preflight;
 use cluster_configuration::sbd::{Sbd, StartSync};
 use cluster_configuration::understood::Understood;
 use cluster_configuration::{directories, settings};
@@ -11,7 +13,6 @@ use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::accounts::cluster_user;
 use cluster_mailbox::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
-use cluster_operations::{check, drill};
 use cluster_policy::input::time::LOCAL;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
@@ -121,7 +122,7 @@ pub(crate) fn run_with(
             })?;
             let state = node.state.clone();
             store.observe(move |cib| {
-                if let Err(error) = drill::store::apply_acls(&state, cib) {
+                if let Err(error) = drill_result::apply_acls(&state, cib) {
                     log::warn!("cib: failed to restrict access to the last drill result: {error}");
                 }
             });
@@ -136,7 +137,7 @@ pub(crate) fn run_with(
         Room::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
             let scheduler = Scheduler::new(0).with_zone(LOCAL).keeping(Box::new(inputs));
-            inside.run(me, clock, outbox, scheduler.warning_of(check::unsupported))
+            inside.run(me, clock, outbox, scheduler.warning_of(preflight::unsupported))
         }
         Room::Controller => {
             let controller = definitions::restore(Controller::new(me, name, seed), node);
@@ -144,7 +145,7 @@ pub(crate) fn run_with(
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let start_state = variable("PCMK_node_start_state");
-            let standby = start_state.as_deref().and_then(check::variables::standby);
+            let standby = start_state.as_deref().and_then(preflight::variables::standby);
             let limit = variable("PCMK_node_action_limit").and_then(|text| text.parse().ok());
             let controller = controller.with_start_state(standby);
             let controller = controller.with_action_limit(limit.unwrap_or(0));
@@ -208,7 +209,7 @@ pub(crate) fn run_with(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
             );
             let guaranteed =
-                node.watchdog.as_ref().map(cluster_operations::watchdog::Host::guaranteed_timeout);
+                node.watchdog.as_ref().map(cluster_admin::watchdog::Host::guaranteed_timeout);
             let (fencer, activity) =
                 (fencer.with_guaranteed_timeout(guaranteed), Activity::of(node));
             let fencer = fencer.with_activity(move || activity.is_any());

@@ -71,7 +71,7 @@ fn value_name(command: &Command, matches: &ArgMatches) -> Option<String> {
 
 fn names(kind: &str) -> Option<Vec<String>> {
     if kind == "AGENT" {
-        return cluster_operations::agent::list("").ok();
+        return crate::commands::agent::list("").ok();
     }
     let cib = Source::open("completion").ok()?.whole().ok()?;
     let status = Status::of(&cib, cluster_client::now());

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use cluster_admin::watchdog::{Host, Record};
 use cluster_configuration::WatchdogSettings;
 use cluster_mailbox::{Body, HealthQuestion, ToFencer, WatchdogDuty};
-use cluster_operations::watchdog::{Host, Record};
 use cluster_types::threads::inherit;
 use fencing::watchdog::{FeederInput, FeedingPlan, Watchdog, WatchdogError};
 

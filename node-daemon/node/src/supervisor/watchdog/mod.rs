@@ -18,13 +18,13 @@ use std::sync::mpsc::Sender;
 use std::time::Duration;
 use std::{io, thread};
 
+use cluster_admin::watchdog::Host;
 use cluster_configuration::sbd::Sbd;
 use cluster_incident::event::Event;
 use cluster_mailbox::{
     Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target, ToFencer, ToWatchdog,
     WatchdogDuty,
 };
-use cluster_operations::watchdog::Host;
 use cluster_subsystems::fencer::BootMark;
 use cluster_subsystems::transport::Mailbox;
 use cluster_types::threads::inherit;
