@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use cib_model::Document;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, AttributesAnswer, AttributesRequest, Body, CibAnswer, CibOperation, CibRequest,
     CibUpdate, Envelope, NodeId, Room, Scope, SharedDocument, Target,
 };

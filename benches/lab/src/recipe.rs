@@ -134,7 +134,7 @@ impl<const N: usize> Site<N> {
             "a client" => vec![self.client.clone()],
             names => names.split(" and ").map(|name| self.lab.machine(name)).collect(),
         };
-        let recipes = project().join("node-daemon/offline/recipes");
+        let recipes = project().join("node-daemon/portable/recipes");
         let mut prelude = "";
         if is_draft() {
             self.client.run(&format!("cp -R '{}' /share/", recipes.display()));

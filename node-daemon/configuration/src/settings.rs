@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster_ipc::Place;
-use cluster_mailbox::{NodeId, NodeName};
+use cluster_messages::{NodeId, NodeName};
 use cpg::configuration::{
     ClusterConfiguration, ConfigurationError, ConfigurationMap, ConfiguredNode, IpVersion,
     LocalHost, Logging, Names, WrittenAddress,

@@ -1,7 +1,7 @@
 //! The controller's requests to the attribute manager.
 
 use cib_model::Document;
-use cluster_mailbox::{ActionRequest, AttributesRequest, Room};
+use cluster_messages::{ActionRequest, AttributesRequest, Room};
 
 use crate::context::Context;
 

@@ -8,7 +8,7 @@ use cib_model::Document;
 use cib_model::records::CheckResult::{self, Failing, Passed};
 use cib_model::records::HealthCheck;
 use cib_model::self_healing::health_check_digest;
-use cluster_mailbox::{Operation, OperationEnd};
+use cluster_messages::{Operation, OperationEnd};
 use lrm::history::NEVER_PASSED;
 use lrm::outcome::{ExecStatus, OcfExit};
 use policy_engine::status::without_number;

@@ -2,8 +2,8 @@
 //! its operation history.
 
 use cib_model::CibVersion;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{
     Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,
     Room, SharedDocument,
 };

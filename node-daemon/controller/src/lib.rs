@@ -4,7 +4,7 @@
 //! **Internal to `node-daemon`.** To run a node in another program, use `cluster-node`.
 //!
 //! A [`Controller`] is a state machine without I/O. Every node runs one. It communicates with the membership layer, the
-//! CIB manager, the executor and the fencer through envelopes; the crate `cluster-mailbox` defines their types and the
+//! CIB manager, the executor and the fencer through envelopes; the crate `cluster-messages` defines their types and the
 //! drain contract.
 //!
 //! A controller has one role at a time, and the DC one phase. Each owns its data and timeouts, which are dropped with

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{CibUpdate, ControllerPeer, NodeId, RemoteState, Room};
+use cluster_messages::{CibUpdate, ControllerPeer, NodeId, RemoteState, Room};
 
 use crate::context::{Call, Context, ago};
 use crate::status::{delete_all, modify_status};

@@ -7,7 +7,7 @@ use cib_model::records::{
     AlertFailure, AlertTest, DeadLink, DiskFailure, HealthCheck, Record, StuckAgent,
 };
 use cluster_incident::event::agent_text;
-use cluster_mailbox::{CibOperation, Delivery};
+use cluster_messages::{CibOperation, Delivery};
 
 use crate::context::Context;
 use crate::health_checks::HealthChecks;

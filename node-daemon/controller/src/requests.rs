@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, CibOperation, CibUpdate, ControllerAnswer, ControllerPeer, ControllerRequest,
     ExecutorPlace, NodeId, PeerListing, Room, Scope, SharedDocument,
 };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::ControllerPeer;
+use cluster_messages::ControllerPeer;
 
 use crate::context::Context;
 use crate::joiner::Joiner;

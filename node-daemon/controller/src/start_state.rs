@@ -1,7 +1,7 @@
 //! The standby state that a node asks for when it starts (`PCMK_node_start_state`).
 
 use cib_model::Document;
-use cluster_mailbox::{CibUpdate, Scope, SharedDocument};
+use cluster_messages::{CibUpdate, Scope, SharedDocument};
 
 use crate::status::delete_all;
 

@@ -1,7 +1,7 @@
 //! CIB updates that record the state of cluster nodes.
 
 use cib_model::{Document, Element};
-use cluster_mailbox::{CibUpdate, NodeId, Scope, SharedDocument};
+use cluster_messages::{CibUpdate, NodeId, Scope, SharedDocument};
 
 use crate::context::{Call, Context};
 

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use cluster_configuration::understood::{self, Understood};
-use cluster_mailbox::{Ending, Room};
+use cluster_messages::{Ending, Room};
 use cluster_subsystems::transport::socket;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};

@@ -23,7 +23,7 @@ use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_ipc::Place;
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 use cluster_node::supervisor::threads::{self, Threads};
 use cluster_node::supervisor::watchdog::{self, ResetTimer};
 use cluster_node::supervisor::{

@@ -10,7 +10,7 @@ use std::{env, io, thread};
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
-use cluster_mailbox::{Ending, Room};
+use cluster_messages::{Ending, Room};
 use cluster_node::wiring::event_loop::EventLoop;
 use cluster_node::wiring::{attribute_snapshot, definitions, precedence, rooms};
 use cluster_subsystems::messaging::driver::Wish;

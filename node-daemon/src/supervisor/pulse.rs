@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use cluster_configuration::NodeSettings;
-use cluster_mailbox::{Address, Body, Envelope, HealthQuestion, Room, Target};
+use cluster_messages::{Address, Body, Envelope, HealthQuestion, Room, Target};
 use cluster_subsystems::transport::connection::Connection;
 use cluster_subsystems::transport::incoming::Incoming;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 use cluster_node::wiring::precedence;
 use cluster_subsystems::messaging::driver::{RingLoop, Wish};
 use cluster_subsystems::transport::clock::Clock;

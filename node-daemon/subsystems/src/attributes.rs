@@ -25,12 +25,11 @@ use cib_model::attribute_table::{
     Answer, AttributeAlert, AttributeManager, ElectionState, Input, Message, Output, Settings,
     Task, Token,
 };
-use cluster_mailbox::candidate;
-use cluster_mailbox::recent::{self, WRITTEN_WITHIN};
-use cluster_mailbox::{
+use cluster_messages::recent::WRITTEN_WITHIN;
+use cluster_messages::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body,
     ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, Room, SMALL_CLUSTER,
-    Subsystem, ToAttributes, WrittenValue,
+    Subsystem, ToAttributes, WrittenValue, candidate, recent,
 };
 use quorum::election::{self, Election};
 

@@ -3,7 +3,7 @@
 //!
 //! **Internal to `node-daemon`.** To run a node in another program, use `cluster-node`.
 //!
-//! Each is a [`Subsystem`](cluster_mailbox::Subsystem): a state machine that receives envelopes and returns envelopes
+//! Each is a [`Subsystem`](cluster_messages::Subsystem): a state machine that receives envelopes and returns envelopes
 //! to send. The subsystems of many nodes can therefore run in one thread on virtual time, or each in its own process.
 //!
 //! In data flow order: `clients` serves the CLI tools and agents of a node; the [`cib`] manager holds the

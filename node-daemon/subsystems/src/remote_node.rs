@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use cluster_ipc::frame::flag;
-use cluster_mailbox::{HiddenText, Now, RelayAnswer, RelayedClient};
+use cluster_messages::{HiddenText, Now, RelayAnswer, RelayedClient};
 use lrm::operation::ClientId;
 use lrm::protocol::{Numbered, Payload, ProxyMessage, Service as ClusterService};
 use lrm::service::{Service, ServiceOutput, Standing};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_subsystems::scheduler::inputs::{Input, Inputs};
 use log::{LevelFilter, Log, Metadata, Record};

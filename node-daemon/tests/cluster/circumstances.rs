@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use crate::configuration;
 use crate::world::{Fault, World, id};

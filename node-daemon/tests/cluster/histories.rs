@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 
 use crate::circumstances::Circumstances;
 use crate::scene::Bed;

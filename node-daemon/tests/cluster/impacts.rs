@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cluster_lab::prediction::{Case, Failure, Mistake, PROMOTABLE, generate};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cluster_policy::{Event, Impact, Policy, Prediction, Simulation};
 use fastrand::Rng;
 

@@ -35,8 +35,9 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room};
 use cluster_subsystems::attributes::Attributes;
+
 use world::{Fault, World, id, name};
 
 #[global_allocator]

@@ -4,7 +4,7 @@
 
 use std::time::Instant;
 
-use cluster_mailbox::mutation::{Mutation, plant};
+use cluster_messages::mutation::{Mutation, plant};
 
 use crate::stories::outdated;
 use crate::*;

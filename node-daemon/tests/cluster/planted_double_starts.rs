@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::mutation::{Mutation, plant};
+use cluster_messages::mutation::{Mutation, plant};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene};

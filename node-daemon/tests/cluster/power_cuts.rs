@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use cib_model::Document;
 use cib_model::patch::{AttributeOrder, Patch};
-use cluster_mailbox::SharedPatch;
+use cluster_messages::SharedPatch;
 use cluster_subsystems::cib::{Certificate, Loaded, Store};
 
 use crate::world::{Disk, VirtualStore};

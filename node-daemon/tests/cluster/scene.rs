@@ -7,7 +7,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::configuration::initial;
 use cib_model::xpath::XPath;
-use cluster_mailbox::{
+use cluster_messages::{
     Body, CibOperation, CibRequest, CibUpdate, FenceAnswer, FenceRequest, FencingResult,
     FencingTask, NodeId, Room, Scope,
 };
@@ -475,7 +475,7 @@ impl Scene {
             }
             _ => None,
         });
-        let told = |record: &cluster_mailbox::FencingRecord| {
+        let told = |record: &cluster_messages::FencingRecord| {
             let ok = record.result.as_ref().is_some_and(|result| result.ok);
             (ok, record.delegate.clone(), record.client.clone())
         };

@@ -20,7 +20,7 @@ use cluster_incident::analysis::explain;
 use cluster_incident::event::{Event, Failure};
 use cluster_incident::exchange::{Absence, Missing, Records};
 use cluster_incident::report::{Cause, Incident, NodeEnd, Timeout, Unavailable};
-use cluster_mailbox::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use cluster_messages::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
 use crate::agents::Delay;
 use crate::scene::{Bed, Scene};

@@ -23,7 +23,7 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("nodes in one ring", &[("cpg/src/wire/mod.rs", "MAX_NODES:")]),
     ("links", &[("cpg/src/link/mod.rs", "MAX_LINKS:")]),
     ("message of a process group (`cpg`)", &[("cpg/src/group/mod.rs", "MAX_MESSAGE:")]),
-    ("envelope between subsystems or nodes", &[("node-daemon/mailbox/src/frame.rs", "MAX_FRAME:")]),
+    ("envelope between subsystems or nodes", &[("node-daemon/messages/src/frame.rs", "MAX_FRAME:")]),
     ("process groups' clients at a node", &[("cpg/src/group/mod.rs", "MAX_CLIENTS:")]),
     ("clients of corosync's services at a node", &[("node-daemon/ipc/src/memory.rs", "MAX_SHARING:")]),
     ("members of a group, for `libcpg`", &[("node-daemon/subsystems/src/messaging/services/groups/messages.rs", "MAX_MEMBERS:")]),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument};
+use cluster_messages::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument};
 
 use super::{Context, Phase};
 

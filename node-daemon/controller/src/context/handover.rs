@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cib_model::digest::{md5_hex, on_wire};
 use cib_model::{Document, Element};
-use cluster_mailbox::{DcState, SharedDocument, ToController};
+use cluster_messages::{DcState, SharedDocument, ToController};
 
 use super::Context;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::{ControllerPeer, NodeId, Strain};
+use cluster_messages::{ControllerPeer, NodeId, Strain};
 
 use super::Peers;
 use crate::options::Options;

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::date::Zone;
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{
     Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs, Room,
 };
 use policy_engine::transition::FEATURE_SET;
@@ -137,7 +137,7 @@ impl Context {
             ordered_by: None,
             round: 0,
             confirmed: None,
-            summaries_above: cluster_mailbox::SMALL_CLUSTER,
+            summaries_above: cluster_messages::SMALL_CLUSTER,
             shutting_down: false,
             fence_failures: BTreeMap::new(),
             fencing_limit: u32::MAX,

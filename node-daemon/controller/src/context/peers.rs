@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::Document;
-use cluster_mailbox::{Membership, NodeId};
+use cluster_messages::{Membership, NodeId};
 
 /// The expected state of a node (`expected` in its `node_state`), which distinguishes a clean shutdown from a failure.
 /// The controller derives it from the node's tenure, and uses only `Member` and `Down`.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 
 /// A Pacemaker Remote node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Tracks each node's tenure, and derives the `expected` attribute of its `node_state` from it. No other code sets
 //! `expected`.
 
-use cluster_mailbox::NodeId;
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::tenure::TenureRequest;
+use cluster_messages::NodeId;
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::tenure::TenureRequest;
 use cluster_tenure::{State, Summary};
 
 use super::{Context, Expected, Peer};

@@ -1,7 +1,7 @@
 //! DC elections, and the handling of join offers.
 
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
 use quorum::election::{Input, Output};
 
 use super::Controller;

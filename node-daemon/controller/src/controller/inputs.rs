@@ -2,8 +2,8 @@
 
 use cib_model::Document;
 use cib_model::settings::ClusterOption;
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
     Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room, ToController,
     ToExecutor,
@@ -258,7 +258,8 @@ impl Controller {
                 self.as_leader(|leader, cx| leader.trial_polled(cx, &cib))
             }
             (Call::Review, result) => {
-                let cib = result.ok().flatten().map(cluster_mailbox::SharedDocument::into_document);
+                let cib =
+                    result.ok().flatten().map(cluster_messages::SharedDocument::into_document);
                 self.as_leader(|leader, cx| leader.review(cx, cib));
             }
             (Call::Scores { number }, Ok(Some(cib))) => {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{ControllerPeer, Ending, NodeId};
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{ControllerPeer, Ending, NodeId};
 
 use super::{Controller, Timer};
 use crate::attributes;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{
+use cluster_messages::{
     Ending, FenceRequest, FenceVerb, FencerNotice, FencingTask, GroupView, Membership, NodeId, Room,
 };
 

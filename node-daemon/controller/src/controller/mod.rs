@@ -8,7 +8,7 @@ mod units;
 
 use std::time::Duration;
 
-use cluster_mailbox::{
+use cluster_messages::{
     CibOperation, ControllerPeer, Envelope, ExecutorRequest, Interest, NodeId, Now, Outputs, Room,
     SMALL_CLUSTER, Subsystem, candidate,
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cib_model::Document;
-use cluster_mailbox::ToExecutor;
+use cluster_messages::ToExecutor;
 use lrm::systemd::{Access, ManagedUnits, UnitName};
 use policy_engine::units::{Subject, Use, units_by_node};
 

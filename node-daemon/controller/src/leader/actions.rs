@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
     ToController,
 };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cib_model::records::{FencingRetry, Record};
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
 use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::records::{Announced, Record, Records, Retry, Stored};
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     ActionRequest, AgentName, CibOperation, ReviewAnswer, ReviewRequest, Scope, SharedDocument,
     ToController, ToScheduler,
 };

@@ -41,7 +41,7 @@ impl<'d> History<'d> {
         let text = |name| self.element.attribute(name).unwrap_or_default();
         let provider = self.element.attribute("provider");
         text("class") != "stonith"
-            && !cluster_mailbox::is_connection(text("class"), provider, text("type"))
+            && !cluster_messages::is_connection(text("class"), provider, text("type"))
     }
 
     /// The entry of the last operation that does not recur.

@@ -8,7 +8,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::SharedDocument;
+use cluster_messages::SharedDocument;
 use policy_engine::status::without_number;
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 

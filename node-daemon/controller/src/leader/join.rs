@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{
     CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
     ToController,
 };

@@ -37,14 +37,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{CibOperation, Ending, Interest, NodeId};
+use cluster_messages::{CibOperation, Ending, Interest, NodeId};
 use cluster_types::Timers;
 use policy_engine::StartRules;
 
 use crate::context::{Context, Expected};
 use crate::joiner::Joiner;
 use crate::state::State;
-
 use join::Join;
 use refusals::Refusals;
 use run::Run;

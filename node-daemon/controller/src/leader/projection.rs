@@ -3,7 +3,7 @@
 //! The DC writes the same values to the real CIB. The overlay only saves waiting for that write.
 
 use cib_model::{Document, Element, ElementId};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cluster_tenure::State;
 
 use crate::context::{Call, Context, Expected, Peer};

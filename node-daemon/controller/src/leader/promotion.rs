@@ -3,8 +3,8 @@
 //! whole recovery in one transition's notifications.
 
 use cib_model::Document;
-use cluster_mailbox::recent::{self, Recent, WRITTEN_WITHIN};
-use cluster_mailbox::{AttributesAnswer, CibOperation, Room, Scope};
+use cluster_messages::recent::{Recent, WRITTEN_WITHIN};
+use cluster_messages::{AttributesAnswer, CibOperation, Room, Scope, recent};
 
 use super::{Leader, Timer};
 use crate::context::{Call, Context};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::tenure::{TenureRequest, Terms};
-use cluster_mailbox::{
+use cluster_messages::tenure::{TenureRequest, Terms};
+use cluster_messages::{
     ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, Room, ToController,
 };
 use cluster_tenure::remedy::{Presence, Remedy};

@@ -6,9 +6,9 @@ use cib_model::elements::TransitionKey;
 use cib_model::patch::{Change, Content};
 use cib_model::records::{DeadLink, ProbeRequest, Record};
 use cib_model::{Document, Element};
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::recent::WRITTEN_WITHIN;
-use cluster_mailbox::{CibChanged, HistoryRecord};
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::recent::WRITTEN_WITHIN;
+use cluster_messages::{CibChanged, HistoryRecord};
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::CompletionAction;
 
@@ -495,7 +495,7 @@ pub(super) fn record_lost(cx: &mut Context, action: &GraphAction, key: &str) {
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .collect();
-    let agent = cluster_mailbox::AgentName {
+    let agent = cluster_messages::AgentName {
         class: resource.class.clone(),
         provider: resource.provider.clone(),
         kind: resource.agent.clone(),

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
-use cluster_mailbox::is_connection;
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_messages::is_connection;
+use cluster_messages::mutation::{Mutation, planted};
 use cluster_types::Timers;
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{Driver, Outcome, TransitionExecutor};

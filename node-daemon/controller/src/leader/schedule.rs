@@ -6,8 +6,8 @@ use std::time::Duration;
 use cib_model::nvpair::BOOTSTRAP_OPTIONS;
 use cib_model::settings::ClusterOption;
 use cib_model::{CibVersion, Document, Version};
-use cluster_mailbox::recent::{Recent, WRITTEN_WITHIN};
-use cluster_mailbox::{
+use cluster_messages::recent::{Recent, WRITTEN_WITHIN};
+use cluster_messages::{
     AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, Room, ScheduleAnswer,
     ScheduleRequest, Scope, SharedDocument, SharedTransition, recent,
 };

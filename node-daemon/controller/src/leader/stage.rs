@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::schema::Schema;
-use cluster_mailbox::recent::Recent;
-use cluster_mailbox::{Certificate, CibOperation, JoinGeneration, NodeId, SharedDocument};
+use cluster_messages::recent::Recent;
+use cluster_messages::{Certificate, CibOperation, JoinGeneration, NodeId, SharedDocument};
 use policy_engine::StartRules;
 
 use crate::context::{Call, Context, Phase};

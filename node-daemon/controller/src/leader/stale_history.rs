@@ -3,7 +3,7 @@
 //! starting a resource twice does not depend on it.
 
 use cib_model::{Document, Element, ElementId};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cluster_tenure::State;
 use policy_engine::transition::TransitionKey;
 

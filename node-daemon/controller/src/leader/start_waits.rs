@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_mailbox::ToController;
+use cluster_messages::ToController;
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::independence::{InFlight, Unfinished};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_messages::NodeId;
+use cluster_messages::mutation::{Mutation, planted};
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 

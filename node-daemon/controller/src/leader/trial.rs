@@ -8,7 +8,7 @@ use cib_model::configuration::stage::{Stage, retired_by};
 use cib_model::configuration::trial::{self, Baseline, Outcome, Phase, Revert, Trial};
 use cib_model::settings::Settings;
 use cib_model::{CibVersion, DateTime, Document, Element, schema};
-use cluster_mailbox::{
+use cluster_messages::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,
 };
 use policy_engine::healing::{Failure, FailureAttribute, failure_attributes, failures};

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{Document, Element};
-use cluster_mailbox::SharedDocument;
+use cluster_messages::SharedDocument;
 use policy_engine::transition::Transition;
 
 use super::independence::Waiting;

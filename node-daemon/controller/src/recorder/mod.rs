@@ -11,7 +11,7 @@ use cluster_incident::event::{
     Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
     agent_text,
 };
-use cluster_mailbox::{
+use cluster_messages::{
     Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
     RemoteNews, ToController,
 };

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     Definition, ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation, ToExecutor,
 };
 use lrm::outcome::OcfExit;

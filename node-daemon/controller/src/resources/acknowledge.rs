@@ -1,6 +1,6 @@
 //! Results that are sent directly to the DC and not recorded in the CIB: refusals, cancellations and notifications.
 
-use cluster_mailbox::{
+use cluster_messages::{
     ActionRequest, AgentName, ControllerPeer, ExecutorPlace, HistoryRecord, NodeId, OperationEnd,
 };
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{
+use cluster_messages::{
     AgentName, ExecutorPlace, OperationEnd, RemoteEvent, RemoteNews, RemoteOrder, RemoteRequest,
     RemoteState, Room,
 };

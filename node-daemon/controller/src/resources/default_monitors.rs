@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::settings::{MetaAttribute, Settings};
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     Acceptance, ExecutorPlace, ExecutorRequest, Operation, OperationEnd, ToExecutor,
 };
 use lrm::outcome::OcfExit;

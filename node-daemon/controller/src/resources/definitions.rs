@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::{
+use cluster_messages::{
     AgentName, Definition, ExecutorPlace, Operation, OperationEnd, ToController, decode, encode,
 };
 use lrm::outcome::OcfExit;

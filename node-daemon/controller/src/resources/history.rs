@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
-use cluster_mailbox::{Acceptance, AgentName, Definition, ExecutorPlace, HiddenValues, NodeId};
+use cluster_messages::{Acceptance, AgentName, Definition, ExecutorPlace, HiddenValues, NodeId};
 use lrm::outcome::OcfExit;
 
 use super::definitions::Attempt;

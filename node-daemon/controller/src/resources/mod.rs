@@ -11,7 +11,7 @@ mod orders;
 mod refusals;
 mod results;
 
-use cluster_mailbox::SharedDocument;
+use cluster_messages::SharedDocument;
 
 use crate::context::Context;
 use crate::status::resource_removal;

@@ -1,7 +1,7 @@
 //! Passes actions from the DC and from clients to the executor.
 
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation, ToExecutor,
 };
 

@@ -1,7 +1,7 @@
 //! A node's handling of a refused claim: it reports the refusal to the DC, and probes resources at the DC's request.
 
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{ActionRequest, ExecutorPlace, NodeId, Operation, ToController};
+use cluster_messages::tenure::Terms;
+use cluster_messages::{ActionRequest, ExecutorPlace, NodeId, Operation, ToController};
 use cluster_tenure::{Holder, Refusal};
 
 use super::Resources;

@@ -1,6 +1,6 @@
 //! Caches the executor's results for the next join, and records them in the CIB.
 
-use cluster_mailbox::{
+use cluster_messages::{
     Acceptance, AgentName, ControllerPeer, ExecutorEvent, ExecutorPlace, OperationEnd,
 };
 use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};

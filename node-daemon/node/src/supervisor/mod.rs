@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Room, Target};
 use cluster_subsystems::fencer::BootMark;
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
-use cluster_mailbox::{Ending, Room};
+use cluster_messages::{Ending, Room};
 use cluster_types::threads::inherit;
 
 use super::instance::{self, Instance};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use cluster_mailbox::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem};
+use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem};
 use cluster_subsystems::transport::incoming::Incoming;
 use cluster_subsystems::transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;

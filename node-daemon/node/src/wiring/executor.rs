@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_mailbox::{Envelope, Now, Outputs, Room, Subsystem};
+use cluster_messages::{Envelope, Now, Outputs, Room, Subsystem};
 use cluster_subsystems::attributes::update;
 use cluster_subsystems::executor::{ExecutorRoom, RealExecutor};
 use lrm::in_process::Workers;

@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use cluster_subsystems::fencer::{FenceAgents, RealAgents};
 use cluster_types::threads::inherit;
 use fencing::agent::{Action, Metadata};

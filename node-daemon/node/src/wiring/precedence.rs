@@ -6,7 +6,7 @@
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::settings::Scheduling;
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 use lrm::driver::{run_as_nice, run_first};
 
 /// The nice value of those that may calculate for long: nine times as much of a processor as an ordinary thread.

@@ -12,7 +12,7 @@ use cluster_configuration::{directories, settings};
 use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::accounts::cluster_user;
-use cluster_mailbox::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
+use cluster_messages::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
 use cluster_policy::input::time::LOCAL;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};

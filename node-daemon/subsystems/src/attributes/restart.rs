@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::attribute_table::{Input, Message, Task, Update};
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 
 use super::Attributes;
 

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use cib_model::xpath::XPath;
-use cluster_mailbox::{
+use cluster_messages::{
     CibAnswer, CibOperation, CibRequest, CibUpdate, Membership, NodeName, Scope, Target,
 };
 

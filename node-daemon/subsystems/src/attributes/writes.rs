@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use cib_model::Document;
 use cib_model::attribute_table::{CibChange, CibWrite, Input, Message, Task, Update, WriteFailure};
-use cluster_mailbox::{
+use cluster_messages::{
     AttributesRequest, CibError, CibOperation, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
     SharedDocument,
 };

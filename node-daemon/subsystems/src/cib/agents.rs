@@ -3,7 +3,7 @@
 use cib_model::Document;
 use cib_model::configuration::ownership::agents_entries;
 use cib_model::manager::{CibOperation, CibRequest, CibUpdate, Scope, UpdateOrigin};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 /// Marks an agent's change among the groups of its origin. No real group has a colon.
 pub(crate) const GROUP: &str = "understudy:agent";

@@ -4,7 +4,7 @@ use cib_model::Element;
 use cib_model::manager::{CibPeer, Input, UpdateOrigin};
 use cib_model::patch::{Change, Content, Patch};
 use cluster_incident::event::{ConfigurationChange, Edit, EditKind, Event};
-use cluster_mailbox::Address;
+use cluster_messages::Address;
 
 const MAX_EDITS: usize = 5;
 /// Any other value may be a secret.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{CibPeer, CibUpdate, NodeId};
+use cluster_messages::{CibPeer, CibUpdate, NodeId};
 
 /// Longest wait of a change.
 const LONGEST: Duration = Duration::from_millis(250);

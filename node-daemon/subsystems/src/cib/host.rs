@@ -3,8 +3,8 @@
 use cib_model::Document;
 use cib_model::manager::{self, Host};
 use cib_model::schema::Schema;
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{Address, CibUpdate, Room};
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{Address, CibUpdate, Room};
 
 use crate::fencer::{WatchdogCheck, concerns_watchdog};
 

@@ -14,8 +14,8 @@ use std::io::{self, Write};
 
 use cib_model::patch::{Change, Patch};
 use cib_model::{Document, digest};
-use cluster_mailbox::Certificate;
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_messages::Certificate;
+use cluster_messages::mutation::{Mutation, planted};
 
 use super::directory::{Directory, OpenFile};
 
@@ -315,8 +315,9 @@ fn applied(text: &str, document: &Document) -> Result<Document, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use cib_model::patch::AttributeOrder;
+
+    use super::*;
 
     fn cib(epoch: u32, configuration: &str, status: &str) -> Document {
         let text = format!(

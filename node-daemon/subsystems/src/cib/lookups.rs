@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::manager::{CibRequest, Input};
 use cluster_ipc::accounts::{self, Account, Accounts, Key};
-use cluster_mailbox::{Address, CibAnswer, CibError, Now, Outputs};
+use cluster_messages::{Address, CibAnswer, CibError, Now, Outputs};
 
 use super::CibManager;
 

@@ -24,8 +24,8 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::manager::{Input, Manager, Output, Ring, Settings};
 use cib_model::schema::Schema;
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{
     Address, Body, CibAnswer, CibError, CibOperation, CibOutdated, Ending, Envelope, GroupView,
     Membership, NodeId, Now, Outputs, Room, Stable, Subsystem, ToController,
 };

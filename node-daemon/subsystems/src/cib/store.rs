@@ -8,9 +8,8 @@ use cib_model::configuration::versions;
 pub use cib_model::manager::Health;
 use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
-use cluster_mailbox::Certificate;
-use cluster_mailbox::SharedPatch;
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{Certificate, SharedPatch};
 
 use super::directory::{Directory, OpenFile, SystemDirectory};
 use super::journal::{self, Journal, Journals, Record, Turn};
@@ -469,9 +468,10 @@ impl<D: Directory> CibFiles<D> {
 mod tests {
     use std::fs;
 
+    use cib_model::patch::{AttributeOrder, Patch};
+
     use super::*;
     use crate::cib::apply::empty;
-    use cib_model::patch::{AttributeOrder, Patch};
 
     fn scratch(name: &str) -> PathBuf {
         let path = std::env::temp_dir().join(format!("cib-files-{name}-{}", std::process::id()));

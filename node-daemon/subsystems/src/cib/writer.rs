@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cib_model::manager::LocalChanges;
 use cib_model::patch::versioned;
-use cluster_mailbox::Certificate;
-use cluster_mailbox::SharedPatch;
+use cluster_messages::{Certificate, SharedPatch};
 use cluster_types::threads::inherit;
 
 use super::journal::Record;

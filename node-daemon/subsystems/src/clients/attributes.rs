@@ -4,7 +4,7 @@ use cib_model::manager::{CibAnswer, CibOperation, CibRequest, CibUpdate, Scope};
 use cib_model::{Document, Element};
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
+use cluster_messages::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
 
 use super::authority::Right;
 use super::session::SessionId;

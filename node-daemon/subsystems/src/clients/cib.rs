@@ -6,7 +6,7 @@ use cib_model::{Document, Element};
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{
+use cluster_messages::{
     CibAnswer, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
     SharedDocument, SharedPatch, UpdateOrigin,
 };

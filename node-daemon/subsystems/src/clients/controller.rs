@@ -2,7 +2,7 @@
 
 use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{
+use cluster_messages::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
     NodeId, Now, Outputs, PeerListing, Room, Scope, ToController,
 };
@@ -333,11 +333,12 @@ fn invoked(subject: &Subject, task: &str, failure: Option<&String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::clients::{Access, Action};
     use cluster_ipc::endpoint::Endpoint;
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::{Address, Body, CibError, Envelope, Target};
+    use cluster_messages::{Address, Body, CibError, Envelope, Target};
+
+    use super::*;
+    use crate::clients::{Access, Action};
 
     const HELLO: &str = "<create_request crm_task='hello' crm_sys_to='crmd' reference='1'><crm_xml><options \
                          client_name='crm_resource' major_version='0' minor_version='1'/></crm_xml></create_request>";

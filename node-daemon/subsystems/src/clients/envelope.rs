@@ -1,7 +1,7 @@
 //! The XML wrapper around IPC messages between clients and the controller or the supervisor.
 
 use cib_model::{Document, Element};
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 
 use super::session::Session;
 use super::tag::Tag;

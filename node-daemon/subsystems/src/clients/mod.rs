@@ -34,7 +34,7 @@ use cib_model::Document;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
-use cluster_mailbox::{
+use cluster_messages::{
     Body, CibError, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room,
 };
 
@@ -75,13 +75,13 @@ enum Kind {
     Cib(cib::Call),
     Attributes,
     /// A request to the attribute manager that waits for the ACLs' decision, and whether the client wants an answer.
-    AttributePermission(cluster_mailbox::SharedDocument, bool),
+    AttributePermission(cluster_messages::SharedDocument, bool),
     Controller(controller::Call),
     /// Whether the controller may be asked.
     Permission(controller::Call),
     Fencer(fencer::Call),
     /// Whether the fencer may be given the task.
-    FencePermission(fencer::Call, cluster_mailbox::FencingTask),
+    FencePermission(fencer::Call, cluster_messages::FencingTask),
     Supervisor(envelope::Request),
 }
 

@@ -3,7 +3,7 @@
 //! CIB clients get an error reply. Clients of the other protocols could mistake any reply for success or for an empty
 //! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
-use cluster_mailbox::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room, ToClients};
+use cluster_messages::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room, ToClients};
 
 use super::{Clients, Kind};
 
@@ -79,7 +79,7 @@ impl Clients {
 mod tests {
     use cluster_ipc::endpoint::Endpoint;
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::{
+    use cluster_messages::{
         Address, Body, CibOperation, Envelope, HiddenText, Interest, NodeId, RelayedClient, Target,
     };
 

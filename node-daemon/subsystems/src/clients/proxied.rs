@@ -3,7 +3,7 @@
 
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;
-use cluster_mailbox::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient};
+use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient};
 
 use super::session::SessionId;
 use super::{Access, Channel, Clients, Message};

@@ -2,7 +2,7 @@
 //! Remote node also the endpoints of the cluster's daemons.
 
 use cluster_ipc::frame::flag;
-use cluster_mailbox::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
 
 use super::session::SessionId;
 use super::{Clients, Endpoint, Message};

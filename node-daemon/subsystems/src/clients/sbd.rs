@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_ipc::endpoint::Endpoint;
-use cluster_mailbox::{Ending, Now, Outputs};
+use cluster_messages::{Ending, Now, Outputs};
 
 use super::{Clients, SessionId};
 
@@ -80,8 +80,7 @@ impl Clients {
 #[cfg(test)]
 mod tests {
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::ToClients;
-    use cluster_mailbox::{Address, Body, Envelope, NodeId, Room, Target};
+    use cluster_messages::{Address, Body, Envelope, NodeId, Room, Target, ToClients};
 
     use super::super::{Access, Action, Message};
     use super::*;

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-pub use cluster_ipc::server::{Authority, CLUSTER_USER, MAX_CONNECTIONS, groups_of};
-use cluster_ipc::server::{ConnectionId, News, Transport};
-use mio::Registry;
-use mio::event::Event;
-
-use super::{Action, Clients, SessionId};
 use cluster_ipc::accounts::{self, Account, Accounts, Key};
 use cluster_ipc::endpoint::{Endpoint, Place};
 use cluster_ipc::frame::{DISCONNECT, Frame};
 use cluster_ipc::parts::Assembly;
-use cluster_mailbox::{Envelope, NodeId, Now, Outputs, Room, Subsystem};
+pub use cluster_ipc::server::{Authority, CLUSTER_USER, MAX_CONNECTIONS, groups_of};
+use cluster_ipc::server::{ConnectionId, News, Transport};
+use cluster_messages::{Envelope, NodeId, Now, Outputs, Room, Subsystem};
+use mio::Registry;
+use mio::event::Event;
+
+use super::{Action, Clients, SessionId};
 
 /// The limit on buffered data from and to all clients together, in bytes.
 pub const MAX_MEMORY: usize = 256 << 20;

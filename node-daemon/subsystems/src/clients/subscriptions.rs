@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use cib_model::patch::{AttributeOrder, Patch};
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, digest};
-use cluster_mailbox::{
+use cluster_messages::{
     CibAnswer, CibChanged, CibError, CibOperation, CibRequest, Interest, Outputs, Room, Scope,
     SharedDocument, UpdateOrigin,
 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{ControllerRequest, Now, Outputs, Room};
+use cluster_messages::{ControllerRequest, Now, Outputs, Room};
 
 use super::authority::Right;
 use super::envelope::{Answerer, Request};

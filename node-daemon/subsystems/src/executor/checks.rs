@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cluster_ipc::check;
-use cluster_mailbox::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
 use lrm::executor::RunId;
 use lrm::invocation::CommandLine;
 use lrm::operation::ResourceId;

@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::{Now, RemoteNews};
+use cluster_messages::{Now, RemoteNews};
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{
     CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation, OperationResult,

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use cluster_mailbox::tenure::{GatedAction, TenureRequest, Terms};
-use cluster_mailbox::{
+use cluster_messages::tenure::{GatedAction, TenureRequest, Terms};
+use cluster_messages::{
     AgentName, ExecutorPlace, ExecutorRequest, Operation, OperationEnd, Outputs,
 };
 use cluster_tenure::Stamp;

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use lrm::agent::AgentSpec;
 use lrm::executor::OperationResult;
 use lrm::operation::{Action, Interval, Request, ResourceId};

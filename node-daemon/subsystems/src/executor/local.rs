@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use lrm::agent::AgentSpec;
 use lrm::driver::{Driver, DriverConfig, Fencer, LinkMonitor};
 use lrm::executor::{

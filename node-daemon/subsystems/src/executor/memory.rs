@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cluster_mailbox::{Acceptance, ExecutorPlace, Operation, OperationEnd};
+use cluster_messages::{Acceptance, ExecutorPlace, Operation, OperationEnd};
 use lrm::history;
 use lrm::outcome::ExecStatus;
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use cluster_mailbox::{ExecutorPlace, ExecutorRequest};
+use cluster_messages::{ExecutorPlace, ExecutorRequest};
 use lrm::agent::AgentSpec;
 use lrm::metadata::AgentMetadata;
 

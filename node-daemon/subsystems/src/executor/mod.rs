@@ -25,9 +25,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_mailbox::operation::{acceptance, agent_of, attributes, context, lrm_request};
-use cluster_mailbox::tenure::Terms;
-use cluster_mailbox::{
+use cluster_messages::operation::{acceptance, agent_of, attributes, context, lrm_request};
+use cluster_messages::tenure::Terms;
+use cluster_messages::{
     Address, AgentName, AlertRun, Body, Delivery, DeviceQuestion, Ending, Envelope, ExecutorEvent,
     ExecutorPlace, ExecutorRequest, FenceAnswer, FenceRequest, FencerEvent, FencingTask, Now,
     Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem, ToController, ToExecutor,

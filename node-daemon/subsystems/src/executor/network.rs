@@ -1,15 +1,14 @@
 //! TLS connections to Pacemaker Remote nodes, authenticated with the cluster's pre-shared key.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use cluster_types::threads::inherit;
 use lrm::remote::{ConnectionError, PresharedKey, RemoteExecutor, TlsError};
 use mio::{Interest, Registry, Token};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster_ipc::frame::flag;
-use cluster_mailbox::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
 use lrm::executor::{Event, EventKind};
 use lrm::operation::{CallId, ClientId, ResourceId};
 use lrm::protocol::{Numbered, ServerMessage};

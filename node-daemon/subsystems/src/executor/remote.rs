@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cluster_mailbox::{
+use cluster_messages::{
     ExecutorEvent, ExecutorPlace, ExecutorRequest, Now, Outputs, RemoteEvent, RemoteNews,
     RemoteOrder, RemoteRequest, Room,
 };

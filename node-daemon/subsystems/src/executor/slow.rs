@@ -2,7 +2,7 @@
 
 use cluster_incident::event::{Event, SlowOperation};
 use cluster_incident::millis;
-use cluster_mailbox::Outputs;
+use cluster_messages::Outputs;
 use lrm::executor::SlowRun;
 
 pub(super) fn record(run: &SlowRun, out: &mut Outputs) {

@@ -1,11 +1,9 @@
 use std::collections::VecDeque;
 
-use cluster_mailbox::ToMessaging;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{HiddenValues, NodeId, Target};
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{HiddenValues, NodeId, Target, ToMessaging};
 use lrm::executor::{CancelError, ExecuteError, FenceRequest, Recipients};
-use lrm::operation::CallId;
-use lrm::operation::Request;
+use lrm::operation::{CallId, Request};
 
 use super::*;
 
@@ -336,7 +334,7 @@ fn a_start_whose_resource_is_forgotten_while_it_waits_for_its_agent_has_an_end()
 
 #[test]
 fn a_cleanup_on_a_remote_node_is_confirmed_like_a_local_one() {
-    use cluster_mailbox::{RemoteNews, RemoteOrder, RemoteRequest};
+    use cluster_messages::{RemoteNews, RemoteOrder, RemoteRequest};
     let mut executor = ExecutorRoom::new("n1", Notes::default());
     let order = RemoteOrder::Executor(ExecutorRequest::Unregister { resource: "r".to_owned() });
     let request = RemoteRequest { node: "far".to_owned(), order };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cluster_ipc::frame::flag;
-use cluster_mailbox::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
 use lrm::protocol::{Payload, ProxyMessage};
 
 /// Most of them at a time.
@@ -147,10 +147,10 @@ impl Visitors {
 
 #[cfg(test)]
 mod tests {
+    use cluster_messages::Body;
     use lrm::protocol::Service;
 
     use super::*;
-    use cluster_mailbox::Body;
 
     fn said(out: &mut Outputs) -> Vec<String> {
         let word = |body| match body {

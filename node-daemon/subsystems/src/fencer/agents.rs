@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use fencing::executor::AgentRun;
 use fencing::name::AgentName;
 use fencing::process::{Finished, ProcessDriver};

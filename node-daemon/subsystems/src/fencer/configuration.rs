@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::configuration::watchdog::Setting;
 use cib_model::{DateTime, Document};
-use cluster_mailbox::{CibUpdate, Scope};
+use cluster_messages::{CibUpdate, Scope};
 use fencing::fencer::Configuration;
 use fencing::watchdog::WatchdogMismatch;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cluster_incident::event::{Event, agent_text};
-use cluster_mailbox::{FenceVerb, FencingTask, Outputs};
+use cluster_messages::{FenceVerb, FencingTask, Outputs};
 use fencing::agent::Action;
 use fencing::delay::Delay;
 use fencing::executor::{AgentReport, RunId};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::{LeaseState, NodeId};
+use cluster_messages::{LeaseState, NodeId};
 use fencing::watchdog::least_wait;
 
 #[derive(Debug, Default)]

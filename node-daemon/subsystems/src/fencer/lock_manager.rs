@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_mailbox::{
+use cluster_messages::{
     Address, FenceAnswer, FenceRequest, FenceVerb, FencingTask, Membership, NodeId, Now, Outputs,
 };
 use fencing::message::State;

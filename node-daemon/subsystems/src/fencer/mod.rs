@@ -24,8 +24,8 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::configuration::watchdog::Setting;
 use cluster_infrastructure::fence_config::RaceDelay;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
     FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
     Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer,
@@ -129,7 +129,7 @@ enum Reading {
 const PACE: Duration = Duration::from_millis(20);
 /// The same among more than [`FEW`] nodes, where a reading costs more than the change.
 const PACE_OF_MANY: Duration = Duration::from_millis(500);
-const FEW: usize = cluster_mailbox::SMALL_CLUSTER;
+const FEW: usize = cluster_messages::SMALL_CLUSTER;
 /// So many readings may be without a pause.
 const BURST: u32 = 6;
 

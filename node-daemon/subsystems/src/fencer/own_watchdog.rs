@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::configuration::watchdog::{Setting, UNARMED};
 use cib_model::{DateTime, Document};
-use cluster_mailbox::{
+use cluster_messages::{
     Ending, Membership, NodeId, Now, Outputs, ToFencer, ToWatchdog, WatchdogDuty, WatchdogState,
 };
 use cluster_tenure::State;

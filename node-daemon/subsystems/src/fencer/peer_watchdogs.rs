@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::{Membership, NodeId, Now, WatchdogState};
+use cluster_messages::{Membership, NodeId, Now, WatchdogState};
 use cluster_tenure::{State, Summary};
 use fencing::fencer::Host;
 use fencing::name::NodeName;

@@ -1,6 +1,6 @@
 //! Translates requests and answers between mailbox messages and the types of the `fencing` crate.
 
-use cluster_mailbox::{
+use cluster_messages::{
     DeviceQuestion, FenceVerb, FencingRecord, FencingResult, FencingTask, HiddenValues, LevelTarget,
 };
 use fencing::agent::Action;

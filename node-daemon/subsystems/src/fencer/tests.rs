@@ -1,7 +1,7 @@
 mod pair;
 mod trio;
 
-use cluster_mailbox::{
+use cluster_messages::{
     CibAnswer, FenceVerb, GroupView, LeaseState, Membership, NodeName as Named, SharedDocument,
     Target,
 };

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::tenure::holder_named;
-use cluster_mailbox::{NodeName, Outputs, ToMessaging};
+use cluster_messages::tenure::holder_named;
+use cluster_messages::{NodeName, Outputs, ToMessaging};
 use cluster_tenure::{Summary, Ticket};
 use fencing::history::{History, Record};
 use fencing::name::OperationId;

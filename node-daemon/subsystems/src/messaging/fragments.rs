@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster_mailbox::{MAX_FRAME, NodeId, Room};
+use cluster_messages::{MAX_FRAME, NodeId, Room};
 
 /// Maximum size of a fragment, in bytes.
 pub const MAX_CHUNK: usize = 256 << 10;

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_mailbox::{LeaseState, NodeId, Room, ToController, ToFencer};
+use cluster_messages::{LeaseState, NodeId, Room, ToController, ToFencer};
 use cpg::Time;
 use cpg::endpoint::Endpoint;
 use cpg::link::Contact;

@@ -8,7 +8,7 @@
 //! events and lends it the node for sending. `driver` runs it on real sockets, and serves the control socket.
 //!
 //! ```
-//! use cluster_mailbox::{NodeId, Now, Room};
+//! use cluster_messages::{NodeId, Now, Room};
 //! use cluster_subsystems::messaging::{Messaging, VotesStore};
 //! use cpg::node::Node;
 //! use cpg::protocol::Boot;
@@ -78,7 +78,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, Addressed, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
     ToController, ToFencer,
 };

@@ -1,6 +1,6 @@
 //! Administrative requests: change votes, reload the configuration, kill a node.
 
-use cluster_mailbox::{NodeId, NodeName, Now};
+use cluster_messages::{NodeId, NodeName, Now};
 use quorum::device::QuorumDevice;
 use quorum::options::{NodeVotes, Section};
 use quorum::votes;

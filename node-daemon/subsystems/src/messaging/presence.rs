@@ -1,6 +1,6 @@
 //! Notifies subsystems when others exit or start, so that nobody waits for a process that is gone.
 
-use cluster_mailbox::{Room, ToAttributes, ToClients};
+use cluster_messages::{Room, ToAttributes, ToClients};
 use cpg::group::{ChangeReason, View};
 
 use super::Messaging;

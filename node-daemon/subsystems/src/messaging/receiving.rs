@@ -1,6 +1,6 @@
 //! Delivery of messages from the ring to local subsystems.
 
-use cluster_mailbox::{GroupView, NodeId, Now, Parcel, Room, Sealed, Stable, Target};
+use cluster_messages::{GroupView, NodeId, Now, Parcel, Room, Sealed, Stable, Target};
 use cpg::group::{ClientId, Event, View};
 use cpg::node::NodeEvent;
 use quorum::votes;

@@ -9,7 +9,7 @@ use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
-use cluster_mailbox::{NodeId, NodeName, Now, Room, ToObserver};
+use cluster_messages::{NodeId, NodeName, Now, Room, ToObserver};
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cluster_ipc::control::calls::MAX_TIMEOUT;
 use cluster_ipc::control::release::{OLDEST_PEER, RELEASE, is_too_old};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cpg::protocol::Configuration;
 
 use super::Messaging;

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Now, decode, encode};
+use cluster_messages::{NodeId, Now, decode, encode};
 use cpg::protocol::{Configuration, ConfigurationKind};
 
 use super::Messaging;

@@ -1,6 +1,6 @@
 //! Sending of messages from local subsystems to the ring.
 
-use cluster_mailbox::{Body, Envelope, Room, Sealed, ToMessaging, encode};
+use cluster_messages::{Body, Envelope, Room, Sealed, ToMessaging, encode};
 use cpg::Guarantee;
 use cpg::node::Node;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_ipc::control::{Claims, Holder};
-use cluster_mailbox::tenure::{HolderListing, TenureRequest};
-use cluster_mailbox::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, ToMessaging};
+use cluster_messages::tenure::{HolderListing, TenureRequest};
+use cluster_messages::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, ToMessaging};
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 

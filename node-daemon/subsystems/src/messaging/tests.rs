@@ -136,7 +136,7 @@ fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
 
 #[test]
 fn the_clients_subsystem_learns_which_subsystems_are_down() {
-    use cluster_mailbox::ToClients;
+    use cluster_messages::ToClients;
     let Alone { mut messaging, mut node, time } = Alone::new();
     for room in [Room::Cib, Room::Fencer, Room::Executor, Room::Clients] {
         messaging.attach(room);

@@ -1,7 +1,7 @@
 //! The quorum state of each membership, and how long that state remains valid.
 
 use bytes::Bytes;
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 use quorum::notice::{Notice, Severity};

@@ -50,8 +50,9 @@ impl Waiting {
 
 #[cfg(test)]
 mod tests {
+    use cluster_messages::Room;
+
     use super::*;
-    use cluster_mailbox::Room;
 
     #[test]
     fn few_large_messages_fill_it_as_many_small_ones_do() {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_ipc::Place;
-use cluster_mailbox::{Address, Body, Envelope, NodeId, Now, Outputs, Room, Subsystem, Target};
+use cluster_messages::{Address, Body, Envelope, NodeId, Now, Outputs, Room, Subsystem, Target};
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 use lrm::driver::run_first;
 use lrm::remote::{Connection, PresharedKey, listen};

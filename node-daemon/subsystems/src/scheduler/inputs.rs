@@ -14,7 +14,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use cib_model::{CibVersion, Version};
-use cluster_mailbox::SharedDocument;
+use cluster_messages::SharedDocument;
 use cluster_types::files::AtomicFile;
 
 use crate::clients::legacy::for_old_clients;

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cib_model::settings::{ClusterOption, Settings};
-use cluster_mailbox::mutation::{Mutation, planted};
-use cluster_mailbox::{
+use cluster_messages::mutation::{Mutation, planted};
+use cluster_messages::{
     Body, Ending, Envelope, Now, Outputs, ReviewAnswer, Room, ScheduleAnswer, ScheduleRequest,
     SharedTransition, Subsystem, ToController, ToScheduler,
 };

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use cib_model::{DateTime, Document};
-use cluster_mailbox::is_connection;
+use cluster_messages::is_connection;
 use policy_engine::Options;
 use policy_engine::transition::{GraphAction, Synapse, Transition};
 

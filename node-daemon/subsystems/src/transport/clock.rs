@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use cluster_mailbox::Now;
+use cluster_messages::Now;
 use rustix::time::{ClockId, clock_gettime};
 
 /// Reads the clocks. Create one per process and copy it.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use cluster_mailbox::{Envelope, Room};
+use cluster_messages::{Envelope, Room};
 
 pub use crate::transport::frame::frame;
 use crate::transport::incoming::Incoming;

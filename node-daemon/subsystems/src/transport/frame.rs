@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use cluster_mailbox::{FrameError, MAX_FRAME};
+use cluster_messages::{FrameError, MAX_FRAME};
 
 /// Bytes of the length.
 const HEADER: usize = 4;

@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel}
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use cluster_mailbox::{Envelope, NodeId, Parcel, Room, Sealed, Target};
+use cluster_messages::{Envelope, NodeId, Parcel, Room, Sealed, Target};
 use mio::Waker;
 
 use crate::transport::frame::frame;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 use std::{fs, io, thread};
 
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 use cluster_types::threads::inherit;
 
 use crate::transport::make_private;

@@ -7,7 +7,7 @@
 //!
 //! # Example
 //! ```
-//! use cluster_mailbox::{Address, Body, Envelope, NodeId, Room, Target};
+//! use cluster_messages::{Address, Body, Envelope, NodeId, Room, Target};
 //! use cluster_subsystems::transport::{Mail, Mailbox, Mailboxes, Outbox};
 //!
 //! let node = NodeId::new(1).unwrap();

@@ -13,7 +13,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cluster_mailbox::{Address, NodeId, Parcel, Room, Sealed, decode};
+use cluster_messages::{Address, NodeId, Parcel, Room, Sealed, decode};
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::net::sockopt::socket_peercred;
@@ -270,7 +270,7 @@ mod tests {
     use std::thread;
     use std::time::{Duration, Instant};
 
-    use cluster_mailbox::{Body, Envelope, Target};
+    use cluster_messages::{Body, Envelope, Target};
     use mio::{Events, Poll};
 
     use super::*;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use cib_model::Document;
 use cluster_ipc::Place;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, Body, ControllerAnswer, ControllerRequest, Envelope, FenceAnswer, GroupView, NodeId,
     Now, Outputs, PeerListing, Room, SharedPatch, Stable, Subsystem, Target,
 };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 use cluster_subsystems::executor::LocalExecutor;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 use cluster_subsystems::fencer::FenceAgents;
 use fencing::agent::{Action as FenceAction, Metadata};
 use fencing::executor::{AgentReport, AgentRun};

@@ -8,7 +8,7 @@ mod resource;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use serde::{Deserialize, Serialize};
 
 pub use executor::VirtualExecutor;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster_lab::order::{self, Event, Trace};
 use cluster_lab::sweep::Held;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use lrm::operation::Parameters;
 
 use super::Call;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use fastrand::Rng;
 
 use super::settings::Setting;

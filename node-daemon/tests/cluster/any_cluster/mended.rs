@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 
 use super::shape::{Feature, Shape};
 use crate::world::{Fault, World, id};

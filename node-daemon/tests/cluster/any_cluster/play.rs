@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use super::settings::Setting;
 use super::shape::Feature;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use fastrand::Rng;
 use serde::{Deserialize, Serialize};
 

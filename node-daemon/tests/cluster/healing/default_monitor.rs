@@ -1,6 +1,6 @@
 //! Services for which the configuration has no monitor.
 
-use cluster_mailbox::Room;
+use cluster_messages::Room;
 
 use crate::scene::{Bed, each_seed, with_init_defaults};
 use crate::world::Fault;

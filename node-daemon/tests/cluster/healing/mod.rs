@@ -9,7 +9,7 @@ mod second_copies;
 use cib_model::Document;
 use cib_model::configuration::initial;
 use cluster_lab::order::{self, Event};
-use cluster_mailbox::{Body, Room};
+use cluster_messages::{Body, Room};
 
 use crate::scene::{Bed, Scene};
 use crate::world::id;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 #[derive(Debug, Default)]
 pub struct Dependencies {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use crate::agents::{Call, Reality, Role, is_promotable};
 

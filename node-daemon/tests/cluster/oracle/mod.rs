@@ -8,7 +8,7 @@ mod policy;
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 pub use claims::assert_claimed;
 pub use dependencies::Dependencies;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{CibUpdate, NodeId, Scope};
+use cluster_messages::{CibUpdate, NodeId, Scope};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::id;

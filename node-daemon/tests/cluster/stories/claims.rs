@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cib_model::DateTime;
 use cluster_incident::analysis::explain;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{
     CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Room, Scope,
 };
 use cluster_policy::health::{Facts, Probe, assess};

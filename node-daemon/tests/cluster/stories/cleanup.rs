@@ -1,6 +1,6 @@
 //! The steps of a cleanup, as `cluster-client` takes them, from a slow client.
 
-use cluster_mailbox::{ControllerRequest, Room, ToController};
+use cluster_messages::{ControllerRequest, Room, ToController};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};

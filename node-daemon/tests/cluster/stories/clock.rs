@@ -1,6 +1,6 @@
 //! What happens because time has passed: failures expire, rules come into effect.
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id};

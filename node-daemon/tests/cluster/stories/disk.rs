@@ -1,7 +1,7 @@
 //! Disks are full: the cluster goes on in memory, and calls nothing durable that is not.
 
 use cib_model::Document;
-use cluster_mailbox::{
+use cluster_messages::{
     Body, CibError, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument,
 };
 

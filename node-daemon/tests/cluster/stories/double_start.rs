@@ -1,6 +1,6 @@
 //! Scenarios that have started a resource twice on real processes.
 
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room};
 
 use crate::agents::{Delay, Role};
 use crate::assert_sound;

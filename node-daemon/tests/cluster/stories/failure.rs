@@ -1,6 +1,6 @@
 //! Resources that fail, and what administrators do then.
 
-use cluster_mailbox::{AgentName, Body, ControllerRequest, NodeId, Room};
+use cluster_messages::{AgentName, Body, ControllerRequest, NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};

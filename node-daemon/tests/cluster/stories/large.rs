@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use cluster_messages::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
 
 use crate::world::{World, id};
 use crate::{check, configuration, settle, started, whole_and_quiet};

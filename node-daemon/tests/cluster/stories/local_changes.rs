@@ -1,6 +1,6 @@
 //! Configuration changes that are acknowledged without a majority.
 
-use cluster_mailbox::{CibError, NodeId, Room};
+use cluster_messages::{CibError, NodeId, Room};
 
 use super::disk::{answer, ask};
 use crate::agents::FenceMode;

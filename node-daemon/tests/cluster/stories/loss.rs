@@ -1,7 +1,7 @@
 //! The DC crashes, alone or with others.
 
 use cluster_controller::State;
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::{World, id, name};

@@ -1,6 +1,6 @@
 //! Requests to a subsystem of another node that exits.
 
-use cluster_mailbox::{Body, ControllerAnswer, ControllerRequest, Room};
+use cluster_messages::{Body, ControllerAnswer, ControllerRequest, Room};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::{Fault, name};

@@ -1,6 +1,6 @@
 //! What operations may have follow when they fail (`on-fail`).
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::id;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::elements::TransitionKey;
 use cluster_controller::State;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, Body, ControllerPeer, Envelope, Membership, Now, Outputs, Room, Subsystem, Target,
 };
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_controller::State;
-use cluster_mailbox::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
+use cluster_messages::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{DateTime, Document, Score};
-use cluster_mailbox::{CibUpdate, Scope};
+use cluster_messages::{CibUpdate, Scope};
 use fastrand::Rng;
 use policy_engine::forecast::{Assumptions, Change, ChangeKind, Forecast, predict};
 

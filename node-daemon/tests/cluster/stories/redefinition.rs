@@ -1,6 +1,6 @@
 //! The agent or the parameters of an active resource change.
 
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Command, Fault, id};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_mailbox::{CibUpdate, Room, Scope};
+use cluster_messages::{CibUpdate, Room, Scope};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Event, Fault, id};

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::ToController;
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room, ToController};
 
 use crate::agents::{Deed, FenceMode};
 use crate::assert_sound;

@@ -1,7 +1,7 @@
 //! Tickets that a site is granted and that are taken from it.
 
 use cluster_incident::analysis::explain;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::id;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Room};
+use cluster_messages::{NodeId, Room};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Event, Fault, ROOMS, id, name};

@@ -6,7 +6,7 @@ use cib_model::configuration::Configuration;
 use cib_model::configuration::trial::{self, Outcome, Trial};
 use cib_model::patch::Patch;
 use cib_model::{DateTime, Document};
-use cluster_mailbox::{CibUpdate, Scope, SharedDocument};
+use cluster_messages::{CibUpdate, Scope, SharedDocument};
 use cluster_policy::{Applied, Context, Policy, Store, plan};
 use policy_engine::healing::failures;
 

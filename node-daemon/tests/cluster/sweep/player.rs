@@ -7,7 +7,7 @@ use cib_model::Document;
 use cluster_lab::cib;
 use cluster_lab::order::Event;
 use cluster_lab::sweep::{History, Names, OPTIONS, Role, Step};
-use cluster_mailbox::{
+use cluster_messages::{
     Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument,
 };
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use super::history::{Defect, Event, History};
 use super::layout::{CROWD, Layout, NODES, Service, needs, primitive};

@@ -1,7 +1,7 @@
 //! Administrative commands, as the requests that the CLI tools send.
 
 use cib_model::Element;
-use cluster_mailbox::{ControllerRequest, NodeId, Room};
+use cluster_messages::{ControllerRequest, NodeId, Room};
 
 use super::{World, name};
 

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_mailbox::{CibKept, NodeId, Room};
+use cluster_messages::{CibKept, NodeId, Room};
 use cluster_subsystems::messaging::VotesStore;
 use quorum::store::Persistent;
 

@@ -9,7 +9,7 @@ use cluster_incident::event::Event;
 use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
-use cluster_mailbox::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
+use cluster_messages::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
 use cluster_subsystems::messaging::Messaging;
 
 use super::{EPOCH, World, name};

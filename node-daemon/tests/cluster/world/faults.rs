@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{Body, NodeId, Outputs, Room};
+use cluster_messages::{Body, NodeId, Outputs, Room};
 use cluster_subsystems::cib::CibManager;
 use cluster_subsystems::executor::ExecutorRoom;
 

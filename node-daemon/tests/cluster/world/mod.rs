@@ -23,8 +23,8 @@ use bytes::Bytes;
 use cib_model::Document;
 use cluster_controller::Controller;
 use cluster_lab::order::Event as Traced;
-use cluster_mailbox::tenure::HolderListing;
-use cluster_mailbox::{
+use cluster_messages::tenure::HolderListing;
+use cluster_messages::{
     Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
     Subsystem, Target, ToController, ToExecutor, encode,
 };
@@ -576,7 +576,7 @@ impl World {
             if self.encode_all
                 || matches!(
                     envelope.body,
-                    Body::ToController(cluster_mailbox::ToController::Reviewed(_))
+                    Body::ToController(cluster_messages::ToController::Reviewed(_))
                 )
             {
                 envelope = Envelope::decode(&encode(&envelope).unwrap()).unwrap();

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use super::{Event, World};
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use super::{Event, Fault, SimNode, World};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_mailbox::{NodeId, Now};
+use cluster_messages::{NodeId, Now};
 use cluster_subsystems::executor::{LinkEvent, LinkOrder, Links, LocalExecutor};
 use lrm::executor::EventKind;
 use lrm::operation::{ClientId, Resource};

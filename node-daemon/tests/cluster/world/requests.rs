@@ -1,8 +1,8 @@
 //! What local clients ask the subsystems of a node.
 
 use cib_model::Document;
-use cluster_mailbox::tenure::TenureRequest;
-use cluster_mailbox::{
+use cluster_messages::tenure::TenureRequest;
+use cluster_messages::{
     Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
     ControllerPeer, ControllerRequest, Envelope, FenceRequest, FenceVerb, FencingTask,
     HistoryRecord, NodeId, Outputs, Room, Scope, SharedDocument, Target, UpdateOrigin,

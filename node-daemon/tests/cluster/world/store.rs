@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use cib_model::Document;
-use cluster_mailbox::SharedPatch;
+use cluster_messages::SharedPatch;
 use cluster_subsystems::cib::{
     Certificate, CibFiles, Directory, Health, Loaded, LocalChanges, Record, Store,
 };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use cluster_mailbox::{Body, NodeId, Outputs, Room, Subsystem};
+use cluster_messages::{Body, NodeId, Outputs, Room, Subsystem};
 
 use super::{Event, Fault, ROOMS, SimNode, Traced, World, name};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_mailbox::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
+use cluster_messages::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
 use cluster_subsystems::fencer::{BootMark, FencerRoom};
 use cluster_subsystems::messaging::driver::has_claims;
 use fencing::watchdog::FeedingPlan;

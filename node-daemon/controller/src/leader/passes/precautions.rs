@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cib_model::{Document, Element};
-use cluster_mailbox::mutation::{Mutation, planted};
+use cluster_messages::mutation::{Mutation, planted};
 use policy_engine::transition::{ActionKind, ActionRef, GraphAction, Synapse, Transition};
 
 use crate::leader::run::{base, connection, is_probe, node, task};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cib_model::Document;
-use cluster_mailbox::ToController;
+use cluster_messages::ToController;
 use policy_engine::transition::{GraphAction, Transition};
 
 use super::precautions::with_followers;

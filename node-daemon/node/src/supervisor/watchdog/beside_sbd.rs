@@ -6,7 +6,7 @@ use std::{fs, io, thread};
 
 use cluster_configuration::directories;
 use cluster_configuration::sbd::Sbd;
-use cluster_mailbox::{Body, HealthQuestion, Room};
+use cluster_messages::{Body, HealthQuestion, Room};
 use cluster_types::files::AtomicFile;
 use fencing::watchdog::least_wait;
 
@@ -189,7 +189,7 @@ impl Watcher {
 
 #[cfg(test)]
 mod tests {
-    use cluster_mailbox::{HealthAnswer, Membership};
+    use cluster_messages::{HealthAnswer, Membership};
 
     use super::*;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_mailbox::{HealthAnswer, Room};
+use cluster_messages::{HealthAnswer, Room};
 use fencing::watchdog::{FeedingPlan, least_wait};
 
 use super::vigil::{Duty, VITAL, Vigil};

@@ -21,7 +21,7 @@ use std::{io, thread};
 use cluster_admin::watchdog::Host;
 use cluster_configuration::sbd::Sbd;
 use cluster_incident::event::Event;
-use cluster_mailbox::{
+use cluster_messages::{
     Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target, ToFencer, ToWatchdog,
     WatchdogDuty,
 };
@@ -224,7 +224,7 @@ mod tests {
     use std::time::Instant;
 
     use cluster_configuration::WatchdogSettings;
-    use cluster_mailbox::HealthAnswer;
+    use cluster_messages::HealthAnswer;
     use fencing::watchdog::{Watchdog, WatchdogError};
 
     use super::*;

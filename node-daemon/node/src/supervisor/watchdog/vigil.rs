@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_incident::event::Event;
-use cluster_mailbox::{HealthAnswer, Room};
+use cluster_messages::{HealthAnswer, Room};
 use fencing::watchdog::{Feeder, FeederInput, FeederOutput, FeedingPlan};
 
 /// Subsystems that must answer. The scheduler may calculate for long, and the others follow these.

@@ -2,7 +2,7 @@
 
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{
+use cluster_messages::{
     FenceAnswer, FenceDevice, FencerEvent, FencerNotice, FencingRecord, FencingResult,
 };
 

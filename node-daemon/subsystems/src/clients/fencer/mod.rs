@@ -7,13 +7,14 @@ mod permission;
 use cib_model::{Document, Element};
 
 pub(super) use self::answers::News;
+use cluster_ipc::parts::Message;
+use cluster_messages::{FenceRequest, FencingResult, FencingTask, Now, Outputs, Room};
+
 use self::answers::with_result;
 use super::authority::{Permit, Right};
 use super::session::{Session, SessionId};
 use super::tag::Tag;
 use super::{Clients, Kind};
-use cluster_ipc::parts::Message;
-use cluster_mailbox::{FenceRequest, FencingResult, FencingTask, Now, Outputs, Room};
 
 /// Fencing of oneself is allowed.
 const ALLOW_SELF: u32 = 2;
@@ -157,7 +158,7 @@ impl Clients {
 mod tests {
     use cluster_ipc::endpoint::Endpoint;
     use cluster_ipc::frame::Layout;
-    use cluster_mailbox::{Body, NodeId};
+    use cluster_messages::{Body, NodeId};
 
     use super::*;
     use crate::clients::Access;

@@ -1,7 +1,7 @@
 //! Parses client requests to the fencer.
 
 use cib_model::Element;
-use cluster_mailbox::{
+use cluster_messages::{
     DeviceQuestion, FenceVerb, FencingResult, FencingTask, HiddenValues, LevelTarget,
 };
 

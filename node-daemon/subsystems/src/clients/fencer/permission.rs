@@ -3,7 +3,7 @@
 
 use cib_model::Document;
 use cluster_ipc::parts::Message;
-use cluster_mailbox::{
+use cluster_messages::{
     CibAnswer, CibOperation, CibRequest, CibUpdate, FencingTask, Outputs, Room, Scope,
 };
 

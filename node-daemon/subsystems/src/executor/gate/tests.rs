@@ -1,4 +1,4 @@
-use cluster_mailbox::{Body, HiddenValues, ToMessaging};
+use cluster_messages::{Body, HiddenValues, ToMessaging};
 use cluster_tenure::Role;
 use lrm::outcome::ExecStatus;
 

@@ -1,6 +1,6 @@
 //! The fencers of n1 and its target n2, and the real state of n2's host. A third node gives n1 quorum.
 
-use cluster_mailbox::WatchdogState;
+use cluster_messages::WatchdogState;
 
 use super::*;
 

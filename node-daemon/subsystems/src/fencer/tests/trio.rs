@@ -92,7 +92,7 @@ fn nodes_that_boot_do_not_count_a_serving_node_as_reset() {
 fn a_quorum_with_lowered_expected_votes_has_no_witness() {
     for (is_majority, is_fenced) in [(true, true), (false, false)] {
         let mut trio = Trio::new(PLAIN);
-        trio.tell(0, 0, cluster_mailbox::ToFencer::QuorumIsMajority(is_majority));
+        trio.tell(0, 0, cluster_messages::ToFencer::QuorumIsMajority(is_majority));
         assert_eq!(trio.fence().is_fenced, is_fenced);
     }
 }

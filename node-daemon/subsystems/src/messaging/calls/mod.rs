@@ -7,7 +7,7 @@ mod protocol;
 
 use bytes::Bytes;
 pub use cluster_ipc::control::calls::{CallError, Here, MAX_PAYLOAD, MAX_TIMEOUT, Request};
-use cluster_mailbox::{NodeId, decode, encode};
+use cluster_messages::{NodeId, decode, encode};
 
 pub(crate) use self::protocol::Calls;
 pub use self::protocol::{Action, Origin};

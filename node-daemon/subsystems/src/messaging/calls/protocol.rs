@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{Answer, CallError, MAX_PAYLOAD, MAX_SERVED, MAX_TIMEOUT, Request};

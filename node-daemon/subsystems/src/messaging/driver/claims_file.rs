@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use cluster_mailbox::decode;
+use cluster_messages::decode;
 use cluster_tenure::StoredClaims;
 use cluster_types::files::AtomicFile;
 
@@ -75,7 +75,7 @@ mod tests {
         let file = ClaimsFile::in_directory(directory.path());
         assert_eq!(file.read().unwrap(), b"");
         assert!(file.may_hold_any(), "nothing is known");
-        for none in [Vec::new(), cluster_mailbox::encode(&StoredClaims::default()).unwrap()] {
+        for none in [Vec::new(), cluster_messages::encode(&StoredClaims::default()).unwrap()] {
             file.write(&none).unwrap();
             assert!(!file.may_hold_any());
         }

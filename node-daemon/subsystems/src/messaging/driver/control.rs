@@ -10,7 +10,7 @@ use cluster_ipc::control::admin::StagedOrder;
 use cluster_ipc::control::calls::CallError;
 use cluster_ipc::control::server::{Caller, Framing, Limits, Server};
 use cluster_ipc::control::{Failure, MAX_REQUEST, Request, Response, socket};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use mio::{Registry, Token};
 
 use super::{RingError, RingLoop};

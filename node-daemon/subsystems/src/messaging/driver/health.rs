@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use cluster_mailbox::{Address, Envelope, HealthAnswer, Room, Target};
+use cluster_messages::{Address, Envelope, HealthAnswer, Room, Target};
 use cluster_types::threads::ThreadGroup;
 use rustix::process::Pid;
 

@@ -26,7 +26,7 @@ use cluster_configuration::keys::{Effect, OwnKeys};
 use cluster_configuration::{NodeSettings, SettingsError, directories};
 use cluster_ipc::control::admin::Answer;
 use cluster_ipc::control::server::Caller;
-use cluster_mailbox::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
+use cluster_messages::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
 use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
 use mio::{Token, Waker};

@@ -29,7 +29,7 @@ fn claims_are_read_in_the_same_boot() {
         fs::write(&path, bytes).unwrap();
 
         let stored = ClaimsFile::in_directory(directory.path()).read().unwrap();
-        let claims: StoredClaims = cluster_mailbox::decode(&stored).unwrap();
+        let claims: StoredClaims = cluster_messages::decode(&stored).unwrap();
         let expected = json!([[{ "resource": "web", "role": "Active" }, null]]);
         assert_eq!(serde_json::to_value(claims).unwrap(), expected, "{release}");
     }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use cluster_mailbox::{Body, Now};
+use cluster_messages::{Body, Now};
 use cpg::configuration::{ClusterConfiguration, ConfigurationMap, IpVersion, LocalHost, Names};
 use cpg::endpoint::{EndpointConfiguration, EndpointOutput};
 use quorum::options::{Entry, NodeVotes, Section, Settings};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{TIMEOUT, Vote};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 
 use super::{Body, Output, Reloads, RoundId};
 

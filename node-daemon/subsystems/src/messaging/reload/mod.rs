@@ -22,7 +22,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use serde::{Deserialize, Serialize};
 
 use self::decision::Decision;

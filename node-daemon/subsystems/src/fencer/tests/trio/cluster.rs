@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use cluster_mailbox::{ToWatchdog, WatchdogState, decode, encode};
+use cluster_messages::{ToWatchdog, WatchdogState, decode, encode};
 use cluster_tenure::{Stamp, State};
 
 use super::super::*;

@@ -14,7 +14,7 @@ use cluster_configuration::reload::check_reach;
 use cluster_configuration::staged::{Staged, Vote};
 use cluster_ipc::control::admin::{Answer, Code};
 use cluster_ipc::control::server::Caller;
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cpg::driver::DriverConfiguration;
 use cpg::security::{Key, KeyId};
 use mio::Waker;

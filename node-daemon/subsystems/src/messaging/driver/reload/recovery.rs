@@ -5,7 +5,7 @@
 
 use cluster_configuration::candidate::Candidate;
 use cluster_configuration::staged::{Staged, Vote};
-use cluster_mailbox::NodeId;
+use cluster_messages::NodeId;
 use cpg::security::Key;
 
 use super::{Done, NodeSettings, RingError, RingLoop, Stage, text};

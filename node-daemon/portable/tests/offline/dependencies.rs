@@ -4,7 +4,7 @@ use std::process::Command;
 
 const TLS: [&str; 2] = ["ring", "rustls"];
 const DAEMON_AND_DBUS: &str = "agent-process cluster-configuration cluster-control cluster-controller \
-    cluster-mailbox cluster-messaging cluster-operations cluster-subsystems cluster-tools cpg node-daemon zbus";
+    cluster-messages cluster-messaging cluster-operations cluster-subsystems cluster-tools cpg node-daemon zbus";
 
 fn assert_lacks(package: &str, unwanted: impl IntoIterator<Item = &'static str>) {
     let arguments = format!("tree --frozen --edges no-dev --prefix none --package {package}");
