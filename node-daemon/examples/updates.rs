@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cluster_messages::{
     Address, AttributesAnswer, AttributesRequest, Body, CibAnswer, CibOperation, CibRequest,
-    CibUpdate, Envelope, NodeId, Room, Scope, SharedDocument, Target,
+    CibUpdate, Envelope, NodeId, Scope, SharedDocument, SubsystemId, Target,
 };
 use cluster_subsystems::transport::connection::Connection;
 
@@ -50,7 +50,7 @@ fn attribute_request(token: u64) -> Result<Body, Failure> {
 fn measure(
     connection: &mut Connection,
     from: Address,
-    room: Room,
+    subsystem: SubsystemId,
     time: Duration,
     request: fn(u64) -> Result<Body, Failure>,
 ) -> Result<f64, Failure> {
@@ -58,7 +58,7 @@ fn measure(
     let mut done = 0u64;
     while began.elapsed() < time {
         let token = done + 1;
-        connection.send(&Envelope { from, to: Target::Here(room), body: request(token)? })?;
+        connection.send(&Envelope { from, to: Target::Here(subsystem), body: request(token)? })?;
         loop {
             match connection.receive()?.body {
                 Body::CibAnswer(CibAnswer { token: answered, result }) if answered == token => {
@@ -85,18 +85,18 @@ fn main() -> Result<(), Failure> {
     let state: PathBuf = arguments.next().ok_or(usage)?.into();
     let node = arguments.next().and_then(|n| NodeId::new(n.parse().ok()?)).ok_or(usage)?;
     let time = Duration::from_secs(arguments.next().map_or(Ok(3), |text| text.parse())?);
-    let mut connection = Connection::open(&state, Room::Observer)?;
-    let from = Address { node, room: Room::Observer };
-    for (what, room, request) in [
+    let mut connection = Connection::open(&state, SubsystemId::Observer)?;
+    let from = Address { node, subsystem: SubsystemId::Observer };
+    for (what, subsystem, request) in [
         (
             "changes of the configuration, on disk at every node",
-            Room::Cib,
+            SubsystemId::Cib,
             cib_request as fn(u64) -> _,
         ),
-        ("changes of the status", Room::Cib, status_request),
-        ("changes of a private attribute", Room::Attributes, attribute_request),
+        ("changes of the status", SubsystemId::Cib, status_request),
+        ("changes of a private attribute", SubsystemId::Attributes, attribute_request),
     ] {
-        let rate = measure(&mut connection, from, room, time, request)?;
+        let rate = measure(&mut connection, from, subsystem, time, request)?;
         println!("{rate:10.0} per second: {what}");
     }
     Ok(())

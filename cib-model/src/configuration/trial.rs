@@ -31,15 +31,15 @@ pub struct Instances {
 
 /// What runs in a cluster, or has to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Census {
+pub struct RunningCounts {
     pub online_nodes: usize,
     /// The primitives that are managed and not disabled.
     pub resources: Vec<Instances>,
 }
 
-impl Census {
+impl RunningCounts {
     /// The requirements that `actual` misses. A clone may have lost one instance with each node, but not all.
-    pub fn shortfall(&self, actual: &Census) -> Vec<String> {
+    pub fn shortfall(&self, actual: &RunningCounts) -> Vec<String> {
         let lost_nodes = self.online_nodes.saturating_sub(actual.online_nodes);
         let at_least = |count: usize| count.saturating_sub(lost_nodes).max(count.min(1));
         let found: BTreeMap<_, _> =
@@ -64,7 +64,7 @@ impl Census {
 pub struct Trial {
     /// Seconds since 1970. It also identifies the trial.
     pub deadline: i64,
-    pub required: Census,
+    pub required: RunningCounts,
     /// A patch without versions, so that it leaves later, unrelated changes alone.
     pub undo: Document,
 }
@@ -226,7 +226,12 @@ pub fn remove(cib: &mut Document) {
 }
 
 impl Trial {
-    pub fn new(before: &Document, after: &Document, deadline: i64, required: Census) -> Trial {
+    pub fn new(
+        before: &Document,
+        after: &Document,
+        deadline: i64,
+        required: RunningCounts,
+    ) -> Trial {
         let mut undo = Patch::between(
             &without_status(after),
             &without_status(before),
@@ -276,7 +281,8 @@ impl Trial {
         };
         let resources =
             value(set, "resources")?.split_whitespace().map(entry).collect::<Option<_>>()?;
-        let required = Census { online_nodes: value(set, "nodes")?.parse().ok()?, resources };
+        let required =
+            RunningCounts { online_nodes: value(set, "nodes")?.parse().ok()?, resources };
         let packed = BASE64_STANDARD.decode(value(set, "undo")?).ok()?;
         let (size, block) = uncompressed_size(&packed)
             .ok()
@@ -286,7 +292,7 @@ impl Trial {
     }
 
     /// Ends the trial: the CIB without it and without its status, reverted if `actual` falls short.
-    pub fn decide(&self, cib: &Document, actual: &Census) -> (Document, Outcome) {
+    pub fn decide(&self, cib: &Document, actual: &RunningCounts) -> (Document, Outcome) {
         let kept = without_status(cib);
         let cause = self.required.shortfall(actual).join(", ");
         if cause.is_empty() {

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_messages::{
-    AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER, Room,
-    ToController, WrittenValue,
+    AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER,
+    SubsystemId, ToController, WrittenValue,
 };
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
@@ -70,7 +70,7 @@ fn send_to(
 ) {
     for alert in cx.options.alerts.iter().filter(|alert| is_selected(alert)) {
         let run = request(cx, kind, alert, variables);
-        cx.out.here(Room::Executor, run);
+        cx.out.here(SubsystemId::Executor, run);
     }
 }
 
@@ -111,7 +111,7 @@ pub fn test(cx: &mut Context) {
         let variables =
             common.iter().chain(details).map(|(name, value)| (*name, value.to_string()));
         let run = request(cx, kind.map_or(SERVICE, Kind::name), alert, &Vec::from_iter(variables));
-        cx.out.here(Room::Executor, run);
+        cx.out.here(SubsystemId::Executor, run);
     }
 }
 

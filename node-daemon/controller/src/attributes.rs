@@ -1,7 +1,7 @@
 //! The controller's requests to the attribute manager.
 
 use cib_model::Document;
-use cluster_messages::{ActionRequest, AttributesRequest, Room};
+use cluster_messages::{ActionRequest, AttributesRequest, SubsystemId};
 
 use crate::context::Context;
 
@@ -85,5 +85,5 @@ fn tell(cx: &mut Context, pairs: &[(&str, &str)]) {
 }
 
 fn send(cx: &mut Context, message: Document) {
-    cx.out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
+    cx.out.here(SubsystemId::Attributes, AttributesRequest { token: 0, message: message.into() });
 }

@@ -5,7 +5,7 @@ use cib_model::CibVersion;
 use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
     Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,
-    Room, SharedDocument,
+    SharedDocument, SubsystemId,
 };
 
 use crate::attributes;
@@ -57,7 +57,7 @@ impl Joiner {
         }
         // What the last DC has ordered may be on its way to the executor.
         self.let_in = Some((from, round));
-        cx.out.here(Room::Executor, ExecutorRequest::Echo(round));
+        cx.out.here(SubsystemId::Executor, ExecutorRequest::Echo(round));
     }
 
     /// Handles the executor's confirmation that it has accepted all operations requested before this join round.

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_messages::{CibUpdate, ControllerPeer, NodeId, RemoteState, Room};
+use cluster_messages::{CibUpdate, ControllerPeer, NodeId, RemoteState, SubsystemId};
 
 use crate::context::{Call, Context, ago};
 use crate::status::{delete_all, modify_status};
@@ -41,7 +41,7 @@ pub fn told(cx: &mut Context, from: NodeId, node: &str, state: RemoteState) -> O
             remote.began = running_ms.map(|running| ago(running, cx.now));
             remote.told = true;
             let news = ControllerPeer::RemoteState { node: node.to_owned(), state };
-            cx.out.here(Room::Fencer, Box::new(news));
+            cx.out.here(SubsystemId::Fencer, Box::new(news));
             if !told {
                 alerts::member(cx, node, node, true);
             }

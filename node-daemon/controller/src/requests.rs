@@ -6,7 +6,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cluster_messages::{
     Address, CibOperation, CibUpdate, ControllerAnswer, ControllerPeer, ControllerRequest,
-    ExecutorPlace, NodeId, PeerListing, Room, Scope, SharedDocument,
+    ExecutorPlace, NodeId, PeerListing, Scope, SharedDocument, SubsystemId,
 };
 
 use crate::context::Context;
@@ -147,7 +147,7 @@ impl Clients {
         node: Option<String>,
     ) {
         let here = node.as_ref().is_none_or(|node| node.eq_ignore_ascii_case(&cx.name));
-        if here || from.room == Room::Controller {
+        if here || from.subsystem == SubsystemId::Controller {
             let state = state.name().to_owned();
             let dc = cx.dc.map(|node| cx.peers.name(node).to_owned());
             let node = cx.name.clone();
@@ -222,7 +222,7 @@ fn pass_on(
     node: &str,
     request: &ControllerRequest,
 ) -> bool {
-    if node.eq_ignore_ascii_case(&cx.name) || from.room == Room::Controller {
+    if node.eq_ignore_ascii_case(&cx.name) || from.subsystem == SubsystemId::Controller {
         return false;
     }
     let host = host_of(cx, node);
@@ -298,7 +298,7 @@ pub fn forget_node(cx: &mut Context, id: Option<NodeId>, name: Option<&str>) {
 }
 
 fn done(cx: &mut Context, to: Address, token: u64, result: Result<(), String>) {
-    if token != 0 && to.room != Room::Controller {
+    if token != 0 && to.subsystem != SubsystemId::Controller {
         cx.out.reply(to, ControllerAnswer::Done { token, result });
     }
 }

@@ -6,9 +6,8 @@ use cluster_types::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// A subsystem of a node; part of an [`Address`].
-#[doc(alias = "subsystem")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Room {
+pub enum SubsystemId {
     /// The messaging subsystem, which provides totally ordered messages, membership and quorum.
     Messaging,
     /// The CIB manager, which holds this node's replica of the CIB.
@@ -33,51 +32,57 @@ pub enum Room {
     Observer,
 }
 
-impl Room {
+impl SubsystemId {
     /// All subsystems, in start order.
-    pub const ALL: [Room; 11] = [
-        Room::Messaging,
-        Room::Cib,
-        Room::Fencer,
-        Room::Executor,
-        Room::Attributes,
-        Room::Scheduler,
-        Room::Controller,
-        Room::Clients,
-        Room::Supervisor,
-        Room::Watchdog,
-        Room::Observer,
+    pub const ALL: [SubsystemId; 11] = [
+        SubsystemId::Messaging,
+        SubsystemId::Cib,
+        SubsystemId::Fencer,
+        SubsystemId::Executor,
+        SubsystemId::Attributes,
+        SubsystemId::Scheduler,
+        SubsystemId::Controller,
+        SubsystemId::Clients,
+        SubsystemId::Supervisor,
+        SubsystemId::Watchdog,
+        SubsystemId::Observer,
     ];
 
     /// The name of the subsystem in logs and command-line arguments.
     pub const fn name(self) -> &'static str {
         match self {
-            Room::Messaging => "messaging",
-            Room::Cib => "cib",
-            Room::Attributes => "attributes",
-            Room::Executor => "executor",
-            Room::Fencer => "fencer",
-            Room::Scheduler => "scheduler",
-            Room::Controller => "controller",
-            Room::Clients => "clients",
-            Room::Supervisor => "supervisor",
-            Room::Watchdog => "watchdog",
-            Room::Observer => "observer",
+            SubsystemId::Messaging => "messaging",
+            SubsystemId::Cib => "cib",
+            SubsystemId::Attributes => "attributes",
+            SubsystemId::Executor => "executor",
+            SubsystemId::Fencer => "fencer",
+            SubsystemId::Scheduler => "scheduler",
+            SubsystemId::Controller => "controller",
+            SubsystemId::Clients => "clients",
+            SubsystemId::Supervisor => "supervisor",
+            SubsystemId::Watchdog => "watchdog",
+            SubsystemId::Observer => "observer",
         }
     }
 
     /// Parses a subsystem name, as used in logs and command-line arguments.
-    pub fn from_name(name: &str) -> Option<Room> {
-        Room::ALL.into_iter().find(|room| room.name() == name)
+    pub fn from_name(name: &str) -> Option<SubsystemId> {
+        SubsystemId::ALL.into_iter().find(|subsystem| subsystem.name() == name)
     }
 
     /// Whether this subsystem's instances on all nodes form a process group.
     pub const fn has_group(self) -> bool {
-        matches!(self, Room::Cib | Room::Attributes | Room::Fencer | Room::Controller)
+        matches!(
+            self,
+            SubsystemId::Cib
+                | SubsystemId::Attributes
+                | SubsystemId::Fencer
+                | SubsystemId::Controller
+        )
     }
 }
 
-impl fmt::Display for Room {
+impl fmt::Display for SubsystemId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -89,25 +94,27 @@ pub struct Address {
     /// Id of the node.
     pub node: NodeId,
     /// The subsystem on the addressed node.
-    pub room: Room,
+    pub subsystem: SubsystemId,
 }
 
 /// The recipient of a message between subsystems: a subsystem on this node, on one given node, or on all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Target {
     /// A subsystem of the sender's node.
-    Here(Room),
+    Here(SubsystemId),
     /// A subsystem of one given node. The message is delivered in the same total order as messages to all nodes.
-    Node(NodeId, Room),
+    Node(NodeId, SubsystemId),
     /// A subsystem of all nodes, the sender's included, in total order.
-    All(Room),
+    All(SubsystemId),
 }
 
 impl Target {
     /// The target subsystem, regardless of the node.
-    pub const fn room(self) -> Room {
+    pub const fn subsystem(self) -> SubsystemId {
         match self {
-            Target::Here(room) | Target::Node(_, room) | Target::All(room) => room,
+            Target::Here(subsystem) | Target::Node(_, subsystem) | Target::All(subsystem) => {
+                subsystem
+            }
         }
     }
 }

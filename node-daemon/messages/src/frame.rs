@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::Room;
+use crate::SubsystemId;
 
 /// The maximum size of an encoded message between subsystems, in bytes. It is enough for a CIB of tens of megabytes; a
 /// longer message is a sender error.
@@ -30,9 +30,9 @@ pub enum FrameError {
     #[error("{sender} may not send this message to {receiver}")]
     Misaddressed {
         /// The subsystem that sent it.
-        sender: Room,
+        sender: SubsystemId,
         /// The subsystem to which it is addressed.
-        receiver: Room,
+        receiver: SubsystemId,
     },
     /// Encoding failed.
     #[error("failed to encode message: {0}")]

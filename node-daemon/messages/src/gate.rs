@@ -9,8 +9,8 @@ use cluster_tenure::{
 
 use crate::tenure::{HolderListing, TenureRequest};
 use crate::{
-    Address, Addressed, Body, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now, Room,
-    Target, ToController, ToExecutor, ToFencer, ToMessaging, decode, encode,
+    Address, Addressed, Body, Envelope, ExecutorPlace, Membership, NodeId, NodeName, Now,
+    SubsystemId, Target, ToController, ToExecutor, ToFencer, ToMessaging, decode, encode,
 };
 
 /// What the messaging layer has to do for a [`StartGate`], in sequence.
@@ -34,7 +34,7 @@ pub enum GateOutput {
 /// Keeps the executor from starting a resource that may still run on another node.
 ///
 /// The messaging layer of each node runs one, and gives it the envelopes that local subsystems address to
-/// [`Room::Messaging`]. Drain [`StartGate::poll_output`] after each call. There are no timers.
+/// [`SubsystemId::Messaging`]. Drain [`StartGate::poll_output`] after each call. There are no timers.
 #[derive(Debug)]
 pub struct StartGate {
     me: NodeId,
@@ -42,7 +42,7 @@ pub struct StartGate {
     membership: Membership,
     /// The nodes of the CIB, which may have left the node list.
     listed: Vec<NodeName>,
-    attached: BTreeSet<Room>,
+    attached: BTreeSet<SubsystemId>,
     /// The transition keys of open requests, by id.
     requests: BTreeMap<u64, String>,
     last_request: u64,
@@ -101,22 +101,22 @@ impl StartGate {
     }
 
     /// Reports that a local subsystem has started, before it gets any other envelope.
-    pub fn attach(&mut self, room: Room) {
-        self.attached.insert(room);
-        match room {
-            Room::Controller => {
+    pub fn attach(&mut self, subsystem: SubsystemId) {
+        self.attached.insert(subsystem);
+        match subsystem {
+            SubsystemId::Controller => {
                 self.sync = None;
                 self.notify(ToController::Tenures(self.reported.clone()));
             }
-            Room::Fencer => self.notify(ToFencer::Tenures(self.reported.clone())),
-            Room::Executor => self.notify(ToExecutor::Progress(self.progress)),
+            SubsystemId::Fencer => self.notify(ToFencer::Tenures(self.reported.clone())),
+            SubsystemId::Executor => self.notify(ToExecutor::Progress(self.progress)),
             _ => {}
         }
     }
 
     /// Reports that a local subsystem has exited.
-    pub fn detach(&mut self, room: Room) {
-        self.attached.remove(&room);
+    pub fn detach(&mut self, subsystem: SubsystemId) {
+        self.attached.remove(&subsystem);
     }
 
     /// Reports that a membership change has begun, so broadcasts may no longer reach all members.
@@ -225,7 +225,7 @@ impl StartGate {
             self.replica.revoke(holder.clone(), Claim::new(resource, role));
         }
         if let Holder::Node(node) = holder {
-            self.deliver(Target::All(Room::Controller), ToController::ClaimsRevoked(node));
+            self.deliver(Target::All(SubsystemId::Controller), ToController::ClaimsRevoked(node));
         }
     }
 
@@ -262,7 +262,7 @@ impl StartGate {
         // Before any grant: an operation that is queued after the start may release its claim.
         let progress = self.replica.local_stamp();
         if std::mem::replace(&mut self.progress, progress) != progress
-            && self.attached.contains(&Room::Executor)
+            && self.attached.contains(&SubsystemId::Executor)
         {
             self.notify(ToExecutor::Progress(progress));
         }
@@ -308,10 +308,10 @@ impl StartGate {
     fn report_tenures(&mut self) {
         let summary = self.replica.summary();
         if summary != self.reported {
-            if self.attached.contains(&Room::Fencer) {
+            if self.attached.contains(&SubsystemId::Fencer) {
                 self.notify(ToFencer::Tenures(summary.clone()));
             }
-            if self.attached.contains(&Room::Controller) {
+            if self.attached.contains(&SubsystemId::Controller) {
                 self.notify(ToController::Tenures(summary.clone()));
             }
             self.reported = summary;
@@ -330,7 +330,7 @@ impl StartGate {
 
     fn deliver(&mut self, to: Target, message: impl Into<Body>) {
         let body = message.into();
-        let from = Address { node: self.me, room: Room::Messaging };
+        let from = Address { node: self.me, subsystem: SubsystemId::Messaging };
         self.outputs.push_back(GateOutput::Deliver(Box::new(Envelope { from, to, body })));
     }
 

@@ -25,7 +25,7 @@ pub mod operation;
 mod sealed;
 mod shared;
 
-pub use address::{Address, Room, Target};
+pub use address::{Address, SubsystemId, Target};
 pub use cib_model::manager::{Certificate, NoCertificate, SharedDocument, SharedPatch};
 pub use cluster_types::{NodeId, Now};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
@@ -80,23 +80,23 @@ pub enum Ending {
 
 impl Outputs {
     /// Sends a message to a subsystem of this node.
-    pub fn here(&mut self, room: Room, body: impl Into<Body>) {
-        self.envelopes.push_back((Target::Here(room), body.into()));
+    pub fn here(&mut self, subsystem: SubsystemId, body: impl Into<Body>) {
+        self.envelopes.push_back((Target::Here(subsystem), body.into()));
     }
 
     /// Sends a message to a subsystem of the given node.
-    pub fn node(&mut self, node: NodeId, room: Room, body: impl Into<Body>) {
-        self.envelopes.push_back((Target::Node(node, room), body.into()));
+    pub fn node(&mut self, node: NodeId, subsystem: SubsystemId, body: impl Into<Body>) {
+        self.envelopes.push_back((Target::Node(node, subsystem), body.into()));
     }
 
     /// Sends a message to a subsystem on all nodes, including this one, in total order.
-    pub fn all(&mut self, room: Room, body: impl Into<Body>) {
-        self.envelopes.push_back((Target::All(room), body.into()));
+    pub fn all(&mut self, subsystem: SubsystemId, body: impl Into<Body>) {
+        self.envelopes.push_back((Target::All(subsystem), body.into()));
     }
 
     /// Sends a message to the subsystem at `to`, usually the sender of the message being handled.
     pub fn reply(&mut self, to: Address, body: impl Into<Body>) {
-        self.envelopes.push_back((Target::Node(to.node, to.room), body.into()));
+        self.envelopes.push_back((Target::Node(to.node, to.subsystem), body.into()));
     }
 
     /// Makes the subsystem exit. If this is called several times, the first reason is used.
@@ -109,7 +109,7 @@ impl Outputs {
 /// [crate](self) documentation describes how the caller must drive it and execute its outputs.
 pub trait Subsystem {
     /// Identifies this subsystem.
-    fn room(&self) -> Room;
+    fn id(&self) -> SubsystemId;
 
     /// Starts the subsystem. Called once, before any envelope.
     fn start(&mut self, now: Now, out: &mut Outputs);

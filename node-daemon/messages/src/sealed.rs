@@ -89,20 +89,22 @@ impl Sealed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Body, HealthQuestion, NodeId, Room, encode};
+    use crate::{Body, HealthQuestion, NodeId, SubsystemId, encode};
 
     #[test]
     fn the_outside_can_be_changed_without_opening() {
         let node = |id| NodeId::new(id).unwrap();
         let body = Body::HealthQuestion(HealthQuestion { round: 77 });
-        for to in
-            [Target::Here(Room::Cib), Target::Node(node(300), Room::Cib), Target::All(Room::Cib)]
-        {
-            let from = Address { node: node(1), room: Room::Clients };
+        for to in [
+            Target::Here(SubsystemId::Cib),
+            Target::Node(node(300), SubsystemId::Cib),
+            Target::All(SubsystemId::Cib),
+        ] {
+            let from = Address { node: node(1), subsystem: SubsystemId::Clients };
             let bytes = encode(&Envelope { from, to, body: body.clone() }).unwrap();
             let sealed = Sealed::read(&bytes).unwrap();
             assert_eq!((sealed.from, sealed.to, sealed.bytes()), (from, to, bytes));
-            let other = Address { node: node(70_000), room: Room::Fencer };
+            let other = Address { node: node(70_000), subsystem: SubsystemId::Fencer };
             let changed = Sealed { from: other, ..sealed };
             let frame = changed.clone().into_frame();
             assert_eq!(frame[..4], (frame.len() as u32 - 4).to_le_bytes());

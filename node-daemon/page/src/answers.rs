@@ -128,20 +128,20 @@ impl Answers {
     }
 
     fn state(&self, request: &Request) -> Result<Response, Response> {
-        let mut glance = self.board.glance();
+        let mut snapshot = self.board.snapshot();
         let mut transition = None;
         if let Some(incident) = self.board.incident() {
             let _turn = self.calculation.lock().unwrap_or_else(PoisonError::into_inner);
             let index = chosen(incident, request)?;
             transition = Some(incident.step(index).map_err(unreadable)?);
-            glance.seen = Some(incident.seen(index).map_err(unreadable)?);
+            snapshot.seen = Some(incident.seen(index).map_err(unreadable)?);
         }
-        let cluster = glance.seen.as_ref().map(|seen| &seen.picture);
+        let cluster = snapshot.seen.as_ref().map(|seen| &seen.picture);
         Ok(json(&State {
             title: self.board.title(),
             source: self.board.source(),
-            number: glance.number,
-            contact: &glance.contact,
+            number: snapshot.number,
+            contact: &snapshot.contact,
             cluster,
             guests: cluster.map(|it| &it.guests),
             replicas: cluster.map(|it| &it.replicas),
@@ -175,7 +175,7 @@ impl Answers {
         let nothing = || Response::error(503, "the cluster state is not available yet");
         match self.board.incident() {
             Some(incident) => incident.seen(chosen(incident, request)?).map_err(unreadable),
-            None => self.board.glance().seen.ok_or_else(nothing),
+            None => self.board.snapshot().seen.ok_or_else(nothing),
         }
     }
 

@@ -105,7 +105,7 @@ struct State {
 
 /// The contents of the state cache at one moment.
 #[derive(Debug, Clone)]
-pub struct Glance {
+pub struct Snapshot {
     /// A counter that increases whenever the cluster state or the connection status changes.
     pub number: u64,
     /// Whether the state is live, recorded or stale.
@@ -301,21 +301,21 @@ impl Board {
     }
 
     /// The current contents of the cache.
-    pub fn glance(&self) -> Glance {
+    pub fn snapshot(&self) -> Snapshot {
         Board::copy(&self.lock())
     }
 
     /// Waits until the change counter differs from `number`, or until the timeout `patience` expires.
-    pub fn wait(&self, number: u64, patience: Duration) -> Option<Glance> {
+    pub fn wait(&self, number: u64, patience: Duration) -> Option<Snapshot> {
         let same = |state: &mut State| state.number == number;
         let waited = self.changed.wait_timeout_while(self.lock(), patience, same);
         let (state, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
         (!timeout.timed_out()).then(|| Board::copy(&state))
     }
 
-    fn copy(state: &State) -> Glance {
+    fn copy(state: &State) -> Snapshot {
         let State { number, contact, seen } = state;
-        Glance { number: *number, contact: contact.clone(), seen: seen.clone() }
+        Snapshot { number: *number, contact: contact.clone(), seen: seen.clone() }
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {

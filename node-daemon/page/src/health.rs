@@ -11,10 +11,10 @@ use crate::secrets::{mask, mask_sentence};
 
 /// The health of a live node; `None` if the board has only a CIB.
 pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<Assessment>> {
-    let (assess, glance) = (board.assess.as_ref()?, board.glance());
-    let current = glance.seen.filter(|_| glance.contact == Contact::Present);
+    let (assess, snapshot) = (board.assess.as_ref()?, board.snapshot());
+    let current = snapshot.seen.filter(|_| snapshot.contact == Contact::Present);
     let cib = || current.map(|seen| with_masked_reasons(&seen.cib));
-    Some(cache.get(glance.number, || masked(assess(cib()))))
+    Some(cache.get(snapshot.number, || masked(assess(cib()))))
 }
 
 /// The health that a CIB alone shows.

@@ -10,7 +10,7 @@ use policy_engine::report::monitor::{Details, Facts, monitor};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
 use policy_engine::report::status::Display;
 
-use crate::board::{Board, Contact, Glance};
+use crate::board::{Board, Contact, Snapshot};
 use crate::secrets::mask_value;
 
 /// The HTTP content type of the OpenMetrics output.
@@ -94,8 +94,8 @@ fn score(score: Score) -> f64 {
 
 /// Renders all metrics as OpenMetrics text. Cluster metrics are omitted while the cluster is unreachable, so that stale
 /// values are not mistaken for current ones.
-pub fn text(glance: &Glance, ring: Option<&Ring>) -> String {
-    render(glance, ring.map(|ring| (Some(ring), Duration::ZERO)), None)
+pub fn text(snapshot: &Snapshot, ring: Option<&Ring>) -> String {
+    render(snapshot, ring.map(|ring| (Some(ring), Duration::ZERO)), None)
 }
 
 /// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
@@ -103,12 +103,12 @@ pub(crate) fn scrape(board: &Board) -> String {
     let started = Instant::now();
     let ring = board.ring();
     let corosync = board.has_ring().then(|| (ring.as_ref(), started.elapsed()));
-    render(&board.glance(), corosync, board.drill().as_ref())
+    render(&board.snapshot(), corosync, board.drill().as_ref())
 }
 
 /// `corosync` is the result and the duration of that collector, if there is one.
 fn render(
-    glance: &Glance,
+    snapshot: &Snapshot,
     corosync: Option<(Option<&Ring>, Duration)>,
     drill: Option<&cluster_policy::drill::Report>,
 ) -> String {
@@ -117,7 +117,7 @@ fn render(
     let mut duration =
         Family::new("ha_cluster_scrape_duration_seconds", "Duration of a collector's scrape");
     let started = Instant::now();
-    let seen = glance.seen.as_ref().filter(|_| glance.contact == Contact::Present);
+    let seen = snapshot.seen.as_ref().filter(|_| snapshot.contact == Contact::Present);
     if let Some(seen) = seen {
         of_pacemaker(&seen.cib, seen.now).iter().for_each(|family| family.write(&mut out));
     }

@@ -2,7 +2,7 @@
 
 use crate::access::{self, Access, AccessError};
 use crate::answers::Answers;
-use crate::board::{Board, Glance};
+use crate::board::{Board, Snapshot};
 use crate::http::{Request, RequestError, Response};
 use crate::slots::{Slot, Slots};
 use std::fs;
@@ -267,16 +267,16 @@ impl Shared {
         };
         Response::new("text/event-stream", "").write_head(&mut channel, None)?;
         let board = self.answers.board();
-        let mut glance = board.glance();
-        let mut event = state_event(&glance)?;
+        let mut snapshot = board.snapshot();
+        let mut event = state_event(&snapshot)?;
         loop {
             channel.timed().until = Instant::now() + PATIENCE;
             channel.write_all(event.as_bytes())?;
             channel.flush()?;
-            event = match board.wait(glance.number, SIGN_OF_LIFE) {
+            event = match board.wait(snapshot.number, SIGN_OF_LIFE) {
                 Some(news) => {
-                    glance = news;
-                    state_event(&glance)?
+                    snapshot = news;
+                    state_event(&snapshot)?
                 }
                 None => "event: alive\ndata:\n\n".to_owned(),
             };
@@ -284,9 +284,9 @@ impl Shared {
     }
 }
 
-fn state_event(glance: &Glance) -> io::Result<String> {
-    let contact = serde_json::to_string(&glance.contact)?;
-    Ok(format!("event: state\nid: {}\ndata: {contact}\n\n", glance.number))
+fn state_event(snapshot: &Snapshot) -> io::Result<String> {
+    let contact = serde_json::to_string(&snapshot.contact)?;
+    Ok(format!("event: state\nid: {}\ndata: {contact}\n\n", snapshot.number))
 }
 
 /// Says what is wrong. What is still on its way is read first, or the answer would be lost with it.

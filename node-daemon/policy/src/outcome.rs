@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use cib_model::configuration::stage;
-use cib_model::configuration::trial::{self, Census, Phase, Revert};
+use cib_model::configuration::trial::{self, Phase, Revert, RunningCounts};
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::pending_dampening;
 use policy_engine::status::Status;
-use policy_engine::trial::{census, failing_new_checks};
+use policy_engine::trial::{failing_new_checks, running_counts};
 
 use crate::policy::for_scheduler;
 use crate::progress::{Account, Pending, Unannounced, summary};
@@ -25,8 +25,8 @@ const STALLED: &str =
 /// A change that has been committed.
 #[derive(Debug, Clone)]
 pub struct Applied {
-    pub(crate) required: Census,
-    pub(crate) ran_before: Census,
+    pub(crate) required: RunningCounts,
+    pub(crate) ran_before: RunningCounts,
     /// Seconds since 1970.
     pub(crate) deadline: Option<i64>,
     pub(crate) utc_offset: i32,
@@ -88,9 +88,9 @@ pub enum Outcome {
 }
 
 impl Applied {
-    pub(crate) fn new(ran_before: Census, utc_offset: i32) -> Applied {
+    pub(crate) fn new(ran_before: RunningCounts, utc_offset: i32) -> Applied {
         Applied {
-            required: Census::default(),
+            required: RunningCounts::default(),
             ran_before,
             deadline: None,
             utc_offset,
@@ -165,7 +165,10 @@ impl Applied {
             (outcome, _) => outcome,
         };
         stage::remove(&mut cib);
-        let down = census(&cib, self.now()).resources.into_iter().filter(|found| found.active == 0);
+        let down = running_counts(&cib, self.now())
+            .resources
+            .into_iter()
+            .filter(|found| found.active == 0);
         Ok(Report {
             outcome,
             unannounced,
@@ -255,7 +258,7 @@ impl Applied {
             Some(trial::Outcome::Reverted(cause)) => {
                 // A resource that an incomplete revert keeps stopped is missing, not disabled.
                 stage::remove(&mut upgraded);
-                let actual = census(&upgraded, self.now());
+                let actual = running_counts(&upgraded, self.now());
                 let mut missing = self.ran_before.shortfall(&actual);
                 let exempt =
                     self.ran_before.resources.iter().filter(|old| {
@@ -274,7 +277,7 @@ impl Applied {
             _ if !pending.is_empty() => {
                 Outcome::TimedOut(format!("still pending: {}", summary(&pending)))
             }
-            _ => match self.required.shortfall(&census(&upgraded, self.now())).as_slice() {
+            _ => match self.required.shortfall(&running_counts(&upgraded, self.now())).as_slice() {
                 [] if activity == Some(Activity::Stalled) => Outcome::Degraded(STALLED.to_owned()),
                 [] => Outcome::Running,
                 missing => Outcome::Degraded(missing.join(", ")),
@@ -326,7 +329,7 @@ mod tests {
         let applied = Applied {
             required: plan.expected.clone(),
             later_transitions: 1,
-            ..Applied::new(Census::default(), 0)
+            ..Applied::new(RunningCounts::default(), 0)
         };
         let outcome = applied.wait(&mut Idle(plan.cib().clone()), Duration::from_secs(60));
         assert_eq!(outcome.unwrap(), Outcome::Running);

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 
 use cib_model::Document;
 use cib_model::configuration::stage::Stage;
-use cib_model::configuration::trial::{self, Census, Instances};
+use cib_model::configuration::trial::{self, Instances, RunningCounts};
 use cib_model::configuration::{Difference, Rendered, Secrets, UnresolvedSecret, ValueSource};
 use cib_model::settings::{ClusterOption, Settings};
 use policy_engine::expect::check;
 use policy_engine::forecast::{Change, Condition, Forecast};
 use policy_engine::lint::{self, Code};
-use policy_engine::trial::census;
+use policy_engine::trial::running_counts;
 use serde::Serialize;
 
 use crate::assume::Assumed;
@@ -54,7 +54,7 @@ pub struct Plan {
     pub(crate) rendered: Rendered,
     /// What is predicted to run.
     #[serde(skip)]
-    pub(crate) expected: Census,
+    pub(crate) expected: RunningCounts,
     #[serde(skip)]
     pub(crate) proposal: Proposal,
     #[serde(skip)]
@@ -94,7 +94,7 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
         existing_findings: Vec::new(),
         current: current.clone(),
         rendered,
-        expected: Census::default(),
+        expected: RunningCounts::default(),
         proposal,
         cleared: Failures::new(),
     };
@@ -118,7 +118,8 @@ pub fn plan(policy: &Policy, current: &Document, context: &Context<'_>) -> Resul
             check(&assumed.settle(&before)?, &expectations, context.progress);
     }
     if !plan.has_changes() && assumed.is_real {
-        let down = census(&before, context.now).resources.into_iter().filter(|it| it.active == 0);
+        let down =
+            running_counts(&before, context.now).resources.into_iter().filter(|it| it.active == 0);
         let down = Vec::from_iter(down.map(|it| it.resource)).join(", ");
         plan.verification
             .notes
@@ -263,8 +264,8 @@ impl Plan {
         if old != new {
             self.verification.notes.push(format!("the CIB's schema changes from {old} to {new}"));
         }
-        let running = census(before, assumed.now);
-        self.expected = census(forecast.cib(), assumed.now);
+        let running = running_counts(before, assumed.now);
+        self.expected = running_counts(forecast.cib(), assumed.now);
         let was_idle = |id: &str| {
             running.resources.iter().any(|old| old.resource == id)
                 && forecast.before.nodes_of(id).is_empty()

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_model::configuration::Secrets;
-use cib_model::configuration::trial::{Baseline, Census, Revert, Trial};
+use cib_model::configuration::trial::{Baseline, Revert, RunningCounts, Trial};
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::healing;
 use policy_engine::healing::{failure_attributes, failures};
 use policy_engine::status::{InstanceKind, Resource, Status};
-use policy_engine::trial::census;
+use policy_engine::trial::running_counts;
 
 use crate::assume::recorded;
 use crate::policy::for_scheduler;
@@ -29,7 +29,7 @@ pub fn abort_trial(store: &mut dyn Store, utc_offset: i32) -> Result<Option<Appl
         let Some(trial) = Trial::read(current) else { return Ok(current.clone()) };
         applied = Some(Applied {
             deadline: Some(trial.deadline),
-            ..Applied::new(Census::default(), utc_offset)
+            ..Applied::new(RunningCounts::default(), utc_offset)
         });
         Ok(match Revert::read(current) {
             Some(_) => current.clone(),
@@ -100,8 +100,8 @@ impl Plan {
     }
 
     /// The resources that ran when the plan was made, and so before any stop stage.
-    pub(crate) fn running(&self) -> Result<Census, Error> {
-        let mut running = census(&for_scheduler(&self.current)?, self.proposal.now());
+    pub(crate) fn running(&self) -> Result<RunningCounts, Error> {
+        let mut running = running_counts(&for_scheduler(&self.current)?, self.proposal.now());
         running.resources.retain(|resource| resource.active > 0);
         Ok(running)
     }

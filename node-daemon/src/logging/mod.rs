@@ -224,7 +224,7 @@ impl Log for Logger {
 ///
 /// # Errors
 /// When logging is already initialized, or its thread cannot start.
-pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()> {
+pub fn start(given: Given, node: &str, subsystem: Option<&str>) -> std::io::Result<()> {
     let style = Style {
         reference: false,
         is_remote: false,
@@ -232,7 +232,8 @@ pub fn start(given: Given, node: &str, room: Option<&str>) -> std::io::Result<()
         fileline: false,
         function_name: false,
         node: node.to_owned(),
-        process: room.map_or_else(|| node.to_owned(), |room| format!("{node} {room}")),
+        process: subsystem
+            .map_or_else(|| node.to_owned(), |subsystem| format!("{node} {subsystem}")),
         pid: std::process::id(),
     };
     // Nothing is known of the configuration yet, so nothing goes to the system's log.

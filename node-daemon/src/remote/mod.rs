@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser};
 use cluster_admin::preflight::{Environment, Findings, variables};
 use cluster_ipc::Place;
-use cluster_node::wiring::rooms::{alert_user, journal};
+use cluster_node::wiring::subsystems::{alert_user, journal};
 use cluster_subsystems::executor::RealExecutor;
 use cluster_subsystems::transport::clock::Clock;
 use cluster_subsystems::transport::make_private;

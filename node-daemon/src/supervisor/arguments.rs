@@ -161,7 +161,7 @@ pub struct RunCommand {
 #[derive(Debug, Clone, Args)]
 pub struct SubsystemArguments {
     /// Subsystem to run
-    pub room: String,
+    pub subsystem: String,
     /// Process id of the supervisor; the subsystem does not run without it
     #[arg(long, hide = true)]
     pub supervisor: Option<u32>,

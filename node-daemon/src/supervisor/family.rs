@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use cluster_configuration::understood::{self, Understood};
-use cluster_messages::{Ending, Room};
+use cluster_messages::{Ending, SubsystemId};
 use cluster_subsystems::transport::socket;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
@@ -43,7 +43,7 @@ pub(super) struct Family {
     line: Vec<std::ffi::OsString>,
     /// Variables for the processes, in addition to those of this one.
     variables: Vec<(String, String)>,
-    pids: BTreeMap<Room, Pid>,
+    pids: BTreeMap<SubsystemId, Pid>,
     /// Messaging is a daemon of its own, which outlives the other subsystems.
     shares_messaging: bool,
     news: Sender<News>,
@@ -79,8 +79,8 @@ impl Family {
     }
 
     /// The file that exists while a subsystem is connected.
-    pub fn marker(&self, room: Room) -> PathBuf {
-        socket::marker(&self.runtime, room)
+    pub fn marker(&self, subsystem: SubsystemId) -> PathBuf {
+        socket::marker(&self.runtime, subsystem)
     }
 
     /// Adds a variable to the environment of the subsystems, and so of their agents.
@@ -92,13 +92,13 @@ impl Family {
     ///
     /// # Errors
     /// When the process cannot be spawned.
-    pub fn start(&mut self, room: Room) -> io::Result<()> {
-        let _ = fs::remove_file(status_file(&self.runtime, room));
-        let classic = classic_name(room).filter(|_| self.is_classic);
+    pub fn start(&mut self, subsystem: SubsystemId) -> io::Result<()> {
+        let _ = fs::remove_file(status_file(&self.runtime, subsystem));
+        let classic = classic_name(subsystem).filter(|_| self.is_classic);
         let child = Command::new(&self.program)
             .arg0(classic.map_or_else(|| self.path.clone(), |name| self.path.with_file_name(name)))
             .arg("subsystem")
-            .arg(room.name())
+            .arg(subsystem.name())
             .arg("--supervisor")
             .arg(std::process::id().to_string())
             .args(&self.line)
@@ -107,16 +107,20 @@ impl Family {
             .stdin(Stdio::null())
             .spawn()?;
         if let Some(pid) = i32::try_from(child.id()).ok().and_then(Pid::from_raw) {
-            self.pids.insert(room, pid);
+            self.pids.insert(subsystem, pid);
         }
-        self.watch(room, move || wait(room, child))
+        self.watch(subsystem, move || wait(subsystem, child))
     }
 
-    fn watch(&self, room: Room, end: impl FnOnce() -> Ending + Send + 'static) -> io::Result<()> {
+    fn watch(
+        &self,
+        subsystem: SubsystemId,
+        end: impl FnOnce() -> Ending + Send + 'static,
+    ) -> io::Result<()> {
         let sender = self.news.clone();
         thread::Builder::new()
-            .name(format!("watches {room}"))
-            .spawn(move || send_news(&sender, News::Ended(room, end())))?;
+            .name(format!("watches {subsystem}"))
+            .spawn(move || send_news(&sender, News::Ended(subsystem, end())))?;
         Ok(())
     }
 
@@ -143,19 +147,19 @@ impl Family {
         if UnixStream::connect(socket::socket(&self.state)).is_err() {
             return Ok(false);
         }
-        let Some((messaging, watched)) = find(&self.state, Room::Messaging) else {
+        let Some((messaging, watched)) = find(&self.state, SubsystemId::Messaging) else {
             return Ok(false);
         };
         self.shares_messaging = instance::messaging(&self.state)? == Some(messaging);
         self.keep_to_program_of(messaging);
-        self.adopt(Room::Messaging, messaging, watched)?;
+        self.adopt(SubsystemId::Messaging, messaging, watched)?;
         Ok(true)
     }
 
     /// Leaves a messaging daemon alone from now on: it is neither stopped nor killed with the rest.
     pub fn release_messaging(&mut self) {
         if self.shares_messaging {
-            self.forget(Room::Messaging);
+            self.forget(SubsystemId::Messaging);
         }
     }
 
@@ -171,10 +175,10 @@ impl Family {
         let mut missing = ORDER.to_vec();
         for pause in [APPEAR, Duration::ZERO] {
             let mut left = Vec::new();
-            for room in missing {
-                match find(&self.state, room) {
-                    Some((pid, watched)) => self.adopt(room, pid, watched)?,
-                    None => left.push(room),
+            for subsystem in missing {
+                match find(&self.state, subsystem) {
+                    Some((pid, watched)) => self.adopt(subsystem, pid, watched)?,
+                    None => left.push(subsystem),
                 }
             }
             missing = left;
@@ -183,22 +187,22 @@ impl Family {
             }
             thread::sleep(pause);
         }
-        for room in missing {
-            send_news(&self.news, News::Ended(room, Ending::Failed));
+        for subsystem in missing {
+            send_news(&self.news, News::Ended(subsystem, Ending::Failed));
         }
         Ok(true)
     }
 
-    fn adopt(&mut self, room: Room, pid: Pid, watched: Adopted) -> io::Result<()> {
+    fn adopt(&mut self, subsystem: SubsystemId, pid: Pid, watched: Adopted) -> io::Result<()> {
         log::info!(
-            "supervisor: {room} (process {pid}) is already running; supervising it without a restart"
+            "supervisor: {subsystem} (process {pid}) is already running; supervising it without a restart"
         );
-        self.pids.insert(room, pid);
+        self.pids.insert(subsystem, pid);
         let state = self.runtime.clone();
-        self.watch(room, move || {
+        self.watch(subsystem, move || {
             watched.wait();
-            let status = fs::read_to_string(status_file(&state, room)).unwrap_or_default();
-            ending(room, status.trim().parse().ok(), "no clean exit was recorded")
+            let status = fs::read_to_string(status_file(&state, subsystem)).unwrap_or_default();
+            ending(subsystem, status.trim().parse().ok(), "no clean exit was recorded")
         })
     }
 
@@ -219,42 +223,42 @@ impl Family {
     }
 
     /// The subsystems that run.
-    pub fn rooms(&self) -> Vec<Room> {
+    pub fn subsystems(&self) -> Vec<SubsystemId> {
         self.pids.keys().copied().collect()
     }
 
     /// Removes a subsystem that has exited.
-    pub fn forget(&mut self, room: Room) {
-        self.pids.remove(&room);
+    pub fn forget(&mut self, subsystem: SubsystemId) {
+        self.pids.remove(&subsystem);
     }
 
     /// Sends a signal to a subsystem, if it runs.
-    pub fn signal(&self, room: Room, signal: Signal) {
-        if let Some(pid) = self.pids.get(&room)
+    pub fn signal(&self, subsystem: SubsystemId, signal: Signal) {
+        if let Some(pid) = self.pids.get(&subsystem)
             && let Err(error) = kill_process(*pid, signal)
         {
-            log::debug!("supervisor: failed to signal {room}: {error}");
+            log::debug!("supervisor: failed to signal {subsystem}: {error}");
         }
     }
 
     /// Kills all subsystems immediately.
     pub fn kill_all(&self) {
-        for room in self.pids.keys() {
-            self.signal(*room, Signal::KILL);
+        for subsystem in self.pids.keys() {
+            self.signal(*subsystem, Signal::KILL);
         }
     }
 }
 
 /// The daemon that does a subsystem's work in the classic stack.
-fn classic_name(room: Room) -> Option<&'static str> {
-    match room {
-        Room::Messaging => Some("corosync"),
-        Room::Cib => Some("pacemaker-based"),
-        Room::Fencer => Some("pacemaker-fenced"),
-        Room::Executor => Some("pacemaker-execd"),
-        Room::Attributes => Some("pacemaker-attrd"),
-        Room::Scheduler => Some("pacemaker-schedulerd"),
-        Room::Controller => Some("pacemaker-controld"),
+fn classic_name(subsystem: SubsystemId) -> Option<&'static str> {
+    match subsystem {
+        SubsystemId::Messaging => Some("corosync"),
+        SubsystemId::Cib => Some("pacemaker-based"),
+        SubsystemId::Fencer => Some("pacemaker-fenced"),
+        SubsystemId::Executor => Some("pacemaker-execd"),
+        SubsystemId::Attributes => Some("pacemaker-attrd"),
+        SubsystemId::Scheduler => Some("pacemaker-schedulerd"),
+        SubsystemId::Controller => Some("pacemaker-controld"),
         _ => None,
     }
 }
@@ -290,55 +294,62 @@ impl Adopted {
 }
 
 /// The process of a running subsystem.
-fn find(state: &Path, room: Room) -> Option<(Pid, Adopted)> {
-    let text = fs::read_to_string(socket::marker(state, room)).ok()?;
+fn find(state: &Path, subsystem: SubsystemId) -> Option<(Pid, Adopted)> {
+    let text = fs::read_to_string(socket::marker(state, subsystem)).ok()?;
     let pid = Pid::from_raw(text.parse().ok()?)?;
     let watched = Adopted::open(pid).ok()?;
     // Its number may be another's by now.
-    if room == Room::Messaging && instance::messaging(state).ok()? == Some(pid) {
+    if subsystem == SubsystemId::Messaging && instance::messaging(state).ok()? == Some(pid) {
         return Some((pid, watched));
     }
     let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let mut words = line.split(|byte| *byte == 0).skip(1);
-    let is_it = words.next() == Some(b"subsystem") && words.next() == Some(room.name().as_bytes());
+    let is_it =
+        words.next() == Some(b"subsystem") && words.next() == Some(subsystem.name().as_bytes());
     is_it.then_some((pid, watched))
 }
 
 /// Where a subsystem writes down what it ends with.
-fn status_file(state: &Path, room: Room) -> PathBuf {
-    state.join("rooms").join(format!("{}.status", room.name()))
+fn status_file(state: &Path, subsystem: SubsystemId) -> PathBuf {
+    state.join("rooms").join(format!("{}.status", subsystem.name()))
 }
 
 /// Records the exit status of a subsystem's process. Only the supervisor of another version needs it on the disk, so it
 /// is written there only if the process that started this one is gone.
-pub(super) fn write_status(state: &Path, runtime: &Path, is_orphan: bool, room: Room, status: u8) {
+pub(super) fn write_status(
+    state: &Path,
+    runtime: &Path,
+    is_orphan: bool,
+    subsystem: SubsystemId,
+    status: u8,
+) {
     for directory in [runtime].into_iter().chain(is_orphan.then_some(state)) {
-        if let Err(error) = fs::write(status_file(directory, room), status.to_string()) {
-            log::warn!("{room}: failed to write the exit status file: {error}");
+        if let Err(error) = fs::write(status_file(directory, subsystem), status.to_string()) {
+            log::warn!("{subsystem}: failed to write the exit status file: {error}");
         }
     }
 }
 
 /// Waits for a child's end, and says what it means.
-fn wait(room: Room, mut child: Child) -> Ending {
+fn wait(subsystem: SubsystemId, mut child: Child) -> Ending {
     match child.wait() {
-        Ok(status) => ending(room, status.code(), &status.to_string()),
+        Ok(status) => ending(subsystem, status.code(), &status.to_string()),
         Err(error) => {
             log::error!(
-                "supervisor: failed to wait for the {room} process: {error}; treating it as failed"
+                "supervisor: failed to wait for the {subsystem} process: {error}; treating it as failed"
             );
             Ending::Failed
         }
     }
 }
 
-fn ending(room: Room, code: Option<i32>, how: &str) -> Ending {
+fn ending(subsystem: SubsystemId, code: Option<i32>, how: &str) -> Ending {
     match code {
         Some(0) => Ending::Done,
         Some(code) if code == i32::from(FATAL) => Ending::Fatal,
         Some(code) if code == i32::from(PANIC) => Ending::Panic,
         _ => {
-            log::warn!("supervisor: {room} exited unexpectedly: {how}");
+            log::warn!("supervisor: {subsystem} exited unexpectedly: {how}");
             Ending::Failed
         }
     }

@@ -23,7 +23,7 @@ use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_configuration::settings::Places;
 use cluster_ipc::Place;
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 use cluster_node::supervisor::threads::{self, Threads};
 use cluster_node::supervisor::watchdog::{self, ResetTimer};
 use cluster_node::supervisor::{
@@ -68,8 +68,12 @@ pub fn run_command(command: &RunCommand) -> ExitCode {
 }
 
 /// Starts the log as the command line says.
-fn start_log(places: &PlaceArguments, room: Option<&str>) -> io::Result<()> {
-    logging::start(places.given_for_log(), places.name.as_deref().unwrap_or("understudy"), room)
+fn start_log(places: &PlaceArguments, subsystem: Option<&str>) -> io::Result<()> {
+    logging::start(
+        places.given_for_log(),
+        places.name.as_deref().unwrap_or("understudy"),
+        subsystem,
+    )
 }
 
 /// The configuration, with the log following it. `addresses` are those that the supervisor has resolved.
@@ -173,21 +177,21 @@ fn run_threads(node: &NodeSettings, sbd: Option<&Sbd>) -> io::Result<u8> {
 
 /// Runs one subsystem of a node.
 pub fn run_subsystem(arguments: &SubsystemArguments) -> ExitCode {
-    let Some(room) = Room::from_name(&arguments.room) else {
-        eprintln!("node-daemon: unknown subsystem '{}'", arguments.room);
+    let Some(subsystem) = SubsystemId::from_name(&arguments.subsystem) else {
+        eprintln!("node-daemon: unknown subsystem '{}'", arguments.subsystem);
         return ExitCode::from(64);
     };
     survive_diagnostic_signals();
     take_name();
     let places = arguments.places.places();
-    let is_first = room == Room::Messaging;
+    let is_first = subsystem == SubsystemId::Messaging;
     let held = memory::hold(if is_first { Hold::Program } else { Hold::Used });
-    if let Err(error) = start_log(&arguments.places, Some(&arguments.room)) {
+    if let Err(error) = start_log(&arguments.places, Some(&arguments.subsystem)) {
         eprintln!("node-daemon: {error}");
         return ExitCode::from(74);
     }
     memory::tell(held, is_first);
-    let code = run_subsystem_logged(room, arguments, &places);
+    let code = run_subsystem_logged(subsystem, arguments, &places);
     logging::flush();
     code
 }
@@ -203,25 +207,29 @@ fn take_name() {
     }
 }
 
-fn run_subsystem_logged(room: Room, arguments: &SubsystemArguments, places: &Places) -> ExitCode {
-    let addresses = std::env::var(ADDRESSES).ok().filter(|_| room != Room::Messaging);
+fn run_subsystem_logged(
+    subsystem: SubsystemId,
+    arguments: &SubsystemArguments,
+    places: &Places,
+) -> ExitCode {
+    let addresses = std::env::var(ADDRESSES).ok().filter(|_| subsystem != SubsystemId::Messaging);
     let ended =
         read_settings(places, addresses.as_deref()).map_err(io::Error::other).and_then(|node| {
             if let Some(sbd) = node.watchdog.as_ref().and_then(|_| Sbd::in_use(&node.ipc)) {
                 ResetTimer::of(&node).enforce(&node, &sbd)?;
             }
-            processes::run_one(room, &node, arguments.supervisor)
+            processes::run_one(subsystem, &node, arguments.supervisor)
         });
     let status = match ended {
         Ok(ending) => status(ending),
         Err(error) => {
-            log::error!("{room}: exiting after an error: {error}");
+            log::error!("{subsystem}: exiting after an error: {error}");
             1
         }
     };
     let place = places.ipc_directory.clone().map_or(Place::Namespace, Place::Directory);
     let runtime = cluster_configuration::directories::runtime(&places.state, &place);
     let is_orphan = arguments.supervisor != Some(std::os::unix::process::parent_id());
-    family::write_status(&places.state, &runtime, is_orphan, room, status);
+    family::write_status(&places.state, &runtime, is_orphan, subsystem, status);
     ExitCode::from(status)
 }

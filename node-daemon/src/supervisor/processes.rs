@@ -10,9 +10,9 @@ use std::{env, io, thread};
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
-use cluster_messages::{Ending, Room};
+use cluster_messages::{Ending, SubsystemId};
 use cluster_node::wiring::event_loop::EventLoop;
-use cluster_node::wiring::{attribute_snapshot, definitions, precedence, rooms};
+use cluster_node::wiring::{attribute_snapshot, definitions, precedence, subsystems};
 use cluster_subsystems::messaging::driver::Wish;
 use cluster_subsystems::transport::clock::Clock;
 use cluster_subsystems::transport::connection::Connection;
@@ -35,16 +35,16 @@ use crate::signals::StopSignals;
 const BEGIN: Duration = Duration::from_secs(10);
 
 /// Subsystems that start together, before the controller. Each may ask those of earlier waves at once.
-const WAVES: [&[Room]; 4] = [
-    &[Room::Cib, Room::Scheduler],
-    &[Room::Fencer, Room::Attributes],
-    &[Room::Executor],
-    &[Room::Clients],
+const WAVES: [&[SubsystemId]; 4] = [
+    &[SubsystemId::Cib, SubsystemId::Scheduler],
+    &[SubsystemId::Fencer, SubsystemId::Attributes],
+    &[SubsystemId::Executor],
+    &[SubsystemId::Clients],
 ];
 
 /// Runs one subsystem in this process.
 pub(super) fn run_one(
-    room: Room,
+    subsystem: SubsystemId,
     node: &NodeSettings,
     supervisor: Option<u32>,
 ) -> io::Result<Ending> {
@@ -57,16 +57,16 @@ pub(super) fn run_one(
         return Err(io::Error::other("the supervisor has already exited"));
     }
     let clock = Clock::start();
-    if room == Room::Messaging {
+    if subsystem == SubsystemId::Messaging {
         return run_messaging(node, clock);
     }
-    let (incoming, outbox) = Connection::open(&node.state, room)?.split()?;
+    let (incoming, outbox) = Connection::open(&node.state, subsystem)?.split()?;
     let inside = EventLoop::new()?.listening(incoming)?;
     let (id, own) = (node.id, inside.mailbox());
     StopSignals::catch()?.forward(move || {
-        own.put(Mail::Envelope(Box::new(stop_envelope(id, room))));
+        own.put(Mail::Envelope(Box::new(stop_envelope(id, subsystem))));
     })?;
-    let ending = rooms::run(room, node, clock, &*outbox, inside)?;
+    let ending = subsystems::run(subsystem, node, clock, &*outbox, inside)?;
     // What was sent last must be on its way before the process ends.
     thread::sleep(Duration::from_millis(20));
     Ok(ending)
@@ -100,15 +100,19 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
 }
 
 fn stop_messaging(node: &NodeSettings, mailboxes: &Mailboxes) {
-    mailboxes
-        .put(Room::Messaging, Mail::Envelope(Box::new(stop_envelope(node.id, Room::Messaging))));
+    mailboxes.put(
+        SubsystemId::Messaging,
+        Mail::Envelope(Box::new(stop_envelope(node.id, SubsystemId::Messaging))),
+    );
 }
 
 /// Those that cannot go on when a subsystem has failed, because it forgot what they told it.
-fn dependants(room: Room) -> &'static [Room] {
-    match room {
-        Room::Cib => &[Room::Controller, Room::Attributes, Room::Fencer],
-        Room::Executor => &[Room::Controller],
+fn dependants(subsystem: SubsystemId) -> &'static [SubsystemId] {
+    match subsystem {
+        SubsystemId::Cib => {
+            &[SubsystemId::Controller, SubsystemId::Attributes, SubsystemId::Fencer]
+        }
+        SubsystemId::Executor => &[SubsystemId::Controller],
         _ => &[],
     }
 }
@@ -119,7 +123,7 @@ pub(super) fn run(
     places: &PlaceArguments,
     sbd: Option<&Sbd>,
 ) -> io::Result<u8> {
-    precedence::take(Room::Supervisor, node);
+    precedence::take(SubsystemId::Supervisor, node);
     cluster_subsystems::transport::make_private(&node.state)?;
     let (sender, receiver) = channel();
     let line = places.command_line();
@@ -164,12 +168,12 @@ fn start(
         sbd.map_or(Ok(()), |sbd| sbd::await_ping(sbd, node, receiver))?;
     }
     let guard = watchdog::guard(node, sbd, taken_over, sender.clone(), |mailbox| {
-        Connection::open(&node.state, Room::Watchdog)?.wire(mailbox)
+        Connection::open(&node.state, SubsystemId::Watchdog)?.wire(mailbox)
     })?;
     if !taken_over {
-        family.start(Room::Controller)?;
+        family.start(SubsystemId::Controller)?;
         // The watchdog is armed, so news must stay queued for `watch`.
-        wait_for(&family.marker(Room::Controller), || false)?;
+        wait_for(&family.marker(SubsystemId::Controller), || false)?;
     }
     pulse::watch(node, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
@@ -189,13 +193,13 @@ fn start_servers(
         definitions::discard_remote(node);
     } else {
         let _ = std::fs::remove_file(socket::socket(&node.state));
-        family.start(Room::Messaging)?;
+        family.start(SubsystemId::Messaging)?;
         begun(news, &socket::socket(&node.state), is_listening)?;
     }
     for wave in WAVES {
-        wave.iter().try_for_each(|room| family.start(*room))?;
-        for room in wave {
-            begun(news, &family.marker(*room), Path::exists)?;
+        wave.iter().try_for_each(|subsystem| family.start(*subsystem))?;
+        for subsystem in wave {
+            begun(news, &family.marker(*subsystem), Path::exists)?;
         }
     }
     Ok(())
@@ -211,7 +215,7 @@ fn begun(news: &Receiver<News>, path: &Path, is_ready: fn(&Path) -> bool) -> io:
     let end = Instant::now() + BEGIN;
     while !is_ready(path) {
         match news.recv_timeout(Duration::from_millis(1)) {
-            Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
+            Ok(News::Ended(subsystem, ending)) => return Err(failed_start(subsystem, ending)),
             Ok(News::Stop) => return Err(io::ErrorKind::Interrupted.into()),
             _ if Instant::now() > end => {
                 return Err(io::Error::other(format!(
@@ -247,7 +251,7 @@ fn watch(
     guard: Guard,
 ) -> io::Result<u8> {
     let mut stopping = false;
-    let (began, mut restarts) = (Instant::now(), BTreeMap::<Room, Restarts>::new());
+    let (began, mut restarts) = (Instant::now(), BTreeMap::<SubsystemId, Restarts>::new());
     let mut deferred = VecDeque::new();
     loop {
         let Some(news) = deferred.pop_front().or_else(|| receiver.recv().ok()) else {
@@ -257,25 +261,25 @@ fn watch(
             News::Stop => {
                 stopping = true;
                 log::info!("Node was shut down by a signal");
-                family.signal(Room::Controller, Signal::TERM);
+                family.signal(SubsystemId::Controller, Signal::TERM);
             }
             News::HangUp => {
                 logging::follow(node);
-                for room in family.rooms() {
-                    family.signal(room, Signal::HUP);
+                for subsystem in family.subsystems() {
+                    family.signal(subsystem, Signal::HUP);
                 }
             }
-            News::Hangs(room) => {
-                log::error!("supervisor: {room} is unresponsive to health checks; killing it");
-                family.signal(room, Signal::KILL);
+            News::Hangs(subsystem) => {
+                log::error!("supervisor: {subsystem} is unresponsive to health checks; killing it");
+                family.signal(subsystem, Signal::KILL);
             }
-            News::Ended(Room::Controller, Ending::Done) => {
+            News::Ended(SubsystemId::Controller, Ending::Done) => {
                 if !guard.release() {
                     return Ok(PANIC);
                 }
                 for news in deferred {
-                    if let News::Ended(room, _) = news {
-                        family.forget(room);
+                    if let News::Ended(subsystem, _) = news {
+                        family.forget(subsystem);
                     }
                 }
                 let code = stop_rest(family, receiver);
@@ -284,49 +288,50 @@ fn watch(
                 }
                 return Ok(code);
             }
-            News::Ended(room, Ending::Failed) if !stopping && fails_fast() => {
-                log::error!("supervisor: {room} has failed, and PCMK_fail_fast is set");
+            News::Ended(subsystem, Ending::Failed) if !stopping && fails_fast() => {
+                log::error!("supervisor: {subsystem} has failed, and PCMK_fail_fast is set");
                 return Ok(PANIC);
             }
-            News::Ended(Room::Messaging, _) | News::Abort => return Ok(DISCONNECTED),
-            News::Ended(room, Ending::Fatal) => {
-                log::error!("supervisor: shutting down because {room} had a fatal failure");
+            News::Ended(SubsystemId::Messaging, _) | News::Abort => return Ok(DISCONNECTED),
+            News::Ended(subsystem, Ending::Fatal) => {
+                log::error!("supervisor: shutting down because {subsystem} had a fatal failure");
                 guard.retire();
                 return Ok(FATAL);
             }
-            News::Ended(room, Ending::Panic) => {
+            News::Ended(subsystem, Ending::Panic) => {
                 log::error!(
-                    "supervisor: {room} requested self-fencing of this host; killing all subsystems"
+                    "supervisor: {subsystem} requested self-fencing of this host; killing all subsystems"
                 );
                 return Ok(PANIC);
             }
-            News::Ended(room, _) => {
-                family.forget(room);
-                let Some(pause) = restarts.entry(room).or_default().add(began.elapsed()) else {
+            News::Ended(subsystem, _) => {
+                family.forget(subsystem);
+                let Some(pause) = restarts.entry(subsystem).or_default().add(began.elapsed())
+                else {
                     log::error!(
-                        "supervisor: {room} has failed more than {MAX_RESTARTS} times in an hour; stopping cluster services on this node"
+                        "supervisor: {subsystem} has failed more than {MAX_RESTARTS} times in an hour; stopping cluster services on this node"
                     );
                     return Ok(1);
                 };
-                for dependant in dependants(room) {
+                for dependant in dependants(subsystem) {
                     family.signal(*dependant, Signal::KILL);
                 }
-                log::warn!("supervisor: restarting {room}");
+                log::warn!("supervisor: restarting {subsystem}");
                 thread::sleep(pause);
-                let there = family.marker(room);
+                let there = family.marker(subsystem);
                 let _ = std::fs::remove_file(&there);
-                family.start(room)?;
+                family.start(subsystem)?;
                 // A subsystem also exits when it loses messaging, and that exit may be noticed first.
                 let started = wait_for(&there, || {
                     deferred.extend(receiver.try_iter());
-                    deferred.iter().any(|news| matches!(news, News::Ended(other, _) if [room, Room::Messaging].contains(other)))
+                    deferred.iter().any(|news| matches!(news, News::Ended(other, _) if [subsystem, SubsystemId::Messaging].contains(other)))
                 });
                 if let Err(error) = started {
-                    log::warn!("supervisor: {room} is slow to start: {error}");
+                    log::warn!("supervisor: {subsystem} is slow to start: {error}");
                 }
-                if stopping && room == Room::Controller {
+                if stopping && subsystem == SubsystemId::Controller {
                     // The former one was told to move everything away.
-                    family.signal(room, Signal::TERM);
+                    family.signal(subsystem, Signal::TERM);
                 }
             }
         }
@@ -341,21 +346,23 @@ fn fails_fast() -> bool {
 /// Stops what is left after the controller, in order.
 fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
     let mut ended = BTreeSet::new();
-    family.forget(Room::Controller);
+    family.forget(SubsystemId::Controller);
     family.release_messaging();
-    let running = family.rooms();
-    let rest = ORDER.into_iter().rev().chain([Room::Messaging]);
-    for room in rest.filter(|room| running.contains(room)) {
-        family.signal(room, Signal::TERM);
-        while !ended.contains(&room) {
-            match receiver.recv_timeout(patience(room)) {
+    let running = family.subsystems();
+    let rest = ORDER.into_iter().rev().chain([SubsystemId::Messaging]);
+    for subsystem in rest.filter(|subsystem| running.contains(subsystem)) {
+        family.signal(subsystem, Signal::TERM);
+        while !ended.contains(&subsystem) {
+            match receiver.recv_timeout(patience(subsystem)) {
                 Ok(News::Ended(other, _)) => {
                     family.forget(other);
                     ended.insert(other);
                 }
                 Ok(_) => {}
                 Err(_) => {
-                    log::error!("supervisor: timeout waiting for {room} to exit during shutdown");
+                    log::error!(
+                        "supervisor: timeout waiting for {subsystem} to exit during shutdown"
+                    );
                     return 1;
                 }
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use cluster_configuration::NodeSettings;
-use cluster_messages::{Address, Body, Envelope, HealthQuestion, Room, Target};
+use cluster_messages::{Address, Body, Envelope, HealthQuestion, SubsystemId, Target};
 use cluster_subsystems::transport::connection::Connection;
 use cluster_subsystems::transport::incoming::Incoming;
 
@@ -35,21 +35,21 @@ fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
 /// # Errors
 /// As the system says.
 pub(super) fn watch(node: &NodeSettings, news: Sender<News>) -> io::Result<()> {
-    let (mut incoming, outbox) = Connection::open(&node.state, Room::Supervisor)?.split()?;
+    let (mut incoming, outbox) = Connection::open(&node.state, SubsystemId::Supervisor)?.split()?;
     let node = node.clone();
     thread::Builder::new().name("pulse".to_owned()).spawn(move || {
-        let from = Address { node: node.id, room: Room::Supervisor };
+        let from = Address { node: node.id, subsystem: SubsystemId::Supervisor };
         let (mut round, mut open) = (0, 0);
         // Answers wait for the next question, so that this process is woken only once for both.
         while let Ok(answered) = has_answered(&mut incoming) {
             open = if answered { 0 } else { open };
             if open > PATIENCE && PACE * (open - PATIENCE) >= node.tolerance_now() {
-                send_news(&news, News::Hangs(Room::Messaging));
+                send_news(&news, News::Hangs(SubsystemId::Messaging));
                 open = 0;
             }
             (round, open) = (round + 1, open + 1);
             let body = HealthQuestion { round }.into();
-            outbox.post(Envelope { from, to: Target::Here(Room::Messaging), body });
+            outbox.post(Envelope { from, to: Target::Here(SubsystemId::Messaging), body });
             thread::sleep(PACE);
         }
     })?;

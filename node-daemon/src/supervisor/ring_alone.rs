@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 use cluster_node::wiring::precedence;
 use cluster_subsystems::messaging::driver::{RingLoop, Wish};
 use cluster_subsystems::transport::clock::Clock;
@@ -39,7 +39,7 @@ pub(super) fn run(node: &NodeSettings, wait_for_node: bool) -> io::Result<u8> {
     let was_diskless = is_diskless();
     let code = serve(node)?;
     let runtime = cluster_configuration::directories::runtime(&node.state, &node.ipc);
-    family::write_status(&node.state, &runtime, true, Room::Messaging, code);
+    family::write_status(&node.state, &runtime, true, SubsystemId::Messaging, code);
     // systemd stops sbd together with this unit, and sbd then disarms the watchdog on which the other nodes rely.
     if code == 0 && (was_diskless || is_diskless()) && boot_mark(node).is_set() {
         log::error!("messaging: stopped without a clean shutdown of the resources; self-fencing");
@@ -70,7 +70,7 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
     let (own, mailbox) = (node.clone(), ring.mailbox());
     thread::Builder::new().name("stop".to_owned()).spawn(move || {
         stop_supervisor(&own, &stops);
-        mailbox.put(Mail::Envelope(Box::new(stop_envelope(own.id, Room::Messaging))));
+        mailbox.put(Mail::Envelope(Box::new(stop_envelope(own.id, SubsystemId::Messaging))));
     })?;
     // A second request finds nobody waiting.
     let stop = move || stop.send(()).unwrap_or_default();
@@ -84,7 +84,7 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
         node.id
     );
     // The others take a node for dead that does not get to answer for the token time-out.
-    precedence::take(Room::Messaging, node);
+    precedence::take(SubsystemId::Messaging, node);
     let state = node.state.clone();
     let tell = move |wish| match (wish, instance::supervisor(&state)) {
         (Wish::FollowLog, Ok(supervisor)) => signal(supervisor, Signal::HUP),

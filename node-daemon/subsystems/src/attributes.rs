@@ -10,7 +10,7 @@ pub fn update(node: &str, name: &str, value: Option<&str>, out: &mut Outputs) {
     for (name, value) in fields.into_iter().chain(value.map(|value| ("attr_value", value))) {
         message.set_attribute(message.root_id(), name, value);
     }
-    out.here(Room::Attributes, AttributesRequest { token: 0, message: message.into() });
+    out.here(SubsystemId::Attributes, AttributesRequest { token: 0, message: message.into() });
 }
 
 #[cfg(test)]
@@ -28,8 +28,8 @@ use cib_model::attribute_table::{
 use cluster_messages::recent::WRITTEN_WITHIN;
 use cluster_messages::{
     Address, AttributeValue, AttributesAnswer, AttributesPeer, AttributesRequest, Body,
-    ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, Room, SMALL_CLUSTER,
-    Subsystem, ToAttributes, WrittenValue, candidate, recent,
+    ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, SMALL_CLUSTER, Subsystem,
+    SubsystemId, ToAttributes, WrittenValue, candidate, recent,
 };
 use quorum::election::{self, Election};
 
@@ -123,11 +123,11 @@ impl Attributes {
             Err(error) => return refuse(out, from, token, error.to_string()),
         };
         // A write from this node could arrive after the writer's write of a newer value.
-        if (message.task, from.room) == (Task::Refresh, Room::Controller)
+        if (message.task, from.subsystem) == (Task::Refresh, SubsystemId::Controller)
             && let Some(writer) = self.manager.writer().and_then(|name| self.id_of(name))
             && writer != self.me
         {
-            return out.node(writer, Room::Attributes, request);
+            return out.node(writer, SubsystemId::Attributes, request);
         }
         if token != 0 && self.clients.len() >= MAX_WAITING {
             return refuse(
@@ -253,12 +253,14 @@ impl Attributes {
     ) {
         let state = match output {
             election::Output::Broadcast(ballot) => {
-                return out
-                    .all(Room::Attributes, AttributesPeer::Ballot(ElectionBallot::new(&ballot)));
+                return out.all(
+                    SubsystemId::Attributes,
+                    AttributesPeer::Ballot(ElectionBallot::new(&ballot)),
+                );
             }
             election::Output::Send { to, ballot } => {
                 let ballot = AttributesPeer::Ballot(ElectionBallot::new(&ballot));
-                return out.node(to.into(), Room::Attributes, ballot);
+                return out.node(to.into(), SubsystemId::Attributes, ballot);
             }
             election::Output::Storm => {
                 return log::warn!(
@@ -287,12 +289,12 @@ impl Attributes {
         match output {
             Output::Broadcast(message) => {
                 let message = message.to_document(&self.name).into();
-                out.all(Room::Attributes, AttributesPeer::Message(message));
+                out.all(SubsystemId::Attributes, AttributesPeer::Message(message));
             }
             Output::Send { to, message } => {
                 if let Some(node) = self.id_of(&to) {
                     let message = message.to_document(&self.name).into();
-                    out.node(node, Room::Attributes, AttributesPeer::Message(message));
+                    out.node(node, SubsystemId::Attributes, AttributesPeer::Message(message));
                 }
             }
             Output::Answer { token, answer } => {
@@ -322,7 +324,7 @@ impl Attributes {
                     value: alert.value,
                 };
                 let values = alerts.into_iter().map(written).collect();
-                out.here(Room::Controller, AttributesAnswer::Written(values));
+                out.here(SubsystemId::Controller, AttributesAnswer::Written(values));
             }
         }
     }
@@ -372,8 +374,8 @@ fn answer_recent(
 }
 
 impl Subsystem for Attributes {
-    fn room(&self) -> Room {
-        Room::Attributes
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Attributes
     }
 
     fn start(&mut self, now: Now, out: &mut Outputs) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 
 use crate::circumstances::Circumstances;
 use crate::scene::Bed;
@@ -78,15 +78,15 @@ fn common_fault(world: &mut World, seed: u64, written: &mut u32) -> Fault {
         14..=15 => Fault::Fail(node, resource),
         16..=17 => Fault::Shutdown(node),
         18..=20 => {
-            let rooms = [
-                Room::Cib,
-                Room::Attributes,
-                Room::Fencer,
-                Room::Scheduler,
-                Room::Controller,
-                Room::Executor,
+            let subsystems = [
+                SubsystemId::Cib,
+                SubsystemId::Attributes,
+                SubsystemId::Fencer,
+                SubsystemId::Scheduler,
+                SubsystemId::Controller,
+                SubsystemId::Executor,
             ];
-            Fault::Crash(node, rooms[world.random.usize(0..rooms.len())])
+            Fault::Crash(node, subsystems[world.random.usize(0..subsystems.len())])
         }
         21..=23 => Fault::Fencing(world.random.u32(0..3) == 0),
         _ => Fault::Standby(node, world.random.bool()),

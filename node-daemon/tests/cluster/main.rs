@@ -35,7 +35,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 use cluster_subsystems::attributes::Attributes;
 
 use world::{Fault, World, id, name};
@@ -271,8 +271,8 @@ fn changed_while_joining(seed: u64) -> World {
     for round in 0..4 {
         let node = id((round + seed as u32) % 3 + 1);
         match round % 2 {
-            0 => world.fault(Fault::Crash(node, Room::Controller)),
-            _ => world.fault(Fault::Crash(node, Room::Cib)),
+            0 => world.fault(Fault::Crash(node, SubsystemId::Controller)),
+            _ => world.fault(Fault::Crash(node, SubsystemId::Cib)),
         }
         for write in 0..60 {
             let at = id(world.random.u32(1..=3));

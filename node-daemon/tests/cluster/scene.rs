@@ -9,7 +9,7 @@ use cib_model::configuration::initial;
 use cib_model::xpath::XPath;
 use cluster_messages::{
     Body, CibOperation, CibRequest, CibUpdate, FenceAnswer, FenceRequest, FencingResult,
-    FencingTask, NodeId, Room, Scope,
+    FencingTask, NodeId, Scope, SubsystemId,
 };
 
 use crate::agents::{Deed, Reality};
@@ -418,7 +418,7 @@ impl Scene {
     pub fn update(&mut self, node: NodeId, update: CibUpdate) {
         let operation = CibOperation::Update { update, dry_run: false };
         let request = CibRequest { token: 0, operation, client: "cibadmin".to_owned(), user: None };
-        self.world.deliver(node, Room::Cib, request.into());
+        self.world.deliver(node, SubsystemId::Cib, request.into());
     }
 
     pub fn set_option(&mut self, option: &str, value: &str) {
@@ -451,7 +451,7 @@ impl Scene {
         self.next += 1;
         let token = self.next;
         let request = FenceRequest { token, client: "stonith_admin".to_owned(), task };
-        self.world.deliver(node, Room::Fencer, request.into());
+        self.world.deliver(node, SubsystemId::Fencer, request.into());
         token
     }
 

@@ -20,7 +20,7 @@ use cluster_incident::analysis::explain;
 use cluster_incident::event::{Event, Failure};
 use cluster_incident::exchange::{Absence, Missing, Records};
 use cluster_incident::report::{Cause, Incident, NodeEnd, Timeout, Unavailable};
-use cluster_messages::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use cluster_messages::{CibOperation, CibRequest, CibUpdate, NodeId, Scope, SubsystemId};
 
 use crate::agents::Delay;
 use crate::scene::{Bed, Scene};
@@ -341,7 +341,7 @@ fn modify_as(scene: &mut Scene, client: &str, section: &str, xml: &str) {
         client: client.to_owned(),
         user: Some("alice".to_owned()),
     };
-    scene.world.deliver(id(3), Room::Cib, request.into());
+    scene.world.deliver(id(3), SubsystemId::Cib, request.into());
 }
 
 #[test]
@@ -405,7 +405,7 @@ fn a_notification_that_times_out_is_a_near_miss() {
 #[test]
 fn a_crashed_subsystem_is_named_and_not_its_dependants() {
     let mut scene = cluster(3, 1);
-    scene.world.fault(Fault::Crash(id(3), Room::Executor));
+    scene.world.fault(Fault::Crash(id(3), SubsystemId::Executor));
     scene.settle();
     let cause = explain(&scene.world.records(id(1)), "node3", 1).incidents.remove(0).cause;
     assert_eq!(

@@ -7,14 +7,14 @@ pub use degraded::{DEGRADED, degraded, failing_new_checks};
 
 use std::collections::BTreeMap;
 
-use cib_model::configuration::trial::{Census, Instances};
+use cib_model::configuration::trial::{Instances, RunningCounts};
 use cib_model::{DateTime, Document};
 
 use crate::healing::{failure_attributes, failures};
 use crate::status::{NodeState, Role, Status};
 
 /// Counts the running resource instances in a CIB of the current schema. Failed and starting instances do not count.
-pub fn census(cib: &Document, now: DateTime) -> Census {
+pub fn running_counts(cib: &Document, now: DateTime) -> RunningCounts {
     let status = Status::of_current(cib, now);
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for instance in status.instances().filter(|it| it.managed && !it.removed) {
@@ -30,7 +30,7 @@ pub fn census(cib: &Document, now: DateTime) -> Census {
         active,
         promoted,
     };
-    Census {
+    RunningCounts {
         online_nodes: status
             .nodes()
             .iter()

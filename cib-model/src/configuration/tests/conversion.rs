@@ -1,5 +1,5 @@
 use crate::Document;
-use crate::configuration::trial::{Census, Instances, Outcome, Trial};
+use crate::configuration::trial::{Instances, Outcome, RunningCounts, Trial};
 use crate::configuration::{Configuration, Difference, ExportOptions, Rendered, TimeSpan};
 
 const EVERY_FORM: &str = include_str!("every_form.toml");
@@ -286,7 +286,7 @@ fn secrets_are_neither_exported_nor_shown() {
 
 #[test]
 fn a_revert_keeps_what_was_changed_during_the_trial() {
-    let census = |online_nodes, active| Census {
+    let running_counts = |online_nodes, active| RunningCounts {
         online_nodes,
         resources: vec![Instances { resource: "new".to_owned(), active, promoted: 0 }],
     };
@@ -294,18 +294,18 @@ fn a_revert_keeps_what_was_changed_during_the_trial() {
     let mut cib =
         render(&format!("{}[resource.new]\nagent = 'lsb:new'", WEB.replace("80", "81")), &before)
             .cib;
-    Trial::new(&before, &cib, 1000, census(3, 3)).write(&mut cib);
+    Trial::new(&before, &cib, 1000, running_counts(3, 3)).write(&mut cib);
     cib.set_attribute(cib.get_by_id("n1").unwrap().id(), "value", "off");
     cib.set_attribute(cib.get_by_id("cli-prefer-web").unwrap().id(), "rsc", "new");
 
     let trial = Trial::read(&cib).unwrap();
-    assert_eq!(trial.decide(&cib, &census(3, 3)).1, Outcome::Kept);
+    assert_eq!(trial.decide(&cib, &running_counts(3, 3)).1, Outcome::Kept);
     assert_eq!(
-        trial.decide(&cib, &census(2, 2)).1,
+        trial.decide(&cib, &running_counts(2, 2)).1,
         Outcome::Kept,
         "a node took its instance with it"
     );
-    let (reverted, outcome) = trial.decide(&cib, &census(3, 2));
+    let (reverted, outcome) = trial.decide(&cib, &running_counts(3, 2));
     assert_eq!(outcome, Outcome::Reverted("new runs 2 of 3 instances".to_owned()));
     assert!(Trial::read(&reverted).is_none());
     let left = differences(&before, &reverted);

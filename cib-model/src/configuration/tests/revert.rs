@@ -1,6 +1,6 @@
 use crate::Document;
 use crate::configuration::ownership::{Owners, entries};
-use crate::configuration::trial::{Baseline, Census, Trial};
+use crate::configuration::trial::{Baseline, RunningCounts, Trial};
 use crate::configuration::{Configuration, Rendered};
 
 const DB: &str = "nodes = ['a']\n[resource.db]\nagent = 'lsb:db'\n";
@@ -12,7 +12,7 @@ pub(super) fn render(toml: &str, current: Option<&Document>) -> Rendered {
 pub(super) fn on_trial(toml: &str, before: &Document) -> Document {
     let rendered = render(toml, Some(before));
     let mut cib = rendered.recorded();
-    Trial::new(before, &cib, 0, Census::default()).write(&mut cib);
+    Trial::new(before, &cib, 0, RunningCounts::default()).write(&mut cib);
     Baseline::new(before, rendered.renames).write(&mut cib);
     cib
 }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cluster_messages::{CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument};
+use cluster_messages::{
+    CibOperation, CibRequest, CibUpdate, NodeId, Scope, SharedDocument, SubsystemId,
+};
 
 use super::{Context, Phase};
 
@@ -106,7 +108,7 @@ impl Context {
             None => NO_ANSWER,
         };
         let client = "controller".to_owned();
-        self.out.here(Room::Cib, CibRequest { token, operation, client, user: None });
+        self.out.here(SubsystemId::Cib, CibRequest { token, operation, client, user: None });
         token
     }
 

@@ -13,7 +13,8 @@ use std::time::Duration;
 use cib_model::date::Zone;
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{
-    Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs, Room,
+    Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs,
+    SubsystemId,
 };
 use policy_engine::transition::FEATURE_SET;
 
@@ -171,11 +172,11 @@ impl Context {
     }
 
     pub fn tell_all(&mut self, message: ControllerPeer) {
-        self.out.all(Room::Controller, Body::from(Box::new(message)));
+        self.out.all(SubsystemId::Controller, Body::from(Box::new(message)));
     }
 
     pub fn tell_node(&mut self, node: NodeId, message: ControllerPeer) {
-        self.out.node(node, Room::Controller, Body::from(Box::new(message)));
+        self.out.node(node, SubsystemId::Controller, Body::from(Box::new(message)));
     }
 
     /// The name of the node, local or remote, that `place` refers to.
@@ -205,7 +206,7 @@ impl Context {
     }
 
     pub fn ask_executor(&mut self, place: &ExecutorPlace, request: ExecutorRequest) {
-        self.out.here(Room::Executor, request.at(place.clone()));
+        self.out.here(SubsystemId::Executor, request.at(place.clone()));
     }
 
     /// Logs a state change. A node that is shutting down repeats its shutdown request whenever it reaches a stable

@@ -5,7 +5,7 @@ use cib_model::settings::ClusterOption;
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
     ActionRequest, Address, AttributesAnswer, Body, CibAnswer, ControllerPeer, ControllerRequest,
-    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, Room, ToController,
+    Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, SubsystemId, ToController,
     ToExecutor,
 };
 
@@ -92,7 +92,7 @@ impl Controller {
                     self.resources.definitions.store(&place, &resource, definition);
                 }
             }
-            cleanup @ ToController::Cleanup { .. } if from.room == Room::Clients => {
+            cleanup @ ToController::Cleanup { .. } if from.subsystem == SubsystemId::Clients => {
                 // To all, so that the ring orders it with the CIB updates of the cleanup.
                 self.cx.out.broadcast(cleanup);
             }
@@ -173,7 +173,7 @@ impl Controller {
                 }
             }
             ControllerPeer::Request(request) => {
-                let from = Address { node: from, room: Room::Controller };
+                let from = Address { node: from, subsystem: SubsystemId::Controller };
                 self.client_request(from, *request);
             }
             ControllerPeer::Forget { id, name } => {

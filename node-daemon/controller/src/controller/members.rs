@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cluster_messages::{
-    Ending, FenceRequest, FenceVerb, FencerNotice, FencingTask, GroupView, Membership, NodeId, Room,
+    Ending, FenceRequest, FenceVerb, FencerNotice, FencingTask, GroupView, Membership, NodeId,
+    SubsystemId,
 };
 
 use super::{Controller, Timer};
@@ -139,7 +140,7 @@ impl Controller {
     /// Has all fencers tell each other what was fenced.
     pub(super) fn share_fencing_history(&mut self) {
         let (client, task) = ("controller".to_owned(), FencingTask::SynchroniseHistory);
-        self.cx.out.here(Room::Fencer, FenceRequest { token: 0, client, task });
+        self.cx.out.here(SubsystemId::Fencer, FenceRequest { token: 0, client, task });
     }
 
     /// Takes news of fencing, which the controllers of all nodes get.

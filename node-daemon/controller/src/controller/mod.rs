@@ -9,8 +9,8 @@ mod units;
 use std::time::Duration;
 
 use cluster_messages::{
-    CibOperation, ControllerPeer, Envelope, ExecutorRequest, Interest, NodeId, Now, Outputs, Room,
-    SMALL_CLUSTER, Subsystem, candidate,
+    CibOperation, ControllerPeer, Envelope, ExecutorRequest, Interest, NodeId, Now, Outputs,
+    SMALL_CLUSTER, Subsystem, SubsystemId, candidate,
 };
 use cluster_types::Timers;
 use quorum::election::{Candidate, Election, FeatureSetError};
@@ -339,14 +339,14 @@ impl Controller {
 }
 
 impl Subsystem for Controller {
-    fn room(&self) -> Room {
-        Room::Controller
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Controller
     }
 
     fn start(&mut self, now: Now, out: &mut Outputs) {
         self.turn(now, out, |Controller { cx, .. }| {
             cx.began = now.elapsed;
-            cx.out.here(Room::Executor, ExecutorRequest::Recall);
+            cx.out.here(SubsystemId::Executor, ExecutorRequest::Recall);
             cx.cib(CibOperation::Subscribe(Interest::Options), None);
             cx.ask_options();
         });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
-    ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, Room,
+    ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, SubsystemId,
     ToController,
 };
 use cluster_tenure::Role;
@@ -190,6 +190,6 @@ impl Run {
             allow_self: confirmed == 1,
             by_id: false,
         };
-        cx.out.here(Room::Fencer, FenceRequest { token, client, task });
+        cx.out.here(SubsystemId::Fencer, FenceRequest { token, client, task });
     }
 }

@@ -4,7 +4,7 @@
 
 use cib_model::Document;
 use cluster_messages::recent::{Recent, WRITTEN_WITHIN};
-use cluster_messages::{AttributesAnswer, CibOperation, Room, Scope, recent};
+use cluster_messages::{AttributesAnswer, CibOperation, Scope, SubsystemId, recent};
 
 use super::{Leader, Timer};
 use crate::context::{Call, Context};
@@ -20,7 +20,7 @@ impl Leader {
     pub(super) fn check_scores(&mut self, cx: &mut Context) {
         self.scores = ScoreCheck { token: cx.token(), changed: None };
         self.timers.arm(Timer::Scores, cx.now.elapsed + 4 * WRITTEN_WITHIN);
-        cx.out.here(Room::Attributes, recent::question(self.scores.token));
+        cx.out.here(SubsystemId::Attributes, recent::question(self.scores.token));
     }
 
     pub(super) fn scores_reported(&mut self, cx: &mut Context, answer: AttributesAnswer) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cib_model::{Document, Element};
 use cluster_messages::tenure::{TenureRequest, Terms};
 use cluster_messages::{
-    ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, Room, ToController,
+    ActionRequest, FenceRequest, FenceVerb, FencingResult, FencingTask, SubsystemId, ToController,
 };
 use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Claim, Holder, Refusal, State};
@@ -226,7 +226,7 @@ impl Leader {
             allow_self: false,
             by_id: false,
         };
-        cx.out.here(Room::Fencer, FenceRequest { token, client: "claims".to_owned(), task });
+        cx.out.here(SubsystemId::Fencer, FenceRequest { token, client: "claims".to_owned(), task });
     }
 
     /// A success arrives as a notice, like that of any other client.

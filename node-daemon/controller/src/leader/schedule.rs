@@ -8,8 +8,8 @@ use cib_model::settings::ClusterOption;
 use cib_model::{CibVersion, Document, Version};
 use cluster_messages::recent::{Recent, WRITTEN_WITHIN};
 use cluster_messages::{
-    AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, Room, ScheduleAnswer,
-    ScheduleRequest, Scope, SharedDocument, SharedTransition, recent,
+    AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, ScheduleAnswer, ScheduleRequest,
+    Scope, SharedDocument, SharedTransition, SubsystemId, recent,
 };
 use policy_engine::transition::Transition;
 use policy_engine::unmanaged::Unmanaged;
@@ -126,7 +126,7 @@ impl Leader {
     pub(super) fn gather(&mut self, cx: &mut Context) {
         let token = cx.token();
         self.enter(cx, Stage::Planning(Planning::Gathering { token, recent: Recent::default() }));
-        cx.out.here(Room::Attributes, recent::question(token));
+        cx.out.here(SubsystemId::Attributes, recent::question(token));
     }
 
     /// Handles the attribute manager's report of recently changed values.
@@ -226,7 +226,7 @@ impl Leader {
             cx,
             Stage::Planning(Planning::Calculating { token, rules, input: Box::new(input) }),
         );
-        cx.out.here(Room::Scheduler, ScheduleRequest { token, cib });
+        cx.out.here(SubsystemId::Scheduler, ScheduleRequest { token, cib });
     }
 
     fn start_rules(&mut self, cx: &mut Context, cib: &Document) -> Arc<StartRules> {

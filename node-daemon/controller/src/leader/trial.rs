@@ -14,7 +14,7 @@ use cluster_messages::{
 use policy_engine::healing::{Failure, FailureAttribute, failure_attributes, failures};
 use policy_engine::start_rules;
 use policy_engine::status::{Action, Instance, NodeState, Resource, Status};
-use policy_engine::trial::census;
+use policy_engine::trial::running_counts;
 
 use super::{Leader, Timer};
 use crate::attributes;
@@ -132,7 +132,7 @@ impl Step<'_> {
         } else if self.now.epoch() < self.deadline {
             return Ok(None);
         }
-        let mut actual = census(&self.upgraded()?, self.now);
+        let mut actual = running_counts(&self.upgraded()?, self.now);
         // After an unrelated fault, only the resources that the change affects count, and they get time to recover.
         let is_disturbed = actual.online_nodes < trial.required.online_nodes
             || !exempt.is_empty()

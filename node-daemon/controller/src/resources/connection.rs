@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cluster_messages::{
     AgentName, ExecutorPlace, OperationEnd, RemoteEvent, RemoteNews, RemoteOrder, RemoteRequest,
-    RemoteState, Room,
+    RemoteState, SubsystemId,
 };
 
 use super::Resources;
@@ -47,7 +47,8 @@ impl Resources {
                 log::info!("controller: remote node {node} requested a shutdown");
                 cx.remotes.entry(&node).is_leaving = true;
                 attributes::set_remote(cx, &node, "shutdown", &cx.now.epoch().max(1).to_string());
-                cx.out.here(Room::Executor, RemoteRequest { node, order: RemoteOrder::LetGo });
+                cx.out
+                    .here(SubsystemId::Executor, RemoteRequest { node, order: RemoteOrder::LetGo });
             }
         }
     }
@@ -80,7 +81,7 @@ impl Resources {
     pub fn remote_fenced(&mut self, cx: &mut Context, node: &str) {
         if cx.remotes.host(node) == Some(cx.me) {
             let order = RemoteOrder::GiveUp;
-            cx.out.here(Room::Executor, RemoteRequest { node: node.to_owned(), order });
+            cx.out.here(SubsystemId::Executor, RemoteRequest { node: node.to_owned(), order });
         }
         // In maintenance no monitor reports the loss, so the connection has to be probed.
         if self.places.known(&ExecutorPlace::Here, node).is_some_and(|it| it.agent.is_connection())

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::message::*;
 use crate::tenure::{TenureRequest, Terms};
-use crate::{Address, Envelope, FrameError, NodeId, Room, Target, decode, encode};
+use crate::{Address, Envelope, FrameError, NodeId, SubsystemId, Target, decode, encode};
 
 const MARKER: &[u8] = b"\0EXT";
 /// Changes only if an existing variant changes.
@@ -88,8 +88,8 @@ struct Encoded<'b>(&'b Body);
 #[derive(Serialize, Deserialize)]
 enum Wire {
     Reserved,
-    SubsystemDown(Room),
-    SubsystemUp(Room),
+    SubsystemDown(SubsystemId),
+    SubsystemUp(SubsystemId),
     PeersExited(Vec<NodeId>),
     Tenure(TenureRequest),
     Gate(Gate),
@@ -208,7 +208,7 @@ impl Envelope {
 }
 
 fn unwrap(from: Address, to: Target, body: Body) -> Result<Envelope, FrameError> {
-    let (sender, receiver) = (from.room, to.room());
+    let (sender, receiver) = (from.subsystem, to.subsystem());
     let body = match &body {
         Body::FencerPeer(bytes) => match bytes.strip_prefix(MARKER) {
             Some([VERSION, value @ ..]) => decode::<Wire>(value)?.into_body(receiver)?,
@@ -226,7 +226,7 @@ fn unwrap(from: Address, to: Target, body: Body) -> Result<Envelope, FrameError>
     let is_allowed = match &body {
         Body::ToController(message) => message.may_come_from(sender),
         Body::ToExecutor(message) => message.may_come_from(sender),
-        Body::ToWatchdog(_) => sender == Room::Fencer,
+        Body::ToWatchdog(_) => sender == SubsystemId::Fencer,
         _ => true,
     };
     if !is_allowed || body.receiver().is_some_and(|only| only != receiver) {
@@ -236,20 +236,20 @@ fn unwrap(from: Address, to: Target, body: Body) -> Result<Envelope, FrameError>
 }
 
 impl ToController {
-    fn may_come_from(&self, sender: Room) -> bool {
+    fn may_come_from(&self, sender: SubsystemId) -> bool {
         match self {
             Self::Tenures(_)
             | Self::Synced(_)
             | Self::ClaimsRevoked(_)
             | Self::Tolerance(_)
-            | Self::SchedulerStarted => sender == Room::Messaging,
-            Self::DiskFailing(_) => sender == Room::Cib,
-            Self::Reviewed(_) => sender == Room::Scheduler,
-            Self::FencerReady => sender == Room::Fencer,
+            | Self::SchedulerStarted => sender == SubsystemId::Messaging,
+            Self::DiskFailing(_) => sender == SubsystemId::Cib,
+            Self::Reviewed(_) => sender == SubsystemId::Scheduler,
+            Self::FencerReady => sender == SubsystemId::Fencer,
             Self::OperationRefused { .. }
             | Self::DeadLinks(_)
             | Self::StuckAgents(_)
-            | Self::Alerted(_) => sender == Room::Executor,
+            | Self::Alerted(_) => sender == SubsystemId::Executor,
             Self::Invoke { .. }
             | Self::ActionRefused { .. }
             | Self::Reprobe { .. }
@@ -258,21 +258,23 @@ impl ToController {
             | Self::TestAlerts(_)
             | Self::DcTerminates
             | Self::CancelWait(_)
-            | Self::ProbeDeleted(_) => sender == Room::Controller,
-            Self::Cleanup { .. } => matches!(sender, Room::Clients | Room::Controller),
+            | Self::ProbeDeleted(_) => sender == SubsystemId::Controller,
+            Self::Cleanup { .. } => {
+                matches!(sender, SubsystemId::Clients | SubsystemId::Controller)
+            }
         }
     }
 }
 
 impl ToExecutor {
-    fn may_come_from(&self, sender: Room) -> bool {
+    fn may_come_from(&self, sender: SubsystemId) -> bool {
         match self {
             Self::Execute { .. }
             | Self::RemoteWatchdogs(_)
             | Self::CancelWait(_)
             | Self::Units { .. }
-            | Self::SelfHealing(_) => sender == Room::Controller,
-            Self::Progress(_) | Self::Decided { .. } => sender == Room::Messaging,
+            | Self::SelfHealing(_) => sender == SubsystemId::Controller,
+            Self::Progress(_) | Self::Decided { .. } => sender == SubsystemId::Messaging,
         }
     }
 }
@@ -285,8 +287,8 @@ impl Wire {
                 ToAttributes::PeersExited(nodes) => Wire::PeersExited(nodes),
             },
             Body::ToClients(message) => match message.clone() {
-                ToClients::SubsystemDown(room) => Wire::SubsystemDown(room),
-                ToClients::SubsystemUp(room) => Wire::SubsystemUp(room),
+                ToClients::SubsystemDown(subsystem) => Wire::SubsystemDown(subsystem),
+                ToClients::SubsystemUp(subsystem) => Wire::SubsystemUp(subsystem),
             },
             Body::ToController(message) => match message.clone() {
                 ToController::Invoke { action, terms } => Wire::Invoke { action, terms },
@@ -359,7 +361,7 @@ impl Wire {
         })
     }
 
-    fn into_body(self, receiver: Room) -> Result<Body, FrameError> {
+    fn into_body(self, receiver: SubsystemId) -> Result<Body, FrameError> {
         Ok(match self {
             Wire::Reserved => return Err(FrameError::UnknownFormat),
             Wire::Invoke { action, terms } => ToController::Invoke { action, terms }.into(),
@@ -368,8 +370,8 @@ impl Wire {
             }
             Wire::Tenure(request) => ToMessaging::Tenure(request).into(),
             Wire::SharedQuorum(is_shared) => ToFencer::SharedQuorum(is_shared).into(),
-            Wire::SubsystemDown(room) => ToClients::SubsystemDown(room).into(),
-            Wire::SubsystemUp(room) => ToClients::SubsystemUp(room).into(),
+            Wire::SubsystemDown(subsystem) => ToClients::SubsystemDown(subsystem).into(),
+            Wire::SubsystemUp(subsystem) => ToClients::SubsystemUp(subsystem).into(),
             Wire::PeersExited(nodes) => ToAttributes::PeersExited(nodes).into(),
             Wire::OperationRefused { place, operation, refusal } => {
                 ToController::OperationRefused { place, operation, refusal }.into()
@@ -418,7 +420,7 @@ impl Wire {
                 ToExecutor::Decided { key, refusal }.into()
             }
             Wire::Gate(Gate::Tenures(summary)) => match receiver {
-                Room::Fencer => ToFencer::Tenures(summary).into(),
+                SubsystemId::Fencer => ToFencer::Tenures(summary).into(),
                 _ => ToController::Tenures(summary).into(),
             },
             Wire::Gate(Gate::Synced(token)) => ToController::Synced(token).into(),
@@ -426,7 +428,7 @@ impl Wire {
                 let message =
                     Box::new(exchange::Message::decode(&json).ok_or(FrameError::UnknownFormat)?);
                 match receiver {
-                    Room::Messaging => ToMessaging::Events(message).into(),
+                    SubsystemId::Messaging => ToMessaging::Events(message).into(),
                     _ => ToObserver::Events(message).into(),
                 }
             }

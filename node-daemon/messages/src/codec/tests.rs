@@ -1,5 +1,5 @@
 use super::*;
-use crate::Room::{Clients, Controller, Executor, Fencer, Messaging, Observer, Watchdog};
+use crate::SubsystemId::{Clients, Controller, Executor, Fencer, Messaging, Observer, Watchdog};
 
 /// The beginning of each body's `Debug` form, and the envelope's bytes.
 fn recorded() -> impl Iterator<Item = (&'static str, Vec<u8>)> {
@@ -10,11 +10,11 @@ fn recorded() -> impl Iterator<Item = (&'static str, Vec<u8>)> {
     })
 }
 
-fn address(room: Room) -> Address {
-    Address { node: NodeId::new(1).unwrap(), room }
+fn address(subsystem: SubsystemId) -> Address {
+    Address { node: NodeId::new(1).unwrap(), subsystem }
 }
 
-fn wrapped(from: Room, to: Room, rest: &[u8]) -> Vec<u8> {
+fn wrapped(from: SubsystemId, to: SubsystemId, rest: &[u8]) -> Vec<u8> {
     let body = Body::FencerPeer([MARKER, rest].concat());
     encode(&Envelope { from: address(from), to: Target::Here(to), body }).unwrap()
 }
@@ -77,8 +77,8 @@ fn newer_and_truncated_messages_do_not_reach_the_fencer() {
 fn the_last_release_can_confirm_a_change() {
     let bytes = |message: CibPeer| {
         encode(&Envelope {
-            from: address(Room::Cib),
-            to: Target::Here(Room::Cib),
+            from: address(SubsystemId::Cib),
+            to: Target::Here(SubsystemId::Cib),
             body: message.into(),
         })
         .unwrap()

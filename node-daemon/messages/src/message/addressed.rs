@@ -18,22 +18,22 @@ use super::{
     ActionRequest, AgentName, Body, ExecutorPlace, HiddenValues, NodeName, Operation, ReviewAnswer,
     ReviewRequest,
 };
-use crate::{NodeId, Outputs, Room, SharedDocument};
+use crate::{NodeId, Outputs, SharedDocument, SubsystemId};
 
 /// A message whose type names its receiver, so that it cannot be misaddressed.
 pub trait Addressed: Into<Body> {
-    const RECEIVER: Room;
+    const RECEIVER: SubsystemId;
 }
 
 macro_rules! receivers {
     ($($message:ident => $receiver:ident,)*) => {
         $(impl Addressed for $message {
-            const RECEIVER: Room = Room::$receiver;
+            const RECEIVER: SubsystemId = SubsystemId::$receiver;
         })*
         impl Body {
-            pub(crate) fn receiver(&self) -> Option<Room> {
+            pub(crate) fn receiver(&self) -> Option<SubsystemId> {
                 match self {
-                    $(Body::$message(_) => Some(Room::$receiver),)*
+                    $(Body::$message(_) => Some(SubsystemId::$receiver),)*
                     _ => None,
                 }
             }
@@ -67,9 +67,9 @@ pub enum ToScheduler {
 #[derive(Debug, Clone)]
 pub enum ToClients {
     /// This local subsystem is not running, and will not answer its pending requests.
-    SubsystemDown(Room),
+    SubsystemDown(SubsystemId),
     /// This local subsystem receives messages from now on.
-    SubsystemUp(Room),
+    SubsystemUp(SubsystemId),
 }
 
 #[derive(Debug, Clone)]
@@ -269,7 +269,7 @@ impl Outputs {
     pub fn send<M: Addressed>(&mut self, message: M) {
         match M::RECEIVER {
             // Every wiring hands `Target::All` to its messaging layer, which keeps these on the node.
-            Room::Messaging => self.broadcast(message),
+            SubsystemId::Messaging => self.broadcast(message),
             receiver => self.here(receiver, message),
         }
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Room};
+use crate::{NodeId, SubsystemId};
 
 /// A node and its name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub struct Stable(pub u64);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupView {
     /// The subsystem whose instances form the group.
-    pub room: Room,
+    pub subsystem: SubsystemId,
     /// The nodes on which the subsystem is in the group, in ascending order.
     pub members: Vec<NodeId>,
     /// The nodes that joined with this change.

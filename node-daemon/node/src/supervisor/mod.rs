@@ -12,19 +12,19 @@ use std::time::Duration;
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
-use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Room, Target};
+use cluster_messages::{Address, Body, Ending, Envelope, NodeId, SubsystemId, Target};
 use cluster_subsystems::fencer::BootMark;
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 
 /// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.
-pub const ORDER: [Room; 7] = [
-    Room::Cib,
-    Room::Fencer,
-    Room::Executor,
-    Room::Attributes,
-    Room::Scheduler,
-    Room::Clients,
-    Room::Controller,
+pub const ORDER: [SubsystemId; 7] = [
+    SubsystemId::Cib,
+    SubsystemId::Fencer,
+    SubsystemId::Executor,
+    SubsystemId::Attributes,
+    SubsystemId::Scheduler,
+    SubsystemId::Clients,
+    SubsystemId::Controller,
 ];
 
 /// Exit status of a node, or a subsystem, that must not be started again.
@@ -37,9 +37,9 @@ pub const DISCONNECTED: u8 = 102;
 /// What happens to a supervisor.
 pub enum News {
     /// A subsystem has ended.
-    Ended(Room, Ending),
+    Ended(SubsystemId, Ending),
     /// A subsystem does not answer.
-    Hangs(Room),
+    Hangs(SubsystemId),
     /// A request to shut down cleanly, such as SIGTERM.
     Stop,
     /// A request to end at once, as in a crash.
@@ -59,10 +59,10 @@ pub fn status(ending: Ending) -> u8 {
 }
 
 /// The error of a start during which a subsystem has exited.
-pub fn failed_start(room: Room, ending: Ending) -> io::Error {
+pub fn failed_start(subsystem: SubsystemId, ending: Ending) -> io::Error {
     let is_fatal = ending == Ending::Fatal;
     let kind = if is_fatal { io::ErrorKind::Unsupported } else { io::ErrorKind::Other };
-    io::Error::new(kind, format!("{room} failed to start; aborting node startup"))
+    io::Error::new(kind, format!("{subsystem} failed to start; aborting node startup"))
 }
 
 pub fn send_news(sender: &Sender<News>, news: News) {
@@ -71,9 +71,9 @@ pub fn send_news(sender: &Sender<News>, news: News) {
 }
 
 /// The word by which a subsystem is told to end.
-pub fn stop_envelope(me: NodeId, room: Room) -> Envelope {
-    let from = Address { node: me, room: Room::Supervisor };
-    Envelope { from, to: Target::Here(room), body: Body::Stop }
+pub fn stop_envelope(me: NodeId, subsystem: SubsystemId) -> Envelope {
+    let from = Address { node: me, subsystem: SubsystemId::Supervisor };
+    Envelope { from, to: Target::Here(subsystem), body: Body::Stop }
 }
 
 /// Whether resources were started on this node, and it has not shut down cleanly since.
@@ -83,8 +83,8 @@ pub fn boot_mark(node: &NodeSettings) -> BootMark {
 
 /// How long a subsystem may take to end once it is told to. The executor waits for alerts that run, which have
 /// time-outs of their own.
-pub fn patience(room: Room) -> Duration {
-    Duration::from_secs(if room == Room::Executor { 120 } else { 10 })
+pub fn patience(subsystem: SubsystemId) -> Duration {
+    Duration::from_secs(if subsystem == SubsystemId::Executor { 120 } else { 10 })
 }
 
 /// Takes the machine down in the way that `PCMK_panic_action` says. Without it that is left to the watchdog,

@@ -35,7 +35,7 @@ pub fn await_ping(sbd: &Sbd, node: &NodeSettings, news: &Receiver<News>) -> io::
             return Ok(());
         }
         match news.recv_timeout(POLL) {
-            Ok(News::Ended(room, ending)) => return Err(failed_start(room, ending)),
+            Ok(News::Ended(subsystem, ending)) => return Err(failed_start(subsystem, ending)),
             Ok(News::Stop | News::Abort) => return Err(io::ErrorKind::Interrupted.into()),
             _ => {}
         }

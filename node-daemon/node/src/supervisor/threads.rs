@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
-use cluster_messages::{Ending, Room};
+use cluster_messages::{Ending, SubsystemId};
 use cluster_types::threads::inherit;
 
 use super::instance::{self, Instance};
@@ -20,7 +20,7 @@ use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::{CallHandler, RingLoop, Wish};
 use crate::wiring::{
     Agents, Clock, Mail, Mailboxes, NodeSettings, Outbox, attribute_snapshot, definitions,
-    precedence, rooms,
+    precedence, subsystems,
 };
 
 /// Takes a state directory for a node that runs its own messaging.
@@ -57,7 +57,7 @@ struct Spawner {
 impl Spawner {
     fn spawn(
         &self,
-        room: Room,
+        subsystem: SubsystemId,
         mailboxes: &Arc<Mailboxes>,
         run: impl FnOnce(&Mailboxes) -> io::Result<Ending> + Send + 'static,
     ) -> io::Result<()> {
@@ -66,16 +66,16 @@ impl Spawner {
             let result = catch_unwind(AssertUnwindSafe(|| run(&mailboxes)));
             let result = result.unwrap_or_else(|_| Err(io::Error::other("its thread panicked")));
             let ending = result.unwrap_or_else(|error| {
-                log::error!("{room}: exiting after an error: {error}");
-                cause.get_or_init(|| format!("{room}: {error}"));
+                log::error!("{subsystem}: exiting after an error: {error}");
+                cause.get_or_init(|| format!("{subsystem}: {error}"));
                 Ending::Failed
             });
-            if room != Room::Messaging {
-                mailboxes.close(room);
+            if subsystem != SubsystemId::Messaging {
+                mailboxes.close(subsystem);
             }
-            send_news(&news, News::Ended(room, ending));
+            send_news(&news, News::Ended(subsystem, ending));
         };
-        thread::Builder::new().name(room.name().to_owned()).spawn(inherit(work)).map(drop)
+        thread::Builder::new().name(subsystem.name().to_owned()).spawn(inherit(work)).map(drop)
     }
 
     fn ring(
@@ -94,9 +94,9 @@ impl Spawner {
         definitions::discard_remote(node);
         let (mailboxes, node) = (Mailboxes::new(node.id), node.clone());
         mailboxes.open_messaging(ring.mailbox());
-        self.spawn(Room::Messaging, &mailboxes, move |mailboxes| {
+        self.spawn(SubsystemId::Messaging, &mailboxes, move |mailboxes| {
             // The others take a node for dead that does not get to answer for the token time-out.
-            precedence::take(Room::Messaging, &node);
+            precedence::take(SubsystemId::Messaging, &node);
             ring.run(mailboxes).map_err(|error| io::Error::other(error.to_string()))
         })?;
         Ok(mailboxes)
@@ -142,33 +142,38 @@ impl Threads {
         };
         let mailboxes = spawner.ring(node, clock, Box::new(tell), calls)?;
         let mut threads = Threads { node: node.clone(), mailboxes, spawner, receiver, guard: None };
-        for room in ORDER {
-            if room == Room::Controller {
+        for subsystem in ORDER {
+            if subsystem == SubsystemId::Controller {
                 sbd.map_or(Ok(()), |sbd| super::sbd::await_ping(sbd, node, &threads.receiver))?;
                 let mailboxes = threads.mailboxes.clone();
                 threads.guard =
                     Some(watchdog::guard(node, sbd, false, threads.news(), |mailbox| {
-                        mailboxes.open(Room::Watchdog, mailbox);
+                        mailboxes.open(SubsystemId::Watchdog, mailbox);
                         Ok(mailboxes)
                     })?);
             }
-            threads.start_room(room, clock, agents.clone())?;
+            threads.start_subsystem(subsystem, clock, agents.clone())?;
         }
         log::info!("supervisor: node {} ({}) started", node.name, node.id);
         Ok(threads)
     }
 
     /// Returns when the subsystem runs.
-    fn start_room(&self, room: Room, clock: Clock, agents: Option<Agents>) -> io::Result<()> {
+    fn start_subsystem(
+        &self,
+        subsystem: SubsystemId,
+        clock: Clock,
+        agents: Option<Agents>,
+    ) -> io::Result<()> {
         let (running, is_running) = channel();
         let (inside, node) = (EventLoop::new()?.announcing(running), self.node.clone());
-        self.mailboxes.open(room, inside.mailbox());
-        self.spawner.spawn(room, &self.mailboxes, move |mailboxes| {
-            rooms::run_with(room, &node, clock, mailboxes, inside, agents)
+        self.mailboxes.open(subsystem, inside.mailbox());
+        self.spawner.spawn(subsystem, &self.mailboxes, move |mailboxes| {
+            subsystems::run_with(subsystem, &node, clock, mailboxes, inside, agents)
         })?;
         is_running.recv().map_err(|_| {
             self.receiver.iter().find(|news| matches!(news, News::Ended(..)));
-            io::Error::other(self.cause(format!("{room} failed to start")))
+            io::Error::other(self.cause(format!("{subsystem} failed to start")))
         })
     }
 
@@ -196,28 +201,30 @@ impl Threads {
                 News::Abort => return Err(Failure { status: 1, cause: None }),
                 News::Stop => {
                     stopping = true;
-                    self.mailboxes.post(stop_envelope(self.node.id, Room::Controller));
+                    self.mailboxes.post(stop_envelope(self.node.id, SubsystemId::Controller));
                 }
-                News::Ended(Room::Controller, Ending::Done) => {
+                News::Ended(SubsystemId::Controller, Ending::Done) => {
                     if !self.guard.take().is_none_or(Guard::release) {
                         let cause = "other nodes may be waiting for the reset of this host";
                         return Err(self.failure(PANIC, cause.to_owned()));
                     }
                     return self.stop_rest();
                 }
-                News::Ended(room, Ending::Done) if stopping && room != Room::Messaging => {
+                News::Ended(subsystem, Ending::Done)
+                    if stopping && subsystem != SubsystemId::Messaging =>
+                {
                     return Ok(());
                 }
-                News::Ended(room, ending) => {
-                    let is_messaging = room == Room::Messaging;
+                News::Ended(subsystem, ending) => {
+                    let is_messaging = subsystem == SubsystemId::Messaging;
                     if ending == Ending::Fatal && !is_messaging {
                         self.guard.take().into_iter().for_each(Guard::retire);
                     }
                     let status = if is_messaging { DISCONNECTED } else { status(ending).max(1) };
                     let cause = match ending {
-                        Ending::Panic => format!("{room} requested self-fencing of this host"),
-                        Ending::Fatal => format!("{room} had a fatal failure"),
-                        Ending::Failed | Ending::Done => format!("{room} has failed"),
+                        Ending::Panic => format!("{subsystem} requested self-fencing of this host"),
+                        Ending::Fatal => format!("{subsystem} had a fatal failure"),
+                        Ending::Failed | Ending::Done => format!("{subsystem} has failed"),
                     };
                     return Err(self.failure(status, cause));
                 }
@@ -227,18 +234,19 @@ impl Threads {
 
     /// Stops what is left after the controller, in order.
     fn stop_rest(&self) -> Result<(), Failure> {
-        let mut ended = BTreeSet::from([Room::Controller]);
-        for room in ORDER.into_iter().rev().skip(1).chain([Room::Messaging]) {
-            if !ended.contains(&room) {
-                self.mailboxes.post(stop_envelope(self.node.id, room));
+        let mut ended = BTreeSet::from([SubsystemId::Controller]);
+        for subsystem in ORDER.into_iter().rev().skip(1).chain([SubsystemId::Messaging]) {
+            if !ended.contains(&subsystem) {
+                self.mailboxes.post(stop_envelope(self.node.id, subsystem));
             }
-            while !ended.contains(&room) {
-                match self.receiver.recv_timeout(patience(room)) {
+            while !ended.contains(&subsystem) {
+                match self.receiver.recv_timeout(patience(subsystem)) {
                     Ok(News::Ended(other, _)) => drop(ended.insert(other)),
                     Ok(News::Abort) => return Err(Failure { status: 1, cause: None }),
                     Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}
                     Err(_) => {
-                        let cause = format!("timeout waiting for {room} to exit during shutdown");
+                        let cause =
+                            format!("timeout waiting for {subsystem} to exit during shutdown");
                         return Err(self.failure(1, cause));
                     }
                 }
@@ -253,8 +261,8 @@ impl Threads {
 impl Drop for Threads {
     fn drop(&mut self) {
         // Messaging first, so that nothing else reaches the other nodes.
-        for room in [Room::Messaging].into_iter().chain(ORDER) {
-            self.mailboxes.put(room, Mail::Detach(Room::Messaging));
+        for subsystem in [SubsystemId::Messaging].into_iter().chain(ORDER) {
+            self.mailboxes.put(subsystem, Mail::Detach(SubsystemId::Messaging));
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
-use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Outputs, Room, Subsystem};
+use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Outputs, Subsystem, SubsystemId};
 use cluster_subsystems::transport::incoming::Incoming;
 use cluster_subsystems::transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
 use mio::event::Event;
@@ -28,12 +28,12 @@ const BATCH: usize = 512;
 const SOON: Duration = Duration::from_micros(500);
 
 /// A subsystem that may have descriptors of its own.
-pub trait Resident: Subsystem {
+pub trait PolledSubsystem: Subsystem {
     /// Registers file descriptors, with tokens from [`FIRST_TOKEN`].
     ///
     /// # Errors
     /// When the registration fails.
-    fn settle(&mut self, registry: &Registry) -> io::Result<()> {
+    fn register(&mut self, registry: &Registry) -> io::Result<()> {
         let _ = registry;
         Ok(())
     }
@@ -155,7 +155,7 @@ impl EventLoop {
     ///
     /// # Errors
     /// When polling fails.
-    pub fn run<S: Resident>(
+    pub fn run<S: PolledSubsystem>(
         self,
         me: NodeId,
         clock: Clock,
@@ -166,11 +166,11 @@ impl EventLoop {
         // In a process of its own nobody may have another mailbox: its end must not look like the end of all mail.
         let _own = incoming.is_some().then_some(mailbox);
         let mut sources = Sources { inbox, incoming };
-        subsystem.settle(poll.registry())?;
+        subsystem.register(poll.registry())?;
         running.into_iter().for_each(|running| _ = running.send(()));
-        let from = Address { node: me, room: subsystem.room() };
-        let clock = match from.room {
-            Room::Controller | Room::Attributes => clock,
+        let from = Address { node: me, subsystem: subsystem.id() };
+        let clock = match from.subsystem {
+            SubsystemId::Controller | SubsystemId::Attributes => clock,
             _ => clock.ageless(),
         };
         let send = |out: &mut Outputs| {
@@ -199,7 +199,7 @@ impl EventLoop {
             }
             if let Some(absent) = absence.as_ref().and_then(|absence| absence.woken(absence::now()))
             {
-                log::error!("{}: process stalled for {absent:.1?}; restarting", from.room);
+                log::error!("{}: process stalled for {absent:.1?}; restarting", from.subsystem);
                 return Ok(Ending::Failed);
             }
             let mut own = false;
@@ -217,7 +217,7 @@ impl EventLoop {
                 match sources.next() {
                     Ok(Some(Mail::Envelope(envelope))) => {
                         if let Body::HealthQuestion(asked) = envelope.body {
-                            let asker = envelope.from.room;
+                            let asker = envelope.from.subsystem;
                             outbox.post(health::answer(
                                 from,
                                 asker,
@@ -229,7 +229,7 @@ impl EventLoop {
                         subsystem.handle(clock.now(), *envelope, &mut out);
                         ended = ended.or(send(&mut out));
                     }
-                    Ok(Some(Mail::Detach(Room::Messaging))) => {
+                    Ok(Some(Mail::Detach(SubsystemId::Messaging))) => {
                         return Ok(Ending::Failed);
                     }
                     Ok(Some(Mail::Sealed(_) | Mail::Attach(_) | Mail::Detach(_))) => {}
@@ -247,7 +247,7 @@ impl EventLoop {
                 ended = ended.or(send(&mut out));
             }
         }
-        outbox.post(health::answer(from, Room::Messaging, health::EXITING, true));
+        outbox.post(health::answer(from, SubsystemId::Messaging, health::EXITING, true));
         Ok(ended.unwrap_or(Ending::Done))
     }
 }

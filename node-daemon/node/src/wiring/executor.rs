@@ -4,19 +4,19 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster_messages::{Envelope, Now, Outputs, Room, Subsystem};
+use cluster_messages::{Envelope, Now, Outputs, Subsystem, SubsystemId};
 use cluster_subsystems::attributes::update;
-use cluster_subsystems::executor::{ExecutorRoom, RealExecutor};
+use cluster_subsystems::executor::{ExecutorSubsystem, RealExecutor};
 use lrm::in_process::Workers;
 use lrm::operation::ResourceId;
 use mio::Registry;
 
-use super::event_loop::Resident;
+use super::event_loop::PolledSubsystem;
 use super::{Agents, Clock};
 
 pub(super) struct Executor {
     node: String,
-    subsystem: ExecutorRoom<RealExecutor>,
+    subsystem: ExecutorSubsystem<RealExecutor>,
     workers: Workers,
     unstopped: Arc<OnceLock<Vec<ResourceId>>>,
     clock: Clock,
@@ -25,7 +25,7 @@ pub(super) struct Executor {
 impl Executor {
     pub fn new(
         node: &str,
-        mut subsystem: ExecutorRoom<RealExecutor>,
+        mut subsystem: ExecutorSubsystem<RealExecutor>,
         agents: Agents,
         clock: Clock,
     ) -> Executor {
@@ -48,8 +48,8 @@ impl Executor {
 }
 
 impl Subsystem for Executor {
-    fn room(&self) -> Room {
-        self.subsystem.room()
+    fn id(&self) -> SubsystemId {
+        self.subsystem.id()
     }
 
     fn start(&mut self, now: Now, out: &mut Outputs) {
@@ -75,9 +75,9 @@ impl Subsystem for Executor {
     }
 }
 
-impl Resident for Executor {
-    fn settle(&mut self, registry: &Registry) -> io::Result<()> {
-        self.subsystem.settle(registry)
+impl PolledSubsystem for Executor {
+    fn register(&mut self, registry: &Registry) -> io::Result<()> {
+        self.subsystem.register(registry)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Connects the subsystems to a real host.
 //!
-//! Every subsystem runs in its own [`event_loop`] with a mailbox; [`rooms`] builds the subsystems from the node's
+//! Every subsystem runs in its own [`event_loop`] with a mailbox; [`subsystems`] builds the subsystems from the node's
 //! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
 //! [`cluster_transport`].
 
@@ -13,7 +13,7 @@ mod executor;
 mod fence_agents;
 mod health_checks;
 pub mod precedence;
-pub mod rooms;
+pub mod subsystems;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

@@ -6,7 +6,7 @@
 
 use cluster_configuration::NodeSettings;
 use cluster_configuration::settings::Scheduling;
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 use lrm::driver::{run_as_nice, run_first};
 
 /// The nice value of those that may calculate for long: nine times as much of a processor as an ordinary thread.
@@ -23,32 +23,32 @@ enum Place {
 }
 
 /// Where `corosync.conf` wants the loop of a subsystem.
-fn place(wish: Scheduling<'_>, room: Room) -> Place {
-    match room {
-        Room::Clients | Room::Observer => Place::Ordinary,
+fn place(wish: Scheduling<'_>, subsystem: SubsystemId) -> Place {
+    match subsystem {
+        SubsystemId::Clients | SubsystemId::Observer => Place::Ordinary,
         _ if !wish.real_time => wish.nice().map_or(Place::Ordinary, Place::Nice),
-        Room::Cib | Room::Scheduler => Place::Nice(CALCULATES),
+        SubsystemId::Cib | SubsystemId::Scheduler => Place::Nice(CALCULATES),
         _ => Place::First,
     }
 }
 
 /// Gives the calling thread, which runs the loop of a subsystem, its place among the threads of the machine.
 /// Without the right to do so it goes on as it is.
-pub fn take(room: Room, node: &NodeSettings) {
-    let done = match place(node.scheduling(), room) {
+pub fn take(subsystem: SubsystemId, node: &NodeSettings) {
+    let done = match place(node.scheduling(), subsystem) {
         Place::First => run_first().map(|precedence| format!("{precedence:?}")),
         Place::Nice(nice) => run_as_nice(nice).map(|()| format!("nice value {nice}")),
         Place::Ordinary => return,
     };
     match done {
-        Ok(how) => log::debug!("{room}: raised scheduling priority: {how}"),
+        Ok(how) => log::debug!("{subsystem}: raised scheduling priority: {how}"),
         // One of them says so for all.
-        Err(error) if room == Room::Messaging => {
+        Err(error) if subsystem == SubsystemId::Messaging => {
             log::warn!(
                 "failed to raise scheduling priority: {error}; the node may miss token timeouts under load"
             );
         }
-        Err(error) => log::debug!("{room}: failed to raise scheduling priority: {error}"),
+        Err(error) => log::debug!("{subsystem}: failed to raise scheduling priority: {error}"),
     }
 }
 
@@ -59,13 +59,18 @@ mod tests {
     #[test]
     fn whoever_calculates_leaves_something_to_others() {
         let wish = Scheduling { real_time: true, priority: Some("min") };
-        for room in [Room::Messaging, Room::Executor, Room::Controller, Room::Fencer] {
-            assert_eq!(place(wish, room), Place::First);
+        for subsystem in [
+            SubsystemId::Messaging,
+            SubsystemId::Executor,
+            SubsystemId::Controller,
+            SubsystemId::Fencer,
+        ] {
+            assert_eq!(place(wish, subsystem), Place::First);
         }
-        for room in [Room::Cib, Room::Scheduler] {
-            assert_eq!(place(wish, room), Place::Nice(-10));
+        for subsystem in [SubsystemId::Cib, SubsystemId::Scheduler] {
+            assert_eq!(place(wish, subsystem), Place::Nice(-10));
         }
-        assert_eq!(place(wish, Room::Clients), Place::Ordinary);
+        assert_eq!(place(wish, SubsystemId::Clients), Place::Ordinary);
     }
 
     #[test]
@@ -79,8 +84,8 @@ mod tests {
             (Some("high"), Place::Ordinary),
         ] {
             let wish = Scheduling { real_time: false, priority };
-            assert_eq!(super::place(wish, Room::Messaging), place, "{priority:?}");
-            assert_eq!(super::place(wish, Room::Scheduler), place, "{priority:?}");
+            assert_eq!(super::place(wish, SubsystemId::Messaging), place, "{priority:?}");
+            assert_eq!(super::place(wish, SubsystemId::Scheduler), place, "{priority:?}");
         }
     }
 }

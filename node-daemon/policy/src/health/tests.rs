@@ -457,7 +457,7 @@ fn resources_and_settings() {
 #[test]
 fn a_stop_stage_is_one_finding_with_the_command_that_ends_it() {
     use cib_model::configuration::stage::Stage;
-    use cib_model::configuration::trial::{Census, Trial};
+    use cib_model::configuration::trial::{RunningCounts, Trial};
 
     let again = "understudy apply '/root/a b.toml'";
     for (command, is_trial, fix) in [
@@ -471,7 +471,7 @@ fn a_stop_stage_is_one_finding_with_the_command_that_ends_it() {
         let (mut cib, resources) = (case.cib(), ["web".into(), "db".into()].into());
         Stage { resources, node: "bert".into(), command: command.into() }.write(&mut cib);
         if is_trial {
-            Trial::new(&cib, &cib, 0, Census::default()).write(&mut cib);
+            Trial::new(&cib, &cib, 0, RunningCounts::default()).write(&mut cib);
         }
         let findings = assess(&Facts { cib: Probe::Known(cib), ..case.facts }).findings;
         let usual = Case::healthy().assess().findings;

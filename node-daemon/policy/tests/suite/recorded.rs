@@ -4,7 +4,7 @@
 #[path = "../../../../policy-engine/tests/suite/recorded/sample.rs"]
 mod sample;
 
-use cib_model::configuration::trial::{Census, Instances, Trial};
+use cib_model::configuration::trial::{Instances, RunningCounts, Trial};
 use cib_model::configuration::{Configuration, ExportOptions};
 use cib_model::patch::{AttributeOrder, Patch};
 use cib_model::{DateTime, Document, schema};
@@ -40,7 +40,7 @@ fn check(xml: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
         return Err(difference.to_string().into());
     }
     // The rendered CIB differs from the original in form, which makes for many kinds of patches.
-    let missing = |active| Census {
+    let missing = |active| RunningCounts {
         online_nodes: 0,
         resources: vec![Instances { resource: String::new(), active, promoted: 0 }],
     };

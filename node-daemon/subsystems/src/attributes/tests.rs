@@ -55,8 +55,9 @@ impl Cluster {
         Cluster { nodes, cib: BTreeMap::new(), random, elapsed: Duration::ZERO }
     }
 
-    fn deliver(&mut self, index: usize, room: Room, body: Body) {
-        let (from, to) = (Address { node: id(index), room }, Target::Here(Room::Attributes));
+    fn deliver(&mut self, index: usize, subsystem: SubsystemId, body: Body) {
+        let (from, to) =
+            (Address { node: id(index), subsystem }, Target::Here(SubsystemId::Attributes));
         self.nodes[index].unread.push_back(Envelope { from, to, body });
     }
 
@@ -68,7 +69,11 @@ impl Cluster {
                 "<a task='update' attr_name='score' attr_host='{host}' attr_value='{score}'/>"
             );
             let message = Document::parse(&update).unwrap().into();
-            self.deliver(index, Room::Clients, AttributesRequest { token: 0, message }.into());
+            self.deliver(
+                index,
+                SubsystemId::Clients,
+                AttributesRequest { token: 0, message }.into(),
+            );
         }
         self.finish();
     }
@@ -86,16 +91,16 @@ impl Cluster {
             let members = configured.iter().map(|node| node.id).collect();
             let (quorate, settled, configured) = (true, true, configured.clone());
             let membership = Membership { sequence: 1, members, quorate, settled, configured };
-            self.deliver(index, Room::Messaging, Body::Membership(membership));
+            self.deliver(index, SubsystemId::Messaging, Body::Membership(membership));
         }
     }
 
     fn view(&mut self, members: std::ops::Range<usize>) {
         let ids: Vec<NodeId> = members.clone().map(id).collect();
         for index in members {
-            let (room, members) = (Room::Attributes, ids.clone());
-            let view = GroupView { room, members, joined: Vec::new(), left: Vec::new() };
-            self.deliver(index, Room::Messaging, Body::GroupView(view));
+            let (subsystem, members) = (SubsystemId::Attributes, ids.clone());
+            let view = GroupView { subsystem, members, joined: Vec::new(), left: Vec::new() };
+            self.deliver(index, SubsystemId::Messaging, Body::GroupView(view));
         }
     }
 
@@ -170,7 +175,11 @@ impl Cluster {
 
     fn answer(&mut self, index: usize) {
         let Some(token) = self.nodes[index].unanswered.pop_front() else { return };
-        self.deliver(index, Room::Cib, Body::CibAnswer(CibAnswer { token, result: Ok(None) }));
+        self.deliver(
+            index,
+            SubsystemId::Cib,
+            Body::CibAnswer(CibAnswer { token, result: Ok(None) }),
+        );
     }
 
     fn handle(&mut self, index: usize) {
@@ -184,7 +193,7 @@ impl Cluster {
         let now = Now { elapsed: self.elapsed, cpu: node.cpu, ..Now::default() };
         let mut out = Outputs::default();
         step(&mut node.manager, now, &mut out);
-        let from = Address { node: id(index), room: Room::Attributes };
+        let from = Address { node: id(index), subsystem: SubsystemId::Attributes };
         for (to, body) in out.envelopes {
             match (to, body) {
                 (_, Body::CibRequest(request)) => node.unwritten.push_back(request),

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use cib_model::Document;
 use cib_model::attribute_table::{CibChange, CibWrite, Input, Message, Task, Update, WriteFailure};
 use cluster_messages::{
-    AttributesRequest, CibError, CibOperation, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
-    SharedDocument,
+    AttributesRequest, CibError, CibOperation, CibRequest, CibUpdate, Now, Outputs, Scope,
+    SharedDocument, SubsystemId,
 };
 
 use super::Attributes;
@@ -97,7 +97,10 @@ impl Attributes {
         self.next_token += 1;
         self.writes.insert(token, sent);
         let operation = CibOperation::Transaction(updates);
-        out.here(Room::Cib, CibRequest { token, operation, client: "attributes".to_owned(), user });
+        out.here(
+            SubsystemId::Cib,
+            CibRequest { token, operation, client: "attributes".to_owned(), user },
+        );
     }
 
     pub(super) fn written(&mut self, now: Now, token: u64, error: Option<CibError>) {
@@ -134,7 +137,7 @@ impl Attributes {
                 names.into_iter().map(|name| Update { name: Some(name), ..Update::default() });
             let refresh = Message { parts: parts.collect(), ..Message::new(Task::Refresh) };
             let message = refresh.to_document(&self.name).into();
-            out.node(writer, Room::Attributes, AttributesRequest { token: 0, message });
+            out.node(writer, SubsystemId::Attributes, AttributesRequest { token: 0, message });
         }
     }
 

@@ -4,7 +4,7 @@ use cib_model::Document;
 use cib_model::manager::{self, Host};
 use cib_model::schema::Schema;
 use cluster_messages::mutation::{Mutation, planted};
-use cluster_messages::{Address, CibUpdate, Room};
+use cluster_messages::{Address, CibUpdate, SubsystemId};
 
 use crate::fencer::{WatchdogCheck, concerns_watchdog};
 
@@ -28,7 +28,7 @@ impl Host for Node {
     type Client = Address;
 
     fn waits_for_disk(client: Address) -> bool {
-        client.room == Room::Clients
+        client.subsystem == SubsystemId::Clients
     }
 
     /// Another node's full disk must not fail an agent's action.

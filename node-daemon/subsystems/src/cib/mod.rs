@@ -27,7 +27,7 @@ use cib_model::schema::Schema;
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{
     Address, Body, CibAnswer, CibError, CibOperation, CibOutdated, Ending, Envelope, GroupView,
-    Membership, NodeId, Now, Outputs, Room, Stable, Subsystem, ToController,
+    Membership, NodeId, Now, Outputs, Stable, Subsystem, SubsystemId, ToController,
 };
 
 use self::backlog::Backlog;
@@ -150,7 +150,7 @@ impl CibManager {
             {
                 self.manager.handle(
                     now,
-                    Input::Request(Address { node: self.me, room: Room::Cib }, request),
+                    Input::Request(Address { node: self.me, subsystem: SubsystemId::Cib }, request),
                 );
             }
             loop {
@@ -174,7 +174,7 @@ impl CibManager {
         if restriction != self.restriction {
             self.restriction.clone_from(&restriction);
             out.here(
-                Room::Clients,
+                SubsystemId::Clients,
                 CibAnswer { token: 0, result: restriction.map_or(Ok(None), Err) },
             );
         }
@@ -182,11 +182,11 @@ impl CibManager {
 
     fn carry_out(&mut self, now: Now, output: Output<Address>, out: &mut Outputs) {
         match output {
-            Output::Broadcast(message) => out.all(Room::Cib, message),
-            Output::Send(node, message) => out.node(node, Room::Cib, message),
+            Output::Broadcast(message) => out.all(SubsystemId::Cib, message),
+            Output::Send(node, message) => out.node(node, SubsystemId::Cib, message),
             Output::Answer(client, answer) => out.reply(client, answer),
-            Output::Changed(client, changed) => out.here(client.room, changed),
-            Output::Outdated(client) => out.here(client.room, CibOutdated),
+            Output::Changed(client, changed) => out.here(client.subsystem, changed),
+            Output::Outdated(client) => out.here(client.subsystem, CibOutdated),
             Output::Save { document, patch, certificate } => match patch {
                 Some(patch) => {
                     self.write_deadline =
@@ -209,8 +209,8 @@ impl CibManager {
 }
 
 impl Subsystem for CibManager {
-    fn room(&self) -> Room {
-        Room::Cib
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Cib
     }
 
     fn start(&mut self, _: Now, _: &mut Outputs) {}
@@ -224,7 +224,7 @@ impl Subsystem for CibManager {
                     out.send(ToController::DiskFailing(true));
                 }
                 // A clients subsystem that has just started sends all changes here.
-                if from.room == Room::Clients
+                if from.subsystem == SubsystemId::Clients
                     && matches!(
                         request.operation,
                         CibOperation::Update { .. } | CibOperation::Transaction(_)
@@ -238,7 +238,9 @@ impl Subsystem for CibManager {
                 }
                 Input::Request(from, request)
             }
-            Body::CibPeer(message) if from.node == self.me && from.room != Room::Cib => {
+            Body::CibPeer(message)
+                if from.node == self.me && from.subsystem != SubsystemId::Cib =>
+            {
                 Input::DeliveredFromClient(from, message)
             }
             Body::CibPeer(message) if from.node != self.me && self.manager.may_lag() => {

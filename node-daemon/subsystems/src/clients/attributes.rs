@@ -4,7 +4,7 @@ use cib_model::manager::{CibAnswer, CibOperation, CibRequest, CibUpdate, Scope};
 use cib_model::{Document, Element};
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
-use cluster_messages::{AttributesAnswer, AttributesRequest, Outputs, Room, SharedDocument};
+use cluster_messages::{AttributesAnswer, AttributesRequest, Outputs, SharedDocument, SubsystemId};
 
 use super::authority::Right;
 use super::session::SessionId;
@@ -121,11 +121,11 @@ impl Clients {
             let operation =
                 CibOperation::Query { scope: Scope::Section("status".to_owned()), children: true };
             let token = self.ask(id, message, Kind::AttributePermission(document.into(), wanted));
-            return out.here(Room::Cib, CibRequest { token, operation, client, user });
+            return out.here(SubsystemId::Cib, CibRequest { token, operation, client, user });
         }
         let token = if wanted { self.ask(id, message, Kind::Attributes) } else { 0 };
         out.here(
-            Room::Attributes,
+            SubsystemId::Attributes,
             AttributesRequest { token, message: SharedDocument::new(document) },
         );
     }
@@ -146,7 +146,7 @@ impl Clients {
                 session.name(),
                 session.user(None),
             );
-            out.here(Room::Cib, CibRequest { token, operation, client, user });
+            out.here(SubsystemId::Cib, CibRequest { token, operation, client, user });
             return true;
         }
         pending.kind = Kind::Attributes;
@@ -155,7 +155,7 @@ impl Clients {
                 self.answered(token);
             }
             let token = if wanted { token } else { 0 };
-            out.here(Room::Attributes, AttributesRequest { token, message });
+            out.here(SubsystemId::Attributes, AttributesRequest { token, message });
         } else if let Some(pending) = self.answered(token).filter(|_| wanted) {
             self.acknowledge_always(pending.session, &pending.question, 4);
         }

@@ -7,8 +7,8 @@ use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
 use cluster_messages::{
-    CibAnswer, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Now, Outputs, Room, Scope,
-    SharedDocument, SharedPatch, UpdateOrigin,
+    CibAnswer, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Now, Outputs, Scope,
+    SharedDocument, SharedPatch, SubsystemId, UpdateOrigin,
 };
 
 use super::legacy::{for_old_clients, from_old_client};
@@ -197,14 +197,14 @@ impl Clients {
                     // quorum or with a full disk.
                     operation => {
                         let request = CibRequest { token: number, operation, client, user };
-                        return out.here(Room::Cib, request);
+                        return out.here(SubsystemId::Cib, request);
                     }
                 };
                 // Straight into the order of changes; this node's manager answers when it comes out of it.
                 groups.extend(is_agent.then(|| crate::cib::agents::GROUP.to_owned()));
                 let (node, node_name) = (self.me, self.node.clone());
                 let origin = UpdateOrigin { node, node_name, client, user, groups, wall: now.wall };
-                out.all(Room::Cib, CibPeer::Apply { number, origin, updates, dry_run });
+                out.all(SubsystemId::Cib, CibPeer::Apply { number, origin, updates, dry_run });
             }
             Err(code) => self.finish(id, &message, &call, code, None),
         }

@@ -4,7 +4,7 @@ use cib_model::{Document, Element};
 use cluster_ipc::parts::Message;
 use cluster_messages::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
-    NodeId, Now, Outputs, PeerListing, Room, Scope, ToController,
+    NodeId, Now, Outputs, PeerListing, Scope, SubsystemId, ToController,
 };
 
 use super::authority::{Permit, Right};
@@ -115,8 +115,10 @@ impl Clients {
         let (task, host, system) =
             (request.task.clone(), request.host.clone(), request.system.clone());
         if task == "rm_node_cache" {
-            return out
-                .here(Room::Controller, ControllerRequest::ForgetNode { id: number("id"), name });
+            return out.here(
+                SubsystemId::Controller,
+                ControllerRequest::ForgetNode { id: number("id"), name },
+            );
         }
         let router = payload.and_then(|payload| payload.attribute("on_node")).map(str::to_owned);
         let call = Call { request, subject: subject.clone() };
@@ -129,7 +131,7 @@ impl Clients {
                     subject: call.subject.clone(),
                 }),
             );
-            out.here(Room::Controller, asked(token));
+            out.here(SubsystemId::Controller, asked(token));
         };
         match (task.as_str(), subject) {
             ("ping", _) => {
@@ -171,7 +173,7 @@ impl Clients {
         let update = CibUpdate::Delete { scope, content: None };
         let operation = CibOperation::Update { update, dry_run: true };
         let (client, user) = (session.name(), session.user(None));
-        out.here(Room::Cib, CibRequest { token, operation, client, user });
+        out.here(SubsystemId::Cib, CibRequest { token, operation, client, user });
     }
 
     /// Takes the answer to such a question. False if it is one to something else.
@@ -190,7 +192,7 @@ impl Clients {
                     let session = pending.session.0;
                     out.send(ToController::Cleanup { session, is_complete: false });
                 }
-                out.here(Room::Controller, clean_up(token, &subject));
+                out.here(SubsystemId::Controller, clean_up(token, &subject));
             }
             (Err(error), _) => {
                 let result = Err(error.to_string());
@@ -389,7 +391,10 @@ mod tests {
             let Some((_, Body::CibRequest(request))) = asked else { panic!("{asked:?}") };
             assert_eq!(request.user.as_deref(), Some("anna"));
             assert!(matches!(request.operation, CibOperation::Update { dry_run: true, .. }));
-            let (from, to) = (Address { node: me, room: Room::Cib }, Target::Here(Room::Clients));
+            let (from, to) = (
+                Address { node: me, subsystem: SubsystemId::Cib },
+                Target::Here(SubsystemId::Clients),
+            );
             let body = CibAnswer { token: request.token, result }.into();
             let mut out = Outputs::default();
             clients.handle(Now::default(), Envelope { from, to, body }, &mut out);

@@ -35,7 +35,7 @@ use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
 use cluster_messages::{
-    Body, CibError, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, Room,
+    Body, CibError, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, SubsystemId,
 };
 
 use self::session::Session;
@@ -95,7 +95,7 @@ pub struct Clients {
     sessions: BTreeMap<SessionId, Session>,
     pending: BTreeMap<u64, Pending>,
     /// Subsystems that messaging has reported as not running.
-    down: BTreeSet<Room>,
+    down: BTreeSet<SubsystemId>,
     next_token: u64,
     next_session: u64,
     subscriptions: Subscriptions,
@@ -259,7 +259,7 @@ impl Clients {
             Body::FencerNotice(notice) => self.fencing_ended(&notice),
             Body::FencerEvent(event) => self.fencer_event(&event),
             Body::RelayAnswer(answer) => self.relay_answer(answer),
-            Body::RelayedClient(word) if envelope.from.room == Room::Executor => {
+            Body::RelayedClient(word) if envelope.from.subsystem == SubsystemId::Executor => {
                 self.proxied(now, word, out);
             }
             Body::Stop => self.stop(now, out),

@@ -3,21 +3,21 @@
 //! CIB clients get an error reply. Clients of the other protocols could mistake any reply for success or for an empty
 //! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
-use cluster_messages::{CibAnswer, CibError, Now, Outputs, RelayAnswer, Room, ToClients};
+use cluster_messages::{CibAnswer, CibError, Now, Outputs, RelayAnswer, SubsystemId, ToClients};
 
 use super::{Clients, Kind};
 
 impl Kind {
     /// The subsystem whose answer is awaited.
-    fn server(&self) -> Room {
+    fn server(&self) -> SubsystemId {
         match self {
             Kind::Cib(_)
             | Kind::Permission(_)
             | Kind::FencePermission(..)
-            | Kind::AttributePermission(..) => Room::Cib,
-            Kind::Attributes => Room::Attributes,
-            Kind::Controller(_) | Kind::Supervisor(_) => Room::Controller,
-            Kind::Fencer(_) => Room::Fencer,
+            | Kind::AttributePermission(..) => SubsystemId::Cib,
+            Kind::Attributes => SubsystemId::Attributes,
+            Kind::Controller(_) | Kind::Supervisor(_) => SubsystemId::Controller,
+            Kind::Fencer(_) => SubsystemId::Fencer,
         }
     }
 }
@@ -25,8 +25,10 @@ impl Kind {
 impl Clients {
     pub(super) fn presence_changed(&mut self, notice: &ToClients, out: &mut Outputs) {
         match *notice {
-            ToClients::SubsystemDown(room) => drop(self.down.insert(room)),
-            ToClients::SubsystemUp(room) if self.down.remove(&room) && room == Room::Cib => {
+            ToClients::SubsystemDown(subsystem) => drop(self.down.insert(subsystem)),
+            ToClients::SubsystemUp(subsystem)
+                if self.down.remove(&subsystem) && subsystem == SubsystemId::Cib =>
+            {
                 // The new process has neither the subscription nor the disk state of the old one.
                 self.cib_restriction = Some(CibError::NotConnected);
                 self.resubscribe(out);
@@ -40,7 +42,7 @@ impl Clients {
         if self.down.is_empty() {
             return;
         }
-        if self.down.contains(&Room::Executor) {
+        if self.down.contains(&SubsystemId::Executor) {
             self.relay_answer(RelayAnswer::Began);
         }
         let lost =
@@ -89,28 +91,48 @@ mod tests {
     const HELLO: &str = "<m crm_task='hello'><crm_xml><o client_name='c' major_version='1' \
                          minor_version='0'/></crm_xml></m>";
     /// A subsystem, its endpoint, what a client sends, and the error reply if the protocol has one.
-    const REQUESTS: [(Room, Endpoint, &[&str], Option<&str>); 5] = [
-        (Room::Cib, Endpoint::CibWrite, &["<c cib_op='cib_query'/>"], Some("cib_rc=\"-107\"")),
-        (Room::Cib, Endpoint::CibWrite, &["<c cib_op='cib_bump'/>"], Some("cib_rc=\"-107\"")),
-        (Room::Fencer, Endpoint::Fencer, &["<c st_op='st_fence_history'/>"], None),
-        (Room::Attributes, Endpoint::Attributes, &["<a task='update' attr_name='x'/>"], None),
-        (Room::Controller, Endpoint::Controller, &[HELLO, "<m crm_task='node-info'/>"], None),
+    const REQUESTS: [(SubsystemId, Endpoint, &[&str], Option<&str>); 5] = [
+        (
+            SubsystemId::Cib,
+            Endpoint::CibWrite,
+            &["<c cib_op='cib_query'/>"],
+            Some("cib_rc=\"-107\""),
+        ),
+        (
+            SubsystemId::Cib,
+            Endpoint::CibWrite,
+            &["<c cib_op='cib_bump'/>"],
+            Some("cib_rc=\"-107\""),
+        ),
+        (SubsystemId::Fencer, Endpoint::Fencer, &["<c st_op='st_fence_history'/>"], None),
+        (
+            SubsystemId::Attributes,
+            Endpoint::Attributes,
+            &["<a task='update' attr_name='x'/>"],
+            None,
+        ),
+        (
+            SubsystemId::Controller,
+            Endpoint::Controller,
+            &[HELLO, "<m crm_task='node-info'/>"],
+            None,
+        ),
     ];
 
     fn clients() -> Clients {
         Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new())
     }
 
-    fn deliver(clients: &mut Clients, room: Room, body: impl Into<Body>) -> Outputs {
-        let from = Address { node: NodeId::new(1).unwrap(), room };
-        let envelope = Envelope { from, to: Target::Here(Room::Clients), body: body.into() };
+    fn deliver(clients: &mut Clients, subsystem: SubsystemId, body: impl Into<Body>) -> Outputs {
+        let from = Address { node: NodeId::new(1).unwrap(), subsystem };
+        let envelope = Envelope { from, to: Target::Here(SubsystemId::Clients), body: body.into() };
         let mut out = Outputs::default();
         clients.handle(Now::default(), envelope, &mut out);
         out
     }
 
     fn notify(clients: &mut Clients, notice: ToClients) -> Outputs {
-        deliver(clients, Room::Messaging, notice)
+        deliver(clients, SubsystemId::Messaging, notice)
     }
 
     fn ask(clients: &mut Clients, endpoint: Endpoint, texts: &[&str], is_proxied: bool) {
@@ -118,11 +140,11 @@ mod tests {
         if is_proxied {
             let (client, endpoint) = (1, endpoint.name().to_owned());
             let arrival = RelayedClient::Connected { client, endpoint, pid, user, privileged };
-            deliver(clients, Room::Executor, arrival);
+            deliver(clients, SubsystemId::Executor, arrival);
             for text in texts.iter().map(|text| HiddenText((*text).to_owned())) {
                 deliver(
                     clients,
-                    Room::Executor,
+                    SubsystemId::Executor,
                     RelayedClient::Said { client, number: 1, flags: 0, text },
                 );
             }
@@ -151,19 +173,19 @@ mod tests {
 
     #[test]
     fn requests_fail_when_their_subsystem_exits_or_is_down() {
-        for (room, endpoint, texts, error) in REQUESTS {
+        for (subsystem, endpoint, texts, error) in REQUESTS {
             for (is_proxied, in_flight) in
                 [(false, false), (false, true), (true, false), (true, true)]
             {
                 let mut clients = clients();
-                notify(&mut clients, ToClients::SubsystemDown(room));
+                notify(&mut clients, ToClients::SubsystemDown(subsystem));
                 if in_flight {
-                    notify(&mut clients, ToClients::SubsystemUp(room));
+                    notify(&mut clients, ToClients::SubsystemUp(subsystem));
                 }
                 ask(&mut clients, endpoint, texts, is_proxied);
                 if in_flight {
                     assert_eq!(replies(&mut clients), "");
-                    notify(&mut clients, ToClients::SubsystemDown(room));
+                    notify(&mut clients, ToClients::SubsystemDown(subsystem));
                 }
                 let replies = replies(&mut clients);
                 assert!(replies.contains(error.unwrap_or("closed")), "{texts:?}: {replies:?}");
@@ -176,7 +198,7 @@ mod tests {
     fn clients_of_a_dead_executor_are_disconnected() {
         let mut clients = clients();
         ask(&mut clients, Endpoint::Executor, &["<lrmd_command/>"], false);
-        notify(&mut clients, ToClients::SubsystemDown(Room::Executor));
+        notify(&mut clients, ToClients::SubsystemDown(SubsystemId::Executor));
         assert_eq!(replies(&mut clients), "closed");
     }
 
@@ -186,8 +208,8 @@ mod tests {
         let text =
             "<c cib_op='cib_notify' cib_notify_type='cib_diff_notify' cib_notify_activate='1'/>";
         ask(&mut clients, Endpoint::CibRead, &[text], false);
-        notify(&mut clients, ToClients::SubsystemDown(Room::Cib));
-        let mut out = notify(&mut clients, ToClients::SubsystemUp(Room::Cib));
+        notify(&mut clients, ToClients::SubsystemDown(SubsystemId::Cib));
+        let mut out = notify(&mut clients, ToClients::SubsystemUp(SubsystemId::Cib));
         let Some((_, Body::CibRequest(request))) = out.envelopes.pop_front() else {
             panic!("{out:?}")
         };

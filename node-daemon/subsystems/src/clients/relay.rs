@@ -2,7 +2,7 @@
 //! Remote node also the endpoints of the cluster's daemons.
 
 use cluster_ipc::frame::flag;
-use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, SubsystemId};
 
 use super::session::SessionId;
 use super::{Clients, Endpoint, Message};
@@ -41,10 +41,10 @@ impl Clients {
     /// Forwards the queued client messages to the executor.
     pub fn send_relayed(&mut self, out: &mut Outputs) {
         for word in self.relayed.drain(..) {
-            out.here(Room::Executor, word);
+            out.here(SubsystemId::Executor, word);
         }
         for answer in self.answers.drain(..) {
-            out.here(Room::Executor, answer);
+            out.here(SubsystemId::Executor, answer);
         }
     }
 

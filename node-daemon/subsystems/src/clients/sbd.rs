@@ -80,14 +80,14 @@ impl Clients {
 #[cfg(test)]
 mod tests {
     use cluster_ipc::frame::Layout;
-    use cluster_messages::{Address, Body, Envelope, NodeId, Room, Target, ToClients};
+    use cluster_messages::{Address, Body, Envelope, NodeId, SubsystemId, Target, ToClients};
 
     use super::super::{Access, Action, Message};
     use super::*;
 
     fn deliver(clients: &mut Clients, body: impl Into<Body>) -> Option<Ending> {
-        let from = Address { node: NodeId::new(1).unwrap(), room: Room::Messaging };
-        let envelope = Envelope { from, to: Target::Here(Room::Clients), body: body.into() };
+        let from = Address { node: NodeId::new(1).unwrap(), subsystem: SubsystemId::Messaging };
+        let envelope = Envelope { from, to: Target::Here(SubsystemId::Clients), body: body.into() };
         let mut out = Outputs::default();
         clients.handle(Now::default(), envelope, &mut out);
         out.ended
@@ -96,7 +96,7 @@ mod tests {
     fn without_controller() -> Clients {
         let mut clients = Clients::new(NodeId::new(1).unwrap(), "n1", |_| Vec::new());
         clients.sbd.awaits_ping = true;
-        deliver(&mut clients, ToClients::SubsystemDown(Room::Controller));
+        deliver(&mut clients, ToClients::SubsystemDown(SubsystemId::Controller));
         clients
     }
 
@@ -154,7 +154,7 @@ mod tests {
     fn a_stop_beside_a_running_controller_is_no_clean_shutdown() {
         let mut clients = without_controller();
         let (id, _) = ping(&mut clients, "sbd:pcmk", true);
-        deliver(&mut clients, ToClients::SubsystemUp(Room::Controller));
+        deliver(&mut clients, ToClients::SubsystemUp(SubsystemId::Controller));
         deliver(&mut clients, Body::Stop);
         clients.actions.clear();
         let text = "<m crm_task='ping' crm_sys_from='7_sbd'/>".to_owned();

@@ -12,7 +12,7 @@ use cluster_ipc::frame::{DISCONNECT, Frame};
 use cluster_ipc::parts::Assembly;
 pub use cluster_ipc::server::{Authority, CLUSTER_USER, MAX_CONNECTIONS, groups_of};
 use cluster_ipc::server::{ConnectionId, News, Transport};
-use cluster_messages::{Envelope, NodeId, Now, Outputs, Room, Subsystem};
+use cluster_messages::{Envelope, NodeId, Now, Outputs, Subsystem, SubsystemId};
 use mio::Registry;
 use mio::event::Event;
 
@@ -249,8 +249,8 @@ impl Server {
 }
 
 impl Subsystem for Server {
-    fn room(&self) -> Room {
-        Room::Clients
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Clients
     }
 
     fn start(&mut self, _: Now, out: &mut Outputs) {

@@ -10,8 +10,8 @@ use cib_model::patch::{AttributeOrder, Patch};
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, digest};
 use cluster_messages::{
-    CibAnswer, CibChanged, CibError, CibOperation, CibRequest, Interest, Outputs, Room, Scope,
-    SharedDocument, UpdateOrigin,
+    CibAnswer, CibChanged, CibError, CibOperation, CibRequest, Interest, Outputs, Scope,
+    SharedDocument, SubsystemId, UpdateOrigin,
 };
 
 use super::Clients;
@@ -114,14 +114,14 @@ impl Clients {
 
     fn subscribe(&mut self, out: &mut Outputs) {
         self.subscriptions.acls_are_off = false;
-        out.here(Room::Cib, request(0, CibOperation::Subscribe(Interest::All)));
+        out.here(SubsystemId::Cib, request(0, CibOperation::Subscribe(Interest::All)));
         self.query_options(out);
     }
 
     fn query_options(&mut self, out: &mut Outputs) {
         let query = query(&mut self.next_token, Scope::Section("crm_config".to_owned()), None);
         self.subscriptions.options_query = Some(query.token);
-        out.here(Room::Cib, query);
+        out.here(SubsystemId::Cib, query);
     }
 
     fn add_and_remove_views(&mut self) {
@@ -144,7 +144,7 @@ impl Clients {
             if view.query.is_none() && is_due(view) {
                 let query = query(&mut self.next_token, Scope::All, Some(user.clone()));
                 view.query = Some(query.token);
-                out.here(Room::Cib, query);
+                out.here(SubsystemId::Cib, query);
             }
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cluster_ipc::frame::Layout;
 use cluster_ipc::parts::Message;
-use cluster_messages::{ControllerRequest, Now, Outputs, Room};
+use cluster_messages::{ControllerRequest, Now, Outputs, SubsystemId};
 
 use super::authority::Right;
 use super::envelope::{Answerer, Request};
@@ -41,16 +41,17 @@ impl Clients {
                 }
                 // The controller is the last to start and the first to stop.
                 self.patience.push_back((now.elapsed + PATIENCE, token));
-                return out.here(Room::Controller, ControllerRequest::Ping { token, node: None });
+                return out
+                    .here(SubsystemId::Controller, ControllerRequest::Ping { token, node: None });
             }
             "quit" => {
                 self.acknowledge(id, message, 112);
                 // A remote daemon is its service manager's to end.
                 let allowed = self.has(id, Right::ShutDown)
                     && !self.on_remote_node
-                    && !self.down.contains(&Room::Controller);
+                    && !self.down.contains(&SubsystemId::Controller);
                 if allowed {
-                    out.here(Room::Controller, ControllerRequest::Shutdown);
+                    out.here(SubsystemId::Controller, ControllerRequest::Shutdown);
                 }
                 Tag::new("shutdown")
                     .attribute("op-status", if allowed { "0" } else { "4" })
@@ -77,7 +78,7 @@ impl Clients {
             // Clients of the 2.1 series up to 2.1.5 give up when they hear of a state that they do not know.
             _ if self.on_remote_node && session.layout == Layout::Old => "running",
             _ if self.on_remote_node => "remote",
-            None if self.down.contains(&Room::Controller) => {
+            None if self.down.contains(&SubsystemId::Controller) => {
                 self.sbd.state(now.elapsed).unwrap_or("starting_daemons")
             }
             None | Some("S_STARTING") => "starting_daemons",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cluster_ipc::check;
-use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, SubsystemId};
 use lrm::executor::RunId;
 use lrm::invocation::CommandLine;
 use lrm::operation::ResourceId;
@@ -89,5 +89,5 @@ impl Checks {
 }
 
 fn respond((client, number): (u64, i32), text: String, out: &mut Outputs) {
-    out.here(Room::Clients, RelayAnswer::Respond { client, number, text: HiddenText(text) });
+    out.here(SubsystemId::Clients, RelayAnswer::Respond { client, number, text: HiddenText(text) });
 }

@@ -223,8 +223,8 @@ impl Connections {
     }
 
     /// Registers the connections to Pacemaker Remote nodes with `mio`; see [`Links::settle`].
-    pub fn settle(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
-        self.links.settle(registry, first)
+    pub fn register(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
+        self.links.register(registry, first)
     }
 
     /// Declares the connection to the named Pacemaker Remote node lost.

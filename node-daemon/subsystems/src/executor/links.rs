@@ -101,7 +101,7 @@ pub trait Links {
     ///
     /// # Errors
     /// When a system call fails.
-    fn settle(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
+    fn register(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
         let _ = (registry, first);
         Ok(())
     }

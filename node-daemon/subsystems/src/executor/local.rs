@@ -131,7 +131,7 @@ pub trait LocalExecutor {
     fn alerts_running(&self) -> usize;
 }
 
-/// Requests to the fencer, from inside the driver to the room around it.
+/// Requests to the fencer, from inside the driver to the subsystem around it.
 #[derive(Clone, Default)]
 struct Requests(Arc<Mutex<VecDeque<FenceRequest>>>);
 

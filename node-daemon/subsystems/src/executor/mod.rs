@@ -30,7 +30,8 @@ use cluster_messages::tenure::Terms;
 use cluster_messages::{
     Address, AgentName, AlertRun, Body, Delivery, DeviceQuestion, Ending, Envelope, ExecutorEvent,
     ExecutorPlace, ExecutorRequest, FenceAnswer, FenceRequest, FencerEvent, FencingTask, Now,
-    Operation, OperationEnd, Outputs, RelayedClient, Room, Subsystem, ToController, ToExecutor,
+    Operation, OperationEnd, Outputs, RelayedClient, Subsystem, SubsystemId, ToController,
+    ToExecutor,
 };
 use cluster_tenure::Refusal;
 use lrm::agent::AgentSpec;
@@ -53,8 +54,7 @@ const CONTROLLER: ClientId = ClientId(1);
 
 /// The executor subsystem of one node. See the [module](self).
 #[doc(alias = "execd")]
-#[doc(alias = "ExecutorSubsystem")]
-pub struct ExecutorRoom<E> {
+pub struct ExecutorSubsystem<E> {
     name: String,
     local: E,
     connections: Connections,
@@ -74,16 +74,16 @@ pub struct ExecutorRoom<E> {
     stopping: bool,
 }
 
-impl<E> std::fmt::Debug for ExecutorRoom<E> {
+impl<E> std::fmt::Debug for ExecutorSubsystem<E> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ExecutorRoom").field("name", &self.name).finish_non_exhaustive()
     }
 }
 
-impl<E: LocalExecutor> ExecutorRoom<E> {
+impl<E: LocalExecutor> ExecutorSubsystem<E> {
     /// Creates the executor subsystem of the named node. `local` is the backend that runs agents.
-    pub fn new(name: &str, local: E) -> ExecutorRoom<E> {
-        ExecutorRoom {
+    pub fn new(name: &str, local: E) -> ExecutorSubsystem<E> {
+        ExecutorSubsystem {
             name: name.to_owned(),
             local,
             connections: Connections::new(Box::new(NoLinks::default())),
@@ -104,7 +104,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
 
     /// Sets the transport for connections to Pacemaker Remote nodes.
     #[must_use]
-    pub fn with_links(mut self, links: Box<dyn Links + Send>) -> ExecutorRoom<E> {
+    pub fn with_links(mut self, links: Box<dyn Links + Send>) -> ExecutorSubsystem<E> {
         self.connections = Connections::new(links);
         self
     }
@@ -112,7 +112,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     /// Lets drills run their checks with this binary.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_checks(mut self, program: std::path::PathBuf) -> ExecutorRoom<E> {
+    pub fn with_checks(mut self, program: std::path::PathBuf) -> ExecutorSubsystem<E> {
         self.checks.program = Some(program);
         self
     }
@@ -122,7 +122,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
     /// # Errors
     /// When a system call fails.
     pub fn settle_links(&mut self, registry: &mio::Registry, first: usize) -> std::io::Result<()> {
-        self.connections.settle(registry, first)
+        self.connections.register(registry, first)
     }
 
     /// The backend that runs agents, mutably.
@@ -264,7 +264,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 });
                 if !done {
                     out.here(
-                        Room::Controller,
+                        SubsystemId::Controller,
                         ExecutorEvent::NotCancelled { resource, action, interval_ms },
                     );
                 }
@@ -276,7 +276,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                     self.local.unregister(now, &id);
                     self.programs.forgotten_by_cluster(&id);
                 }
-                out.here(Room::Controller, ExecutorEvent::Unregistered { resource });
+                out.here(SubsystemId::Controller, ExecutorEvent::Unregistered { resource });
             }
             (_, ExecutorRequest::Alert(run)) => self.alert(now, run),
             (_, ExecutorRequest::Recall) => {
@@ -286,10 +286,10 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                 self.connections.forget_all(now);
                 self.dead_links.clear();
                 self.stuck_agents.clear();
-                out.here(Room::Controller, ExecutorEvent::Recalled { ended, under_way });
+                out.here(SubsystemId::Controller, ExecutorEvent::Recalled { ended, under_way });
             }
             (_, ExecutorRequest::Echo(round)) => {
-                out.here(Room::Controller, ExecutorEvent::Echo(round));
+                out.here(SubsystemId::Controller, ExecutorEvent::Echo(round));
             }
         }
     }
@@ -503,7 +503,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
             },
         };
         self.fences.insert(token, request.run);
-        out.here(Room::Fencer, FenceRequest { token, client: "executor".to_owned(), task });
+        out.here(SubsystemId::Fencer, FenceRequest { token, client: "executor".to_owned(), task });
     }
 
     /// Takes what the local executor has to tell.
@@ -572,9 +572,9 @@ fn refuse(
     remote::tell(place, ExecutorEvent::Ended(Box::new(end)), out);
 }
 
-impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
-    fn room(&self) -> Room {
-        Room::Executor
+impl<E: LocalExecutor> Subsystem for ExecutorSubsystem<E> {
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Executor
     }
 
     fn start(&mut self, now: Now, _: &mut Outputs) {
@@ -582,15 +582,15 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
     }
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
-        let Envelope { from: Address { room, .. }, body, .. } = envelope;
+        let Envelope { from: Address { subsystem, .. }, body, .. } = envelope;
         match body {
             Body::ToExecutor(message) => self.message(now, message, out),
-            Body::RelayAnswer(answer) if room == Room::Clients => {
+            Body::RelayAnswer(answer) if subsystem == SubsystemId::Clients => {
                 if let Some((node, message)) = self.visitors.answer(answer) {
                     self.connections.tell_program(now, &node, message);
                 }
             }
-            Body::RelayedClient(word) if room == Room::Clients => {
+            Body::RelayedClient(word) if subsystem == SubsystemId::Clients => {
                 if word == RelayedClient::Began {
                     for (node, message) in self.visitors.dismiss_all() {
                         self.connections.tell_program(now, &node, message);
@@ -600,10 +600,10 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
                     self.programs.hear(now, &mut self.local, word);
                 }
             }
-            Body::ExecutorRequest(request) if room == Room::Controller => {
+            Body::ExecutorRequest(request) if subsystem == SubsystemId::Controller => {
                 self.asked(now, ExecutorPlace::Here, request, out)
             }
-            Body::RemoteRequest(request) if room == Room::Controller => {
+            Body::RemoteRequest(request) if subsystem == SubsystemId::Controller => {
                 self.remote_request(now, request, out);
             }
             Body::FenceAnswer(FenceAnswer::Ended { token, result }) => {
@@ -618,7 +618,7 @@ impl<E: LocalExecutor> Subsystem for ExecutorRoom<E> {
                     self.local.fence_answered(now, run, outcome);
                 }
             }
-            Body::FencerEvent(FencerEvent::Began) if room == Room::Fencer => {
+            Body::FencerEvent(FencerEvent::Began) if subsystem == SubsystemId::Fencer => {
                 self.fences.clear();
                 self.local.fencer_lost(now);
             }

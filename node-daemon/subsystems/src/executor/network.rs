@@ -225,7 +225,7 @@ fn exchange(
 }
 
 impl Links for NetworkLinks {
-    fn settle(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
+    fn register(&mut self, registry: &Registry, first: usize) -> io::Result<()> {
         self.registry = Some(registry.try_clone()?);
         self.next_token = first;
         Ok(())

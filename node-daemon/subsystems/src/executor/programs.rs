@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster_ipc::frame::flag;
-use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Now, Outputs, RelayAnswer, RelayedClient, SubsystemId};
 use lrm::executor::{Event, EventKind};
 use lrm::operation::{CallId, ClientId, ResourceId};
 use lrm::protocol::{Numbered, ServerMessage};
@@ -102,7 +102,7 @@ impl Programs {
             match output {
                 ServiceOutput::Send(client, Numbered { number, message }) => {
                     let answer = relay_answer(client.0.saturating_sub(FIRST), number, message);
-                    answer.into_iter().for_each(|answer| out.here(Room::Clients, answer));
+                    answer.into_iter().for_each(|answer| out.here(SubsystemId::Clients, answer));
                 }
                 // The node's own watchdog is the fencer's to check, and nobody connects programs of a
                 // cluster node with the cluster.

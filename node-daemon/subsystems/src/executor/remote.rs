@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use cluster_messages::{
     ExecutorEvent, ExecutorPlace, ExecutorRequest, Now, Outputs, RemoteEvent, RemoteNews,
-    RemoteOrder, RemoteRequest, Room,
+    RemoteOrder, RemoteRequest, SubsystemId,
 };
 use lrm::agent::AgentSpec;
 use lrm::operation::{Action, Interval, Request, ResourceId};
 
 use super::connections::Told;
 use super::links::LinkOrder;
-use super::{ExecutorRoom, LocalExecutor};
+use super::{ExecutorSubsystem, LocalExecutor};
 
 /// The name of the node whose executor is meant.
 pub(super) fn name_at<'n>(place: &'n ExecutorPlace, here: &'n str) -> &'n str {
@@ -24,15 +24,15 @@ pub(super) fn name_at<'n>(place: &'n ExecutorPlace, here: &'n str) -> &'n str {
 /// Tells the controller what an executor has to tell.
 pub(super) fn tell(place: &ExecutorPlace, event: ExecutorEvent, out: &mut Outputs) {
     match place {
-        ExecutorPlace::Here => out.here(Room::Controller, event),
+        ExecutorPlace::Here => out.here(SubsystemId::Controller, event),
         ExecutorPlace::Remote(node) => {
             let (node, news) = (node.clone(), RemoteNews::Executor(event));
-            out.here(Room::Controller, RemoteEvent { node, news });
+            out.here(SubsystemId::Controller, RemoteEvent { node, news });
         }
     }
 }
 
-impl<E: LocalExecutor> ExecutorRoom<E> {
+impl<E: LocalExecutor> ExecutorSubsystem<E> {
     pub(super) fn remote_request(&mut self, now: Now, request: RemoteRequest, out: &mut Outputs) {
         let RemoteRequest { node, order } = request;
         match order {
@@ -111,7 +111,7 @@ impl<E: LocalExecutor> ExecutorRoom<E> {
                     self.memory.disconnected(&node);
                     self.gate.disconnected(&node);
                 }
-                out.here(Room::Controller, RemoteEvent { node, news });
+                out.here(SubsystemId::Controller, RemoteEvent { node, news });
             }
         }
     }

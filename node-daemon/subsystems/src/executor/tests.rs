@@ -88,27 +88,31 @@ impl LocalExecutor for Notes {
 }
 
 /// Every claim is granted at once.
-fn hear(executor: &mut ExecutorRoom<Notes>, room: Room, body: impl Into<Body>) -> Outputs {
-    let from = Address { node: NodeId::new(1).unwrap(), room };
-    let envelope = Envelope { from, to: Target::Here(Room::Executor), body: body.into() };
+fn hear(
+    executor: &mut ExecutorSubsystem<Notes>,
+    subsystem: SubsystemId,
+    body: impl Into<Body>,
+) -> Outputs {
+    let from = Address { node: NodeId::new(1).unwrap(), subsystem };
+    let envelope = Envelope { from, to: Target::Here(SubsystemId::Executor), body: body.into() };
     let mut out = Outputs::default();
     executor.handle(Now::default(), envelope, &mut out);
     if let Some((_, Body::ToMessaging(ToMessaging::Tenure(TenureRequest::Claim { key, .. })))) =
         out.envelopes.back()
     {
         let granted = ToExecutor::Decided { key: key.clone(), refusal: None };
-        return hear(executor, Room::Messaging, granted);
+        return hear(executor, SubsystemId::Messaging, granted);
     }
     out
 }
 
 #[test]
 fn a_fencer_that_begins_anew_answers_nothing_of_what_the_last_one_was_asked() {
-    let mut executor = ExecutorRoom::new("n1", Notes::default());
-    hear(&mut executor, Room::Clients, FencerEvent::Began);
-    hear(&mut executor, Room::Fencer, FencerEvent::HistoryChanged);
+    let mut executor = ExecutorSubsystem::new("n1", Notes::default());
+    hear(&mut executor, SubsystemId::Clients, FencerEvent::Began);
+    hear(&mut executor, SubsystemId::Fencer, FencerEvent::HistoryChanged);
     assert_eq!(executor.local.fencers_lost, 0);
-    hear(&mut executor, Room::Fencer, FencerEvent::Began);
+    hear(&mut executor, SubsystemId::Fencer, FencerEvent::Began);
     assert_eq!(executor.local.fencers_lost, 1);
 }
 
@@ -122,7 +126,7 @@ fn a_fence_device_says_how_long_its_monitors_may_take() {
         ("stonith", "start", 0, "90s", 20),
         ("lsb", "monitor", 1000, "90s", 20),
     ] {
-        let mut executor = ExecutorRoom::new("n1", Notes::default());
+        let mut executor = ExecutorSubsystem::new("n1", Notes::default());
         let pair = ("pcmk_monitor_timeout".to_owned(), own.to_owned());
         let operation = Operation {
             resource: "d".to_owned(),
@@ -138,7 +142,7 @@ fn a_fence_device_says_how_long_its_monitors_may_take() {
             parameters: HiddenValues::from_iter([pair]),
             key: "1:1:0:x".to_owned(),
         };
-        hear(&mut executor, Room::Controller, ExecutorRequest::Execute(operation));
+        hear(&mut executor, SubsystemId::Controller, ExecutorRequest::Execute(operation));
         let [request] = &executor.local.requests[..] else { panic!("one request") };
         assert_eq!(request.timeout, Duration::from_secs(seconds), "{class} {action} {own}");
     }
@@ -160,19 +164,19 @@ fn operation(resource: &str, action: &str) -> Operation {
 
 /// An executor whose agent tells this about itself each time it is asked.
 struct Asked {
-    executor: ExecutorRoom<Notes>,
+    executor: ExecutorSubsystem<Notes>,
     answered: usize,
 }
 
 impl Asked {
     fn new() -> Asked {
         let notes = Notes { asked: Some(Vec::new()), ..Notes::default() };
-        Asked { executor: ExecutorRoom::new("n1", notes), answered: 0 }
+        Asked { executor: ExecutorSubsystem::new("n1", notes), answered: 0 }
     }
 
     fn order(&mut self, resource: &str, action: &str) {
         let request = ExecutorRequest::Execute(operation(resource, action));
-        hear(&mut self.executor, Room::Controller, request);
+        hear(&mut self.executor, SubsystemId::Controller, request);
     }
 
     fn answer(&mut self, version: &str, action: &str) {
@@ -202,11 +206,11 @@ impl Asked {
 fn a_reload_has_the_name_that_the_agent_knows() {
     for (version, action) in [("1.0", "reload"), ("1.1", "reload-agent"), ("1.1", "start")] {
         for asked in ["reload", "reload-agent"] {
-            let mut room = Asked::new();
-            room.order("r", asked);
-            room.answer(version, action);
+            let mut subsystem = Asked::new();
+            subsystem.order("r", asked);
+            subsystem.answer(version, action);
             let name = if action == "reload" { "reload" } else { "reload-agent" };
-            assert_eq!(room.done(), [format!("r {name}")]);
+            assert_eq!(subsystem.done(), [format!("r {name}")]);
         }
     }
 }
@@ -216,10 +220,10 @@ fn the_start_after_a_failed_monitor_reads_the_metadata_only_of_a_replaced_agent(
     for (exit, is_replaced, reads) in
         [(OcfExit::NotRunning, false, 1), (OcfExit::NotRunning, true, 2), (OcfExit::Ok, false, 2)]
     {
-        let mut room = Asked::new();
-        room.order("r", "monitor");
-        room.answer("1.1", "start");
-        let request = room.executor.local.requests[0].clone();
+        let mut subsystem = Asked::new();
+        subsystem.order("r", "monitor");
+        subsystem.answer("1.1", "start");
+        let request = subsystem.executor.local.requests[0].clone();
         let result = OperationResult {
             resource: request.resource,
             agent: Arc::new("ocf:p:T".parse().unwrap()),
@@ -238,51 +242,58 @@ fn the_start_after_a_failed_monitor_reads_the_metadata_only_of_a_replaced_agent(
             exec_time: Duration::ZERO,
             queue_time: Duration::ZERO,
         };
-        room.executor.completed(ExecutorPlace::Here, &result, &mut Outputs::default());
-        room.executor.local.is_replaced = is_replaced;
-        room.order("r", "start");
-        assert_eq!(room.asked(), reads, "{exit:?}, replaced: {is_replaced}");
-        room.order("r", "start");
-        assert_eq!(room.asked(), 2);
+        subsystem.executor.completed(ExecutorPlace::Here, &result, &mut Outputs::default());
+        subsystem.executor.local.is_replaced = is_replaced;
+        subsystem.order("r", "start");
+        assert_eq!(subsystem.asked(), reads, "{exit:?}, replaced: {is_replaced}");
+        subsystem.order("r", "start");
+        assert_eq!(subsystem.asked(), 2);
     }
 }
 
 #[test]
 fn a_start_asks_the_agent_anew_and_nothing_else_waits_for_that() {
-    let mut room = Asked::new();
-    room.order("r", "monitor");
-    assert_eq!((room.asked(), room.done()), (1, vec![]));
-    room.answer("1.0", "reload");
-    room.order("r", "start");
-    room.order("s", "start");
-    room.order("t", "reload");
-    assert_eq!((room.asked(), room.done()), (2, vec!["r monitor".into(), "t reload".into()]));
-    room.answer("1.1", "reload-agent");
-    room.order("s", "reload");
-    assert_eq!(room.done()[2..], ["r start", "s start", "s reload-agent"]);
-    assert_eq!(room.asked(), 2);
+    let mut subsystem = Asked::new();
+    subsystem.order("r", "monitor");
+    assert_eq!((subsystem.asked(), subsystem.done()), (1, vec![]));
+    subsystem.answer("1.0", "reload");
+    subsystem.order("r", "start");
+    subsystem.order("s", "start");
+    subsystem.order("t", "reload");
+    assert_eq!(
+        (subsystem.asked(), subsystem.done()),
+        (2, vec!["r monitor".into(), "t reload".into()])
+    );
+    subsystem.answer("1.1", "reload-agent");
+    subsystem.order("s", "reload");
+    assert_eq!(subsystem.done()[2..], ["r start", "s start", "s reload-agent"]);
+    assert_eq!(subsystem.asked(), 2);
 }
 
 #[test]
 fn nothing_overtakes_a_start_that_waits_for_its_agent() {
-    let mut room = Asked::new();
-    room.order("r", "start");
-    room.order("r", "stop");
-    room.order("s", "stop");
+    let mut subsystem = Asked::new();
+    subsystem.order("r", "start");
+    subsystem.order("r", "stop");
+    subsystem.order("s", "stop");
     let (resource, action) = ("r".to_owned(), "monitor".to_owned());
     let cancel = ExecutorRequest::Cancel { resource: resource.clone(), action, interval_ms: 10 };
-    hear(&mut room.executor, Room::Controller, cancel);
-    hear(&mut room.executor, Room::Controller, ExecutorRequest::Unregister { resource });
-    assert_eq!(room.done(), ["s stop"]);
-    room.answer("1.1", "reload-agent");
-    assert_eq!(room.done(), ["s stop", "r start", "r stop", "r cancelled", "r unregistered"]);
+    hear(&mut subsystem.executor, SubsystemId::Controller, cancel);
+    hear(
+        &mut subsystem.executor,
+        SubsystemId::Controller,
+        ExecutorRequest::Unregister { resource },
+    );
+    assert_eq!(subsystem.done(), ["s stop"]);
+    subsystem.answer("1.1", "reload-agent");
+    assert_eq!(subsystem.done(), ["s stop", "r start", "r stop", "r cancelled", "r unregistered"]);
 }
 
 #[test]
 fn what_waits_for_its_agent_is_under_way() {
-    let mut room = Asked::new();
+    let mut subsystem = Asked::new();
     let mut told = |request| {
-        let out = hear(&mut room.executor, Room::Controller, request);
+        let out = hear(&mut subsystem.executor, SubsystemId::Controller, request);
         let event = |(_, body)| match body {
             Body::ExecutorEvent(event) => event,
             other => panic!("{other:?}"),
@@ -295,17 +306,21 @@ fn what_waits_for_its_agent_is_under_way() {
     let under_way = vec![(ExecutorPlace::Here, accepted.clone())];
     let recalled = ExecutorEvent::Recalled { ended: Vec::new(), under_way };
     assert_eq!(told(ExecutorRequest::Recall), [recalled]);
-    assert_eq!(room.done(), [""; 0]);
+    assert_eq!(subsystem.done(), [""; 0]);
 }
 
 #[test]
 fn a_start_whose_resource_is_forgotten_while_it_waits_for_its_agent_has_an_end() {
-    let mut room = Asked::new();
-    room.order("r", "start");
+    let mut subsystem = Asked::new();
+    subsystem.order("r", "start");
     let resource = "r".to_owned();
-    hear(&mut room.executor, Room::Controller, ExecutorRequest::Unregister { resource });
-    room.answer("1.0", "start");
-    assert_eq!(room.done(), ["r start", "r unregistered"]);
+    hear(
+        &mut subsystem.executor,
+        SubsystemId::Controller,
+        ExecutorRequest::Unregister { resource },
+    );
+    subsystem.answer("1.0", "start");
+    assert_eq!(subsystem.done(), ["r start", "r unregistered"]);
     let end = OperationResult {
         resource: ResourceId::new("r").unwrap(),
         agent: Arc::new("ocf:p:T".parse().unwrap()),
@@ -325,9 +340,9 @@ fn a_start_whose_resource_is_forgotten_while_it_waits_for_its_agent_has_an_end()
         queue_time: Duration::ZERO,
     };
     let kind = EventKind::Completed(Box::new(end));
-    room.executor.local.events.push_back(Event { to: Recipients::All, kind });
+    subsystem.executor.local.events.push_back(Event { to: Recipients::All, kind });
     let mut out = Outputs::default();
-    room.executor.handle_timeout(Now::default(), &mut out);
+    subsystem.executor.handle_timeout(Now::default(), &mut out);
     let is_end = |body: &Body| matches!(body, Body::ExecutorEvent(ExecutorEvent::Ended(_)));
     assert!(out.envelopes.iter().any(|(_, body)| is_end(body)), "the controller waits for it");
 }
@@ -335,10 +350,10 @@ fn a_start_whose_resource_is_forgotten_while_it_waits_for_its_agent_has_an_end()
 #[test]
 fn a_cleanup_on_a_remote_node_is_confirmed_like_a_local_one() {
     use cluster_messages::{RemoteNews, RemoteOrder, RemoteRequest};
-    let mut executor = ExecutorRoom::new("n1", Notes::default());
+    let mut executor = ExecutorSubsystem::new("n1", Notes::default());
     let order = RemoteOrder::Executor(ExecutorRequest::Unregister { resource: "r".to_owned() });
     let request = RemoteRequest { node: "far".to_owned(), order };
-    let out = hear(&mut executor, Room::Controller, request);
+    let out = hear(&mut executor, SubsystemId::Controller, request);
     let news = RemoteNews::Executor(ExecutorEvent::Unregistered { resource: "r".to_owned() });
     let confirms = |body: &Body| matches!(body, Body::RemoteEvent(event) if event.news == news);
     assert!(out.envelopes.iter().any(|(_, body)| confirms(body)));
@@ -350,9 +365,9 @@ fn an_executor_that_ends_sends_no_more_alerts() {
         let (id, path) = ("a".to_owned(), "/x".to_owned());
         ExecutorRequest::Alert(AlertRun { id, path, timeout_ms: 1, environment: Vec::new() })
     };
-    let mut executor = ExecutorRoom::new("n1", Notes::default());
-    hear(&mut executor, Room::Controller, alert());
-    hear(&mut executor, Room::Supervisor, Body::Stop);
-    hear(&mut executor, Room::Controller, alert());
+    let mut executor = ExecutorSubsystem::new("n1", Notes::default());
+    hear(&mut executor, SubsystemId::Controller, alert());
+    hear(&mut executor, SubsystemId::Supervisor, Body::Stop);
+    hear(&mut executor, SubsystemId::Controller, alert());
     assert_eq!(executor.local.alerts, 1);
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cluster_ipc::frame::flag;
-use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, Room};
+use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, SubsystemId};
 use lrm::protocol::{Payload, ProxyMessage};
 
 /// Most of them at a time.
@@ -62,7 +62,7 @@ impl Visitors {
                 let user = node.to_owned();
                 let arrival =
                     RelayedClient::Connected { client, endpoint, pid: 0, user, privileged: false };
-                out.here(Room::Clients, arrival);
+                out.here(SubsystemId::Clients, arrival);
                 None
             }
             ProxyMessage::Request { session, id, flags, payload, user, .. } => {
@@ -76,20 +76,20 @@ impl Visitors {
                 if let Some(endpoint) = endpoint.filter(|_| !user.is_empty()) {
                     let privileged = cib_model::acl::is_exempt(&user);
                     out.here(
-                        Room::Clients,
+                        SubsystemId::Clients,
                         RelayedClient::Connected { client, endpoint, pid: 0, user, privileged },
                     );
                 }
                 // Answers find their way by their numbers.
                 let flags = flags & !flag::PROXIED;
                 let text = HiddenText(payload.as_str().to_owned());
-                out.here(Room::Clients, RelayedClient::Said { client, number, flags, text });
+                out.here(SubsystemId::Clients, RelayedClient::Said { client, number, flags, text });
                 None
             }
             ProxyMessage::Close { session } => {
                 let client = self.find(node, &session)?;
                 self.table.remove(&client);
-                out.here(Room::Clients, RelayedClient::Gone { client });
+                out.here(SubsystemId::Clients, RelayedClient::Gone { client });
                 Some(ProxyMessage::Close { session })
             }
             _ => None,
@@ -138,7 +138,7 @@ impl Visitors {
         self.table.retain(|client, visitor| {
             let stays = is_connected(&visitor.node);
             if !stays {
-                out.here(Room::Clients, RelayedClient::Gone { client: *client });
+                out.here(SubsystemId::Clients, RelayedClient::Gone { client: *client });
             }
             stays
         });

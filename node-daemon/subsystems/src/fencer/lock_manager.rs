@@ -12,7 +12,7 @@ use fencing::name::NodeName;
 use fencing::outcome::Outcome;
 
 use super::request::{record, result_of};
-use super::{FenceAgents, FencerRoom, MAX_CALLS};
+use super::{FenceAgents, FencerSubsystem, MAX_CALLS};
 
 /// The client name of `dlm_stonith`, before its process id.
 pub(super) const CLIENT: &str = "stonith-api.";
@@ -48,7 +48,7 @@ impl LockManager {
     }
 }
 
-impl<A: FenceAgents> FencerRoom<A> {
+impl<A: FenceAgents> FencerSubsystem<A> {
     pub(super) fn lock_manager_request(
         &mut self,
         now: Now,

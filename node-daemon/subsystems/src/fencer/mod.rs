@@ -28,7 +28,7 @@ use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
     Address, Body, CibOperation, CibRequest, ControllerPeer, Ending, Envelope, FenceAnswer,
     FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
-    Outputs, RemoteState, Room, Scope, Subsystem, ToController, ToFencer,
+    Outputs, RemoteState, Scope, Subsystem, SubsystemId, ToController, ToFencer,
 };
 use fencing::agent::Action;
 use fencing::executor::CallId;
@@ -47,7 +47,7 @@ use self::tickets::Tickets;
 
 /// Most requests that may wait for an answer.
 const MAX_CALLS: usize = 10_000;
-/// Token of this room's own questions to the CIB manager.
+/// Token of this subsystem's own questions to the CIB manager.
 const CONFIGURATION: u64 = 1;
 
 /// What an answer is for.
@@ -62,8 +62,7 @@ struct Call {
 /// The fencer subsystem of one node. See the [module](self).
 #[doc(alias = "fenced")]
 #[doc(alias = "stonith")]
-#[doc(alias = "FencerSubsystem")]
-pub struct FencerRoom<A> {
+pub struct FencerSubsystem<A> {
     me: NodeId,
     name: String,
     fencer: Fencer,
@@ -103,7 +102,7 @@ pub struct FencerRoom<A> {
     is_announced: bool,
 }
 
-impl<A> std::fmt::Debug for FencerRoom<A> {
+impl<A> std::fmt::Debug for FencerSubsystem<A> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("FencerRoom")
             .field("name", &self.name)
@@ -133,14 +132,14 @@ const FEW: usize = cluster_messages::SMALL_CLUSTER;
 /// So many readings may be without a pause.
 const BURST: u32 = 6;
 
-impl<A: FenceAgents> FencerRoom<A> {
+impl<A: FenceAgents> FencerSubsystem<A> {
     /// Creates the fencer of a node. `seed` must differ between nodes and between starts.
     ///
     /// # Errors
     /// When `name` is not a valid node name.
-    pub fn new(me: NodeId, name: &str, agents: A, seed: u64) -> Result<FencerRoom<A>, String> {
+    pub fn new(me: NodeId, name: &str, agents: A, seed: u64) -> Result<FencerSubsystem<A>, String> {
         let local = NodeName::new(name).map_err(|error| error.to_string())?;
-        Ok(FencerRoom {
+        Ok(FencerSubsystem {
             me,
             name: name.to_owned(),
             fencer: Fencer::new(local, format!("fencer.{name}"), seed),
@@ -345,7 +344,7 @@ impl<A: FenceAgents> FencerRoom<A> {
                     origin: result.originator.as_str().to_owned(),
                     result: result_of(&result.outcome),
                 };
-                out.here(Room::Clients, notice.clone());
+                out.here(SubsystemId::Clients, notice.clone());
                 if was_before_boot {
                     return log::info!(
                         "fencer: a fencing of this node that began before it booted has ended"
@@ -356,7 +355,7 @@ impl<A: FenceAgents> FencerRoom<A> {
                 } else if let Some(node) = self.id_of(&notice.target).filter(|_| notice.result.ok) {
                     self.lock_manager.set_fenced(node, result.action != Action::On);
                 }
-                return out.here(Room::Controller, notice);
+                return out.here(SubsystemId::Controller, notice);
             }
             Notification::DeviceRegistered(id) => {
                 FencerEvent::DeviceRegistered(id.as_str().to_owned())
@@ -365,7 +364,7 @@ impl<A: FenceAgents> FencerRoom<A> {
             Notification::HistoryChanged => FencerEvent::HistoryChanged,
             Notification::HistorySynchronised => FencerEvent::HistorySynchronised,
         };
-        out.here(Room::Clients, event);
+        out.here(SubsystemId::Clients, event);
     }
 
     /// Whether a fencing that this node did not see begin has ended an earlier boot. One that takes disks away may have hit
@@ -423,10 +422,10 @@ impl<A: FenceAgents> FencerRoom<A> {
 
     fn carry_out(&mut self, now: Now, output: Output, out: &mut Outputs) {
         match output {
-            Output::Send { to: None, message } => out.all(Room::Fencer, message.encode()),
+            Output::Send { to: None, message } => out.all(SubsystemId::Fencer, message.encode()),
             Output::Send { to: Some(name), message } => {
                 if let Some(node) = self.id_of(name.as_str()) {
-                    out.node(node, Room::Fencer, message.encode());
+                    out.node(node, SubsystemId::Fencer, message.encode());
                 }
             }
             Output::Run(run) => self.agents.run(now, run),
@@ -480,16 +479,16 @@ impl<A: FenceAgents> FencerRoom<A> {
     }
 }
 
-impl<A: FenceAgents> Subsystem for FencerRoom<A> {
-    fn room(&self) -> Room {
-        Room::Fencer
+impl<A: FenceAgents> Subsystem for FencerSubsystem<A> {
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Fencer
     }
 
     fn start(&mut self, _: Now, out: &mut Outputs) {
         cib(out, 0, CibOperation::Subscribe(Interest::Configuration));
         self.reading = Reading::Asked;
         ask(out);
-        out.here(Room::Executor, FencerEvent::Began);
+        out.here(SubsystemId::Executor, FencerEvent::Began);
     }
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
@@ -609,5 +608,5 @@ fn ask(out: &mut Outputs) {
 
 fn cib(out: &mut Outputs, token: u64, operation: CibOperation) {
     let client = "fencer".to_owned();
-    out.here(Room::Cib, CibRequest { token, operation, client, user: None });
+    out.here(SubsystemId::Cib, CibRequest { token, operation, client, user: None });
 }

@@ -12,7 +12,7 @@ use cluster_tenure::State;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use super::configuration::watchdog_option;
-use super::{BootMark, FenceAgents, FencerRoom, Reading};
+use super::{BootMark, FenceAgents, FencerSubsystem, Reading};
 
 /// Whether this node is among those that may act.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub(super) struct OwnWatchdog {
     complaint: Option<String>,
 }
 
-impl<A: FenceAgents> FencerRoom<A> {
+impl<A: FenceAgents> FencerSubsystem<A> {
     /// Lets the fencer direct the supervisor's watchdog thread. `is_fed_by_sbd`: sbd may feed the watchdog of a node
     /// that has failed.
     #[doc(hidden)]

@@ -11,7 +11,7 @@ use cluster_tenure::{State, Summary};
 use fencing::fencer::Host;
 use fencing::name::NodeName;
 
-use super::{FenceAgents, FencerRoom, Quorum};
+use super::{FenceAgents, FencerSubsystem, Quorum};
 
 struct Report {
     state: WatchdogState,
@@ -77,7 +77,7 @@ impl PeerWatchdogs {
     }
 }
 
-impl<A: FenceAgents> FencerRoom<A> {
+impl<A: FenceAgents> FencerSubsystem<A> {
     pub(super) fn tenure(&self, node: NodeId) -> State {
         self.tickets.tenures.as_ref().map_or(State::Unknown, |tenures| tenures.state(node))
     }

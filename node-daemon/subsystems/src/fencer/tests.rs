@@ -27,33 +27,40 @@ impl FenceAgents for Nobody {
     }
 }
 
-fn room(own: Option<u64>) -> FencerRoom<Nobody> {
+fn subsystem(own: Option<u64>) -> FencerSubsystem<Nobody> {
     let me = NodeId::new(1).unwrap();
-    FencerRoom::new(me, "n1", Nobody, 1).unwrap().with_watchdog(own.map(Duration::from_secs))
+    FencerSubsystem::new(me, "n1", Nobody, 1).unwrap().with_watchdog(own.map(Duration::from_secs))
 }
 
-fn hear(fencer: &mut FencerRoom<Nobody>, body: impl Into<Body>) -> Option<Ending> {
+fn hear(fencer: &mut FencerSubsystem<Nobody>, body: impl Into<Body>) -> Option<Ending> {
     hear_at(fencer, Now::default(), body)
 }
 
-fn hear_at(fencer: &mut FencerRoom<Nobody>, now: Now, body: impl Into<Body>) -> Option<Ending> {
-    let from = Address { node: NodeId::new(1).unwrap(), room: Room::Messaging };
+fn hear_at(
+    fencer: &mut FencerSubsystem<Nobody>,
+    now: Now,
+    body: impl Into<Body>,
+) -> Option<Ending> {
+    let from = Address { node: NodeId::new(1).unwrap(), subsystem: SubsystemId::Messaging };
     let mut out = Outputs::default();
-    let envelope = Envelope { from, to: Target::Here(Room::Fencer), body: body.into() };
+    let envelope = Envelope { from, to: Target::Here(SubsystemId::Fencer), body: body.into() };
     fencer.handle(now, envelope, &mut out);
     out.ended
 }
 
 /// The fencer of n3 is a member while there is quorum.
-fn quorum(fencer: &mut FencerRoom<Nobody>, quorate: bool, settled: bool) {
+fn quorum(fencer: &mut FencerSubsystem<Nobody>, quorate: bool, settled: bool) {
     let members = if quorate { vec![id(0), id(2)] } else { vec![id(0)] };
     let configured = vec![Named { id: id(0), name: "n1".to_owned() }];
     let ring = Membership { sequence: 1, members: members.clone(), quorate, settled, configured };
     hear(fencer, ring);
-    hear(fencer, GroupView { room: Room::Fencer, members, joined: vec![], left: vec![] });
+    hear(
+        fencer,
+        GroupView { subsystem: SubsystemId::Fencer, members, joined: vec![], left: vec![] },
+    );
 }
 
-fn configure(fencer: &mut FencerRoom<Nobody>, time: &str, device: &str) -> Option<Ending> {
+fn configure(fencer: &mut FencerSubsystem<Nobody>, time: &str, device: &str) -> Option<Ending> {
     hear(fencer, configuration(time, device))
 }
 
@@ -92,7 +99,7 @@ fn silent_device(target: &str) -> String {
     )
 }
 
-fn read_metadata(fencer: &mut FencerRoom<Nobody>) {
+fn read_metadata(fencer: &mut FencerSubsystem<Nobody>) {
     let agent = fencing::name::AgentName::new("fence_x").unwrap();
     let answer = Ok(fencing::agent::Metadata::parse("<resource-agent name='fence_x'/>").unwrap());
     fencer.fencer.handle(Now::default().into(), Input::MetadataRead { agent, answer });
@@ -117,7 +124,7 @@ fn configuration_with(time: &str, options: &str, device: &str) -> CibAnswer {
 fn a_node_without_claims_is_reset_if_it_may_keep_a_remote_node_alive() {
     let remote = "<primitive id='r' class='ocf' provider='pacemaker' type='remote'/>";
     for (resources, may_live) in [("", true), (remote, false)] {
-        let mut fencer = room(Some(5)).with_activity(|| false);
+        let mut fencer = subsystem(Some(5)).with_activity(|| false);
         configure(&mut fencer, "10s", resources);
         quorum(&mut fencer, true, true);
         quorum(&mut fencer, false, true);
@@ -127,7 +134,7 @@ fn a_node_without_claims_is_reset_if_it_may_keep_a_remote_node_alive() {
 
 #[test]
 fn a_node_whose_end_others_count_on_is_not_fed_without_quorum() {
-    let mut fencer = room(Some(5));
+    let mut fencer = subsystem(Some(5));
     assert_eq!(configure(&mut fencer, "10s", ""), None);
     quorum(&mut fencer, false, true);
     assert!(fencer.may_live(), "it never had quorum, so it runs nothing");
@@ -145,7 +152,7 @@ fn a_node_whose_end_others_count_on_is_not_fed_without_quorum() {
 fn a_fencer_that_begins_anew_counts_quorum_as_lost_until_it_is_held() {
     let state = tempfile::tempdir().unwrap();
     let mark = BootMark::of(state.path());
-    let begin = || room(Some(5)).with_boot_mark(mark.clone());
+    let begin = || subsystem(Some(5)).with_boot_mark(mark.clone());
     let mut first = begin();
     assert!(first.may_live(), "a machine that has just been booted may wait for the others");
     configure(&mut first, "10s", "");
@@ -170,7 +177,7 @@ fn a_fencer_that_begins_anew_counts_quorum_as_lost_until_it_is_held() {
 fn a_node_that_runs_services_without_ever_having_had_quorum_is_not_fed() {
     let state = tempfile::tempdir().unwrap();
     let mark = BootMark::of(state.path());
-    let mut fencer = room(Some(5)).with_boot_mark(mark.clone());
+    let mut fencer = subsystem(Some(5)).with_boot_mark(mark.clone());
     configure(&mut fencer, "10s", "");
     quorum(&mut fencer, false, true);
     assert!(fencer.may_live());
@@ -180,7 +187,7 @@ fn a_node_that_runs_services_without_ever_having_had_quorum_is_not_fed() {
 
 #[test]
 fn the_configuration_is_read_again_when_rules_change() {
-    let mut fencer = room(None);
+    let mut fencer = subsystem(None);
     let until = cib_model::DateTime::from_epoch(1060, 0);
     let text = format!(
         "<configuration><nodes><node id='1' uname='n1'/></nodes><resources>\
@@ -195,7 +202,7 @@ fn the_configuration_is_read_again_when_rules_change() {
         wall: Duration::from_secs(1000 + second),
         ..Now::default()
     };
-    let devices = |fencer: &FencerRoom<Nobody>| fencer.fencer().executor().registry.len();
+    let devices = |fencer: &FencerSubsystem<Nobody>| fencer.fencer().executor().registry.len();
     hear_at(&mut fencer, at(0), answer());
     assert_eq!((devices(&fencer), fencer.poll_timeout()), (0, Some(Duration::from_secs(60))));
     let mut out = Outputs::default();
@@ -211,7 +218,7 @@ fn a_node_that_is_fenced_by_other_means_is_fed_without_quorum() {
     let device = "<primitive id='watchdog' class='stonith' type='fence_watchdog'>\
                   <instance_attributes id='i'><nvpair id='h' name='pcmk_host_list' value='n2'/>\
                   </instance_attributes></primitive>";
-    let mut fencer = room(None);
+    let mut fencer = subsystem(None);
     assert_eq!(configure(&mut fencer, "10s", device), None, "and needs no watchdog");
     quorum(&mut fencer, true, true);
     quorum(&mut fencer, false, true);
@@ -228,7 +235,7 @@ fn a_time_that_does_not_fit_the_watchdog_keeps_a_node_from_starting() {
         (None, "0", None),
         (None, "-1", None),
     ] {
-        assert_eq!(configure(&mut room(own), time, ""), ending, "{own:?} {time}");
+        assert_eq!(configure(&mut subsystem(own), time, ""), ending, "{own:?} {time}");
     }
 }
 
@@ -237,7 +244,7 @@ fn a_time_that_does_not_fit_the_watchdog_ends_no_node_that_runs() {
     for (own, time, wait) in
         [(Some(5), "5s", Some(10)), (Some(5), "12s", Some(12)), (None, "10s", Some(10))]
     {
-        let mut fencer = room(own);
+        let mut fencer = subsystem(own);
         quorum(&mut fencer, true, true);
         assert_eq!(configure(&mut fencer, time, ""), None, "{own:?} {time}");
         let watchdog = &fencer.fencer().executor().watchdog;
@@ -246,8 +253,8 @@ fn a_time_that_does_not_fit_the_watchdog_ends_no_node_that_runs() {
 }
 
 /// The second in which an unreachable node counts as fenced; `None` if that fails.
-fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> Option<u64> {
-    let me = Address { node: NodeId::new(1).unwrap(), room: Room::Controller };
+fn fence_one_out_of_reach(fencer: &mut FencerSubsystem<Nobody>) -> Option<u64> {
+    let me = Address { node: NodeId::new(1).unwrap(), subsystem: SubsystemId::Controller };
     let task = FencingTask::Fence {
         target: "n2".to_owned(),
         action: FenceVerb::Off,
@@ -259,7 +266,8 @@ fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> Option<u64> {
     };
     let mut out = Outputs::default();
     let request = FenceRequest { token: 7, client: "controller".to_owned(), task };
-    let envelope = Envelope { from: me, to: Target::Here(Room::Fencer), body: request.into() };
+    let envelope =
+        Envelope { from: me, to: Target::Here(SubsystemId::Fencer), body: request.into() };
     fencer.handle(Now::default(), envelope, &mut out);
     for second in 1..60 {
         let now = Now { elapsed: Duration::from_secs(second), ..Now::default() };
@@ -270,7 +278,7 @@ fn fence_one_out_of_reach(fencer: &mut FencerRoom<Nobody>) -> Option<u64> {
                 }
                 // What is told to all comes back.
                 Body::FencerPeer(_) | Body::ToFencer(_) => {
-                    let from = Address { room: Room::Fencer, ..me };
+                    let from = Address { subsystem: SubsystemId::Fencer, ..me };
                     fencer.handle(now, Envelope { from, to, body }, &mut out);
                 }
                 _ => {}
@@ -286,7 +294,7 @@ fn only_a_quorum_of_its_own_lets_a_node_rely_on_the_watchdogs_of_others() {
     for (quorate, is_shared, is_fenced) in
         [(true, false, true), (false, false, false), (true, true, false)]
     {
-        let mut fencer = room(Some(5)).with_shared_quorum(is_shared);
+        let mut fencer = subsystem(Some(5)).with_shared_quorum(is_shared);
         configure(&mut fencer, "10s", "");
         quorum(&mut fencer, quorate, true);
         assert_eq!(
@@ -297,8 +305,8 @@ fn only_a_quorum_of_its_own_lets_a_node_rely_on_the_watchdogs_of_others() {
     }
 }
 
-fn with_lease(state: LeaseState) -> FencerRoom<Nobody> {
-    let mut fencer = room(Some(5));
+fn with_lease(state: LeaseState) -> FencerSubsystem<Nobody> {
+    let mut fencer = subsystem(Some(5));
     configure(&mut fencer, "10s", "");
     quorum(&mut fencer, true, true);
     hear(&mut fencer, ToFencer::Lease(state));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cluster_messages::{MAX_FRAME, NodeId, Room};
+use cluster_messages::{MAX_FRAME, NodeId, SubsystemId};
 
 /// Maximum size of a fragment, in bytes.
 pub const MAX_CHUNK: usize = 256 << 10;
@@ -38,14 +38,19 @@ pub(crate) fn whole(piece: &[u8]) -> Option<&[u8]> {
 /// Reassembles fragments, per destination subsystem and sender.
 #[derive(Debug, Default)]
 pub struct Fragments {
-    begun: BTreeMap<(Room, NodeId), Vec<u8>>,
+    begun: BTreeMap<(SubsystemId, NodeId), Vec<u8>>,
 }
 
 impl Fragments {
     /// Adds a fragment, and returns the complete message after the last one. Oversized messages are dropped.
-    pub fn accept(&mut self, room: Room, sender: NodeId, piece: &[u8]) -> Option<Vec<u8>> {
+    pub fn accept(
+        &mut self,
+        subsystem: SubsystemId,
+        sender: NodeId,
+        piece: &[u8],
+    ) -> Option<Vec<u8>> {
         let (mark, part) = piece.split_first()?;
-        let key = (room, sender);
+        let key = (subsystem, sender);
         if mark & FIRST != 0 {
             self.begun.remove(&key);
         } else if !self.begun.contains_key(&key) {
@@ -54,7 +59,7 @@ impl Fragments {
         let begun = self.begun.get(&key).map_or(0, Vec::len);
         if begun + part.len() > MAX_FRAME {
             log::warn!(
-                "messaging: dropping a message from node {sender} to {room}: it exceeds the limit of {MAX_FRAME} bytes"
+                "messaging: dropping a message from node {sender} to {subsystem}: it exceeds the limit of {MAX_FRAME} bytes"
             );
             self.begun.remove(&key);
             return None;
@@ -69,8 +74,8 @@ impl Fragments {
     }
 
     /// Discards the incomplete message of a sender that has left.
-    pub fn forget(&mut self, room: Room, sender: NodeId) {
-        self.begun.remove(&(room, sender));
+    pub fn forget(&mut self, subsystem: SubsystemId, sender: NodeId) {
+        self.begun.remove(&(subsystem, sender));
     }
 }
 
@@ -85,16 +90,16 @@ mod tests {
         let pieces = split(long.clone());
         assert_eq!(pieces.len(), 3);
         let mut fragments = Fragments::default();
-        assert_eq!(fragments.accept(Room::Cib, a, &pieces[0]), None);
-        assert_eq!(fragments.accept(Room::Cib, b, &pieces[0]), None);
-        assert_eq!(fragments.accept(Room::Cib, a, &pieces[1]), None);
-        assert_eq!(fragments.accept(Room::Cib, a, &pieces[2]), Some(long));
-        fragments.forget(Room::Cib, b);
+        assert_eq!(fragments.accept(SubsystemId::Cib, a, &pieces[0]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, b, &pieces[0]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, a, &pieces[1]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, a, &pieces[2]), Some(long));
+        fragments.forget(SubsystemId::Cib, b);
         // Of a message whose beginning was not heard nothing is made.
-        assert_eq!(fragments.accept(Room::Cib, b, &pieces[1]), None);
-        assert_eq!(fragments.accept(Room::Cib, b, &pieces[2]), None);
-        assert_eq!(fragments.accept(Room::Cib, b, &split(vec![9])[0]), Some(vec![9]));
+        assert_eq!(fragments.accept(SubsystemId::Cib, b, &pieces[1]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, b, &pieces[2]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, b, &split(vec![9])[0]), Some(vec![9]));
         assert_eq!(split(Vec::new()).len(), 1);
-        assert_eq!(fragments.accept(Room::Cib, b, &[]), None);
+        assert_eq!(fragments.accept(SubsystemId::Cib, b, &[]), None);
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cluster_messages::{LeaseState, NodeId, Room, ToController, ToFencer};
+use cluster_messages::{LeaseState, NodeId, SubsystemId, ToController, ToFencer};
 use cpg::Time;
 use cpg::endpoint::Endpoint;
 use cpg::link::Contact;
@@ -41,10 +41,10 @@ impl Lease {
         self.reported = None;
     }
 
-    pub fn subsystem_started(&mut self, room: Room) {
-        match room {
-            Room::Fencer => (self.reported, self.reported_tolerance) = (None, None),
-            Room::Controller => self.reported_tolerance = None,
+    pub fn subsystem_started(&mut self, subsystem: SubsystemId) {
+        match subsystem {
+            SubsystemId::Fencer => (self.reported, self.reported_tolerance) = (None, None),
+            SubsystemId::Controller => self.reported_tolerance = None,
             _ => {}
         }
         self.next_check = Time::ZERO;
@@ -66,7 +66,8 @@ impl Messaging {
         let is_held =
             self.lease.until.is_some_and(|until| now < until || self.have_quorum(confirming()));
         let lease = &mut self.lease;
-        if lease.reported.replace(is_held) != Some(is_held) && self.attached.contains(&Room::Fencer)
+        if lease.reported.replace(is_held) != Some(is_held)
+            && self.attached.contains(&SubsystemId::Fencer)
         {
             lease.others_until.retain(|_, until| now < *until);
             let others =
@@ -74,10 +75,10 @@ impl Messaging {
             self.notify(ToFencer::Lease(LeaseState { is_held, others }));
         }
         if self.lease.reported_tolerance.replace(evidence.tolerance) != Some(evidence.tolerance) {
-            if self.attached.contains(&Room::Controller) {
+            if self.attached.contains(&SubsystemId::Controller) {
                 self.notify(ToController::Tolerance(evidence.tolerance));
             }
-            if self.attached.contains(&Room::Fencer) {
+            if self.attached.contains(&SubsystemId::Fencer) {
                 self.notify(ToFencer::Tolerance(evidence.tolerance));
             }
         }

@@ -8,7 +8,7 @@
 //! events and lends it the node for sending. `driver` runs it on real sockets, and serves the control socket.
 //!
 //! ```
-//! use cluster_messages::{NodeId, Now, Room};
+//! use cluster_messages::{NodeId, Now, SubsystemId};
 //! use cluster_subsystems::messaging::{Messaging, VotesStore};
 //! use cpg::node::Node;
 //! use cpg::protocol::Boot;
@@ -30,7 +30,7 @@
 //! let (settings, _) = Settings::start(votes.id, &Section::default(), &[votes])?;
 //! let votes = quorum::Votes::new(settings, Persistent::default());
 //! let mut messaging = Messaging::new(NodeId::from(me), vec![], votes, Box::new(Nowhere));
-//! messaging.attach(Room::Controller);
+//! messaging.attach(SubsystemId::Controller);
 //!
 //! let boot = Boot { ring_sequence: 0, incarnation: cpg::identity::Incarnation(1) };
 //! let mut time = cpg::Time::ZERO;
@@ -79,8 +79,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster_messages::{
-    Address, Addressed, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, Room, Target,
-    ToController, ToFencer,
+    Address, Addressed, Body, Envelope, Membership, NodeId, NodeName, Now, Parcel, SubsystemId,
+    Target, ToController, ToFencer,
 };
 use cpg::GroupName;
 use cpg::group::{ClientId, ProcessId};
@@ -111,17 +111,17 @@ pub const MAX_WAITING: usize = 65_536;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Speaker {
     Votes,
-    Room(Room),
+    Subsystem(SubsystemId),
 }
 
 /// The replicas of tenures and claims.
-const TENURES: Speaker = Speaker::Room(Room::Messaging);
+const TENURES: Speaker = Speaker::Subsystem(SubsystemId::Messaging);
 
 impl Speaker {
     fn group(self) -> GroupName {
         let name = match self {
             Speaker::Votes => "votes",
-            Speaker::Room(room) => room.name(),
+            Speaker::Subsystem(subsystem) => subsystem.name(),
         };
         GroupName::new(name).expect("short names")
     }
@@ -129,7 +129,7 @@ impl Speaker {
     fn process(self) -> ProcessId {
         ProcessId(match self {
             Speaker::Votes => 1,
-            Speaker::Room(room) => 2 + room as u32,
+            Speaker::Subsystem(subsystem) => 2 + subsystem as u32,
         })
     }
 }
@@ -152,7 +152,7 @@ pub struct Messaging {
     store: Box<dyn VotesStore>,
     device: Option<Device>,
     connections: BTreeMap<Speaker, Connection>,
-    attached: BTreeSet<Room>,
+    attached: BTreeSet<SubsystemId>,
     ballots: VecDeque<Bytes>,
     waiting: Waiting,
     fragments: Fragments,
@@ -254,8 +254,11 @@ impl Messaging {
 
     /// The process groups for internal communication between nodes, which are not for CPG clients.
     pub fn groups() -> impl Iterator<Item = GroupName> {
-        let rooms = Room::ALL.into_iter().filter(|room| room.has_group()).map(Speaker::Room);
-        rooms.chain([Speaker::Votes, TENURES]).map(Speaker::group)
+        let subsystems = SubsystemId::ALL
+            .into_iter()
+            .filter(|subsystem| subsystem.has_group())
+            .map(Speaker::Subsystem);
+        subsystems.chain([Speaker::Votes, TENURES]).map(Speaker::group)
     }
 
     /// Sets the nodes that have no name in the configuration and announce their own. `own` is this node's name if it is
@@ -286,37 +289,39 @@ impl Messaging {
     }
 
     /// Records that a local subsystem has started.
-    pub fn attach(&mut self, room: Room) {
-        self.attached.insert(room);
-        self.lease.subsystem_started(room);
-        if room == Room::Scheduler && self.attached.contains(&Room::Controller) {
+    pub fn attach(&mut self, subsystem: SubsystemId) {
+        self.attached.insert(subsystem);
+        self.lease.subsystem_started(subsystem);
+        if subsystem == SubsystemId::Scheduler && self.attached.contains(&SubsystemId::Controller) {
             self.notify(ToController::SchedulerStarted);
         }
-        self.announce_presence(room);
-        self.tenures.gate.attach(room);
+        self.announce_presence(subsystem);
+        self.tenures.gate.attach(subsystem);
         self.drain_tenures();
-        if room.has_group() {
-            self.connections.insert(Speaker::Room(room), Connection::Wanted);
+        if subsystem.has_group() {
+            self.connections.insert(Speaker::Subsystem(subsystem), Connection::Wanted);
         }
-        if room == Room::Fencer && self.is_quorum_shared {
+        if subsystem == SubsystemId::Fencer && self.is_quorum_shared {
             self.notify(ToFencer::SharedQuorum(true));
         }
-        if room == Room::Fencer && !self.is_quorum_majority {
+        if subsystem == SubsystemId::Fencer && !self.is_quorum_majority {
             self.notify(ToFencer::QuorumIsMajority(false));
         }
         if self.membership.sequence > 0 {
-            self.tell(room, self.membership.clone());
+            self.tell(subsystem, self.membership.clone());
         }
     }
 
     /// Records that a local subsystem has exited.
-    pub fn detach(&mut self, room: Room, node: &mut Node, time: cpg::Time) {
-        self.attached.remove(&room);
-        self.tenures.gate.detach(room);
-        self.record_exit(room);
-        self.announce_presence(room);
-        self.waiting.forget(Speaker::Room(room));
-        if let Some(Connection::Open(client)) = self.connections.remove(&Speaker::Room(room)) {
+    pub fn detach(&mut self, subsystem: SubsystemId, node: &mut Node, time: cpg::Time) {
+        self.attached.remove(&subsystem);
+        self.tenures.gate.detach(subsystem);
+        self.record_exit(subsystem);
+        self.announce_presence(subsystem);
+        self.waiting.forget(Speaker::Subsystem(subsystem));
+        if let Some(Connection::Open(client)) =
+            self.connections.remove(&Speaker::Subsystem(subsystem))
+        {
             node.close(client, time);
         }
     }
@@ -333,19 +338,19 @@ impl Messaging {
         self.record_quorum();
         let is_shared = self.votes.settings().two_node;
         if std::mem::replace(&mut self.is_quorum_shared, is_shared) != is_shared
-            && self.attached.contains(&Room::Fencer)
+            && self.attached.contains(&SubsystemId::Fencer)
         {
             self.notify(ToFencer::SharedQuorum(is_shared));
         }
         let is_majority = !self.membership.settled && self.is_quorum_majority
             || self.votes.verdict().quorum > self.votes.settings().expected_votes / 2;
         if std::mem::replace(&mut self.is_quorum_majority, is_majority) != is_majority
-            && self.attached.contains(&Room::Fencer)
+            && self.attached.contains(&SubsystemId::Fencer)
         {
             self.notify(ToFencer::QuorumIsMajority(is_majority));
         }
-        for room in self.attached.clone() {
-            self.tell(room, self.membership.clone());
+        for subsystem in self.attached.clone() {
+            self.tell(subsystem, self.membership.clone());
         }
     }
 
@@ -353,9 +358,9 @@ impl Messaging {
         self.tell(M::RECEIVER, message);
     }
 
-    fn tell(&mut self, room: Room, body: impl Into<Body>) {
-        let from = Address { node: self.me, room: Room::Messaging };
-        let envelope = Envelope { from, to: Target::Here(room), body: body.into() };
+    fn tell(&mut self, subsystem: SubsystemId, body: impl Into<Body>) {
+        let from = Address { node: self.me, subsystem: SubsystemId::Messaging };
+        let envelope = Envelope { from, to: Target::Here(subsystem), body: body.into() };
         self.parcels.push_back(Parcel::Open(envelope));
     }
 

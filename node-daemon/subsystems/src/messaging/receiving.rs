@@ -1,6 +1,6 @@
 //! Delivery of messages from the ring to local subsystems.
 
-use cluster_messages::{GroupView, NodeId, Now, Parcel, Room, Sealed, Stable, Target};
+use cluster_messages::{GroupView, NodeId, Now, Parcel, Sealed, Stable, SubsystemId, Target};
 use cpg::group::{ClientId, Event, View};
 use cpg::node::NodeEvent;
 use quorum::votes;
@@ -43,26 +43,26 @@ impl Messaging {
                         self.ask_release(sender);
                         self.tenure_received(sender, &message.payload);
                     }
-                    Speaker::Room(room) => {
-                        let arrived = self.received(room, sender, &message.payload);
+                    Speaker::Subsystem(subsystem) => {
+                        let arrived = self.received(subsystem, sender, &message.payload);
                         let own = sender == self.me && message.sender.process == speaker.process();
-                        if own && room == Room::Cib {
+                        if own && subsystem == SubsystemId::Cib {
                             self.unstable.push_back(arrived);
                         }
                     }
                 }
             }
             NodeEvent::Client(client, Event::Stable(pieces)) => {
-                let Some(Speaker::Room(room)) = self.speaker(client) else { return };
+                let Some(Speaker::Subsystem(subsystem)) = self.speaker(client) else { return };
                 let pieces = pieces.min(self.unstable.len());
                 let whole = self.unstable.drain(..pieces).filter(|last| *last).count() as u64;
                 if whole > 0 {
-                    self.tell(room, Stable(whole));
+                    self.tell(subsystem, Stable(whole));
                 }
             }
             NodeEvent::Client(client, Event::View(view)) => {
-                if let Some(Speaker::Room(room)) = self.speaker(client) {
-                    self.view(room, &view);
+                if let Some(Speaker::Subsystem(subsystem)) = self.speaker(client) {
+                    self.view(subsystem, &view);
                 }
             }
             NodeEvent::Configuration(configuration) => self.configuration(now, configuration),
@@ -77,13 +77,13 @@ impl Messaging {
     }
 
     /// Whether a subsystem of this node gets what is whole now.
-    fn received(&mut self, room: Room, sender: NodeId, chunk: &[u8]) -> bool {
+    fn received(&mut self, subsystem: SubsystemId, sender: NodeId, chunk: &[u8]) -> bool {
         // Most of what a large cluster says is for one node.
         let addressee = whole(chunk).and_then(Sealed::addressee);
         if matches!(addressee, Some(Target::Node(node, _)) if node != self.me) {
             return false;
         }
-        let Some(bytes) = self.fragments.accept(room, sender, chunk) else { return false };
+        let Some(bytes) = self.fragments.accept(subsystem, sender, chunk) else { return false };
         match Sealed::read(&bytes) {
             Ok(sealed) => {
                 let mine = match sealed.to {
@@ -92,23 +92,23 @@ impl Messaging {
                     Target::Here(_) => false,
                 };
                 // Nobody speaks for another node.
-                let honest = sealed.from.node == sender && sealed.to.room() == room;
+                let honest = sealed.from.node == sender && sealed.to.subsystem() == subsystem;
                 if mine && honest {
-                    let to = Target::Here(room);
+                    let to = Target::Here(subsystem);
                     self.parcels.push_back(Parcel::Sealed(Sealed { to, ..sealed }));
                 }
                 mine && honest
             }
             Err(error) => {
                 log::warn!(
-                    "messaging: dropping an invalid message from node {sender} to {room}: {error}"
+                    "messaging: dropping an invalid message from node {sender} to {subsystem}: {error}"
                 );
                 false
             }
         }
     }
 
-    fn view(&mut self, room: Room, view: &View) {
+    fn view(&mut self, subsystem: SubsystemId, view: &View) {
         let mut members: Vec<NodeId> =
             view.members.iter().map(|member| member.node.into()).collect();
         members.dedup();
@@ -121,13 +121,13 @@ impl Messaging {
         };
         let (joined, left) = (nodes(&view.joined), nodes(&view.left));
         for node in &left {
-            self.fragments.forget(room, *node);
+            self.fragments.forget(subsystem, *node);
         }
-        if room == Room::Messaging {
+        if subsystem == SubsystemId::Messaging {
             self.calls.members_changed(&members);
             return self.tenure_group_changed(members);
         }
-        self.announce_exits(room, view);
-        self.tell(room, GroupView { room, members, joined, left });
+        self.announce_exits(subsystem, view);
+        self.tell(subsystem, GroupView { subsystem, members, joined, left });
     }
 }

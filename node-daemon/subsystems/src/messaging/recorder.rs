@@ -9,7 +9,7 @@ use cluster_incident::exchange::{self, Absence, Cursor, Message, Page};
 use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
-use cluster_messages::{NodeId, NodeName, Now, Room, ToObserver};
+use cluster_messages::{NodeId, NodeName, Now, SubsystemId, ToObserver};
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
@@ -167,9 +167,12 @@ impl Messaging {
         }
     }
 
-    pub(super) fn record_exit(&mut self, room: Room) {
-        if !matches!(room, Room::Observer | Room::Supervisor | Room::Watchdog) {
-            self.record(Event::SubsystemExited { subsystem: room.name().to_owned() });
+    pub(super) fn record_exit(&mut self, subsystem_id: SubsystemId) {
+        if !matches!(
+            subsystem_id,
+            SubsystemId::Observer | SubsystemId::Supervisor | SubsystemId::Watchdog
+        ) {
+            self.record(Event::SubsystemExited { subsystem: subsystem_id.name().to_owned() });
         }
     }
 

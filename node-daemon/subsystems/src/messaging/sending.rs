@@ -1,6 +1,6 @@
 //! Sending of messages from local subsystems to the ring.
 
-use cluster_messages::{Body, Envelope, Room, Sealed, ToMessaging, encode};
+use cluster_messages::{Body, Envelope, Sealed, SubsystemId, ToMessaging, encode};
 use cpg::Guarantee;
 use cpg::node::Node;
 
@@ -9,17 +9,19 @@ use super::{Connection, Messaging, Speaker, TENURES, split};
 impl Messaging {
     /// Sends an envelope of this node to others.
     pub fn send(&mut self, envelope: &Envelope) {
-        let room = envelope.to.room();
-        if room == Room::Messaging {
+        let subsystem = envelope.to.subsystem();
+        if subsystem == SubsystemId::Messaging {
             if let Body::ToMessaging(message) = &envelope.body {
                 self.handle_message(message.clone());
             }
             return;
         }
         match encode(envelope) {
-            Ok(bytes) => self.send_bytes(room, bytes),
+            Ok(bytes) => self.send_bytes(subsystem, bytes),
             Err(error) => {
-                log::error!("messaging: failed to encode a message to {room}: {error}; dropping it")
+                log::error!(
+                    "messaging: failed to encode a message to {subsystem}: {error}; dropping it"
+                )
             }
         }
     }
@@ -35,26 +37,26 @@ impl Messaging {
 
     /// Sends a sealed envelope of this node to others.
     pub fn send_sealed(&mut self, sealed: &Sealed) {
-        if sealed.to.room() != Room::Messaging {
-            return self.send_bytes(sealed.to.room(), sealed.bytes());
+        if sealed.to.subsystem() != SubsystemId::Messaging {
+            return self.send_bytes(sealed.to.subsystem(), sealed.bytes());
         }
         match sealed.open() {
             Ok(envelope) => self.send(&envelope),
             Err(error) => log::warn!(
                 "messaging: dropping an invalid message from {}: {error}",
-                sealed.from.room
+                sealed.from.subsystem
             ),
         }
     }
 
-    fn send_bytes(&mut self, room: Room, bytes: Vec<u8>) {
+    fn send_bytes(&mut self, subsystem: SubsystemId, bytes: Vec<u8>) {
         if !self.waiting.has_room(bytes.len()) {
             log::error!(
-                "messaging: the send queue of the ring is full; dropping a message to {room}"
+                "messaging: the send queue of the ring is full; dropping a message to {subsystem}"
             );
             return;
         }
-        self.waiting.push(Speaker::Room(room), split(bytes));
+        self.waiting.push(Speaker::Subsystem(subsystem), split(bytes));
     }
 
     /// Opens group connections and sends queued messages, as far as the ring's flow control allows.
@@ -109,7 +111,7 @@ impl Messaging {
                 continue;
             }
             let Ok(client) = node.connect(speaker.process()) else { continue };
-            if *speaker == Speaker::Room(Room::Cib) {
+            if *speaker == Speaker::Subsystem(SubsystemId::Cib) {
                 self.unstable.clear();
                 let _ = node.tell_stable(client); // it is connected
             }

@@ -8,7 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use cluster_ipc::control::{Claims, Holder};
 use cluster_messages::tenure::{HolderListing, TenureRequest};
-use cluster_messages::{GateOutput, NodeId, Now, Parcel, Room, StartGate, Target, ToMessaging};
+use cluster_messages::{
+    GateOutput, NodeId, Now, Parcel, StartGate, SubsystemId, Target, ToMessaging,
+};
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
@@ -65,7 +67,7 @@ impl Messaging {
         store: impl FnMut(&[u8]) -> io::Result<()> + Send + 'static,
     ) -> Messaging {
         self.tenures.gate = StartGate::new(self.me, stored);
-        self.attached.iter().for_each(|room| self.tenures.gate.attach(*room));
+        self.attached.iter().for_each(|subsystem| self.tenures.gate.attach(*subsystem));
         self.tenures.store = Some(Box::new(store));
         self
     }
@@ -114,7 +116,7 @@ impl Messaging {
     }
 
     pub(super) fn tenure_received(&mut self, from: NodeId, piece: &[u8]) {
-        if let Some(bytes) = self.fragments.accept(Room::Messaging, from, piece) {
+        if let Some(bytes) = self.fragments.accept(SubsystemId::Messaging, from, piece) {
             self.tenures.gate.receive(from, &bytes);
         }
     }

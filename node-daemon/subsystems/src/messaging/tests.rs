@@ -32,7 +32,7 @@ impl Alone {
         let boot = Boot { ring_sequence: 0, incarnation: cpg::identity::Incarnation(1) };
         let node = Node::new(RingConfiguration::new(me, vec![me]), boot, cpg::Time::ZERO);
         let mut alone = Alone { messaging, node, time: cpg::Time::ZERO };
-        alone.messaging.attach(Room::Controller);
+        alone.messaging.attach(SubsystemId::Controller);
         alone
     }
 
@@ -138,20 +138,29 @@ fn only_a_node_that_a_reload_adds_without_a_vote_needs_no_fencing() {
 fn the_clients_subsystem_learns_which_subsystems_are_down() {
     use cluster_messages::ToClients;
     let Alone { mut messaging, mut node, time } = Alone::new();
-    for room in [Room::Cib, Room::Fencer, Room::Executor, Room::Clients] {
-        messaging.attach(room);
+    for subsystem in
+        [SubsystemId::Cib, SubsystemId::Fencer, SubsystemId::Executor, SubsystemId::Clients]
+    {
+        messaging.attach(subsystem);
     }
-    messaging.detach(Room::Cib, &mut node, time);
-    messaging.attach(Room::Attributes);
+    messaging.detach(SubsystemId::Cib, &mut node, time);
+    messaging.attach(SubsystemId::Attributes);
     let mut down = Vec::new();
     while let Some(parcel) = messaging.poll_parcel() {
         match parcel.open().unwrap().body {
-            Body::ToClients(ToClients::SubsystemDown(room)) => down.push((room, true)),
-            Body::ToClients(ToClients::SubsystemUp(Room::Attributes)) => {
-                down.push((Room::Attributes, false))
+            Body::ToClients(ToClients::SubsystemDown(subsystem)) => down.push((subsystem, true)),
+            Body::ToClients(ToClients::SubsystemUp(SubsystemId::Attributes)) => {
+                down.push((SubsystemId::Attributes, false))
             }
             _ => {}
         }
     }
-    assert_eq!(down, [(Room::Attributes, true), (Room::Cib, true), (Room::Attributes, false)]);
+    assert_eq!(
+        down,
+        [
+            (SubsystemId::Attributes, true),
+            (SubsystemId::Cib, true),
+            (SubsystemId::Attributes, false)
+        ]
+    );
 }

@@ -50,13 +50,14 @@ impl Waiting {
 
 #[cfg(test)]
 mod tests {
-    use cluster_messages::Room;
+    use cluster_messages::SubsystemId;
 
     use super::*;
 
     #[test]
     fn few_large_messages_fill_it_as_many_small_ones_do() {
-        let (cib, fencer) = (Speaker::Room(Room::Cib), Speaker::Room(Room::Fencer));
+        let (cib, fencer) =
+            (Speaker::Subsystem(SubsystemId::Cib), Speaker::Subsystem(SubsystemId::Fencer));
         let mut waiting = Waiting::default();
         let large = Bytes::from(vec![0; 64 << 20]);
         for _ in 0..4 {

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_ipc::Place;
-use cluster_messages::{Address, Body, Envelope, NodeId, Now, Outputs, Room, Subsystem, Target};
+use cluster_messages::{
+    Address, Body, Envelope, NodeId, Now, Outputs, Subsystem, SubsystemId, Target,
+};
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 use lrm::driver::run_first;
 use lrm::remote::{Connection, PresharedKey, listen};
@@ -110,7 +112,7 @@ impl Driver {
             peers: BTreeMap::new(),
             next_peer: 1,
             more: false,
-            executor: Address { node, room: Room::Executor },
+            executor: Address { node, subsystem: SubsystemId::Executor },
         })
     }
 
@@ -264,7 +266,7 @@ impl Driver {
                     }
                 }
                 Output::Answer(answer) => {
-                    let to = Target::Here(Room::Clients);
+                    let to = Target::Here(SubsystemId::Clients);
                     let envelope = Envelope { from: self.executor, to, body: answer.into() };
                     self.clients.handle((self.clock)(), envelope, out);
                 }

@@ -15,8 +15,8 @@ use cib_model::DateTime;
 use cib_model::settings::{ClusterOption, Settings};
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{
-    Body, Ending, Envelope, Now, Outputs, ReviewAnswer, Room, ScheduleAnswer, ScheduleRequest,
-    SharedTransition, Subsystem, ToController, ToScheduler,
+    Body, Ending, Envelope, Now, Outputs, ReviewAnswer, ScheduleAnswer, ScheduleRequest,
+    SharedTransition, Subsystem, SubsystemId, ToController, ToScheduler,
 };
 use policy_engine::transition::Transition;
 
@@ -153,8 +153,8 @@ fn drop_orderings_if_planted(transition: &mut Transition) {
 }
 
 impl Subsystem for Scheduler {
-    fn room(&self) -> Room {
-        Room::Scheduler
+    fn id(&self) -> SubsystemId {
+        SubsystemId::Scheduler
     }
 
     fn start(&mut self, _: Now, _: &mut Outputs) {}

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 
-use cluster_messages::{Envelope, Room};
+use cluster_messages::{Envelope, SubsystemId};
 
 pub use crate::transport::frame::frame;
 use crate::transport::incoming::Incoming;
@@ -24,9 +24,9 @@ impl Connection {
     ///
     /// # Errors
     /// When the socket cannot be reached.
-    pub fn open(state: &Path, room: Room) -> io::Result<Connection> {
+    pub fn open(state: &Path, subsystem: SubsystemId) -> io::Result<Connection> {
         let mut stream = UnixStream::connect(socket(state))?;
-        stream.write_all(&frame(&room).map_err(io::Error::other)?)?;
+        stream.write_all(&frame(&subsystem).map_err(io::Error::other)?)?;
         Ok(Connection { incoming: Incoming::new(stream) })
     }
 
@@ -86,7 +86,7 @@ impl Connection {
                     }
                 }
             }
-            mailbox.put(Mail::Detach(Room::Messaging));
+            mailbox.put(Mail::Detach(SubsystemId::Messaging));
         })?;
         Ok(Arc::new(ToHub(Mailbox::There(outgoing))))
     }

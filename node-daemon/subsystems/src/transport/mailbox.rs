@@ -6,7 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel}
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use cluster_messages::{Envelope, NodeId, Parcel, Room, Sealed, Target};
+use cluster_messages::{Envelope, NodeId, Parcel, Sealed, SubsystemId, Target};
 use mio::Waker;
 
 use crate::transport::frame::frame;
@@ -20,9 +20,9 @@ pub enum Mail {
     /// An envelope that messaging passes on, or one for a mailbox that is [drained](Mailbox::drained).
     Sealed(Sealed),
     /// To messaging: a subsystem of this node has started.
-    Attach(Room),
+    Attach(SubsystemId),
     /// To messaging: a local subsystem has exited.
-    Detach(Room),
+    Detach(SubsystemId),
 }
 
 /// The receiving end of a mailbox.
@@ -152,7 +152,7 @@ impl Mailbox {
                 Ok(frame) => outgoing.send(frame),
                 Err(error) => log::error!(
                     "subsystem messages: failed to encode a message to {}: {error}; dropping it",
-                    envelope.to.room()
+                    envelope.to.subsystem()
                 ),
             },
             (Mailbox::There(outgoing), Mail::Sealed(sealed)) => outgoing.send(sealed.into_frame()),
@@ -217,7 +217,7 @@ impl Drop for Gathering<'_> {
 #[derive(Debug)]
 pub struct Mailboxes {
     me: NodeId,
-    boxes: Mutex<BTreeMap<Room, Mailbox>>,
+    boxes: Mutex<BTreeMap<SubsystemId, Mailbox>>,
 }
 
 impl Mailboxes {
@@ -228,65 +228,67 @@ impl Mailboxes {
 
     /// Registers the mailbox of messaging.
     pub fn open_messaging(&self, mailbox: Mailbox) {
-        self.with(|boxes| boxes.insert(Room::Messaging, mailbox));
+        self.with(|boxes| boxes.insert(SubsystemId::Messaging, mailbox));
     }
 
     /// Registers a subsystem and notifies messaging.
-    pub fn open(&self, room: Room, mailbox: Mailbox) {
-        self.enter(room, mailbox);
-        self.put(Room::Messaging, Mail::Attach(room));
+    pub fn open(&self, subsystem: SubsystemId, mailbox: Mailbox) {
+        self.enter(subsystem, mailbox);
+        self.put(SubsystemId::Messaging, Mail::Attach(subsystem));
     }
 
     /// Unregisters a subsystem and notifies messaging.
-    pub fn close(&self, room: Room) {
-        self.leave(room);
-        self.put(Room::Messaging, Mail::Detach(room));
+    pub fn close(&self, subsystem: SubsystemId) {
+        self.leave(subsystem);
+        self.put(SubsystemId::Messaging, Mail::Detach(subsystem));
     }
 
     /// Registers a subsystem. The caller must notify messaging.
-    pub fn enter(&self, room: Room, mailbox: Mailbox) {
-        self.with(|boxes| boxes.insert(room, mailbox));
+    pub fn enter(&self, subsystem: SubsystemId, mailbox: Mailbox) {
+        self.with(|boxes| boxes.insert(subsystem, mailbox));
     }
 
     /// Unregisters a subsystem. The caller must notify messaging.
-    pub fn leave(&self, room: Room) {
-        self.with(|boxes| boxes.remove(&room));
+    pub fn leave(&self, subsystem: SubsystemId) {
+        self.with(|boxes| boxes.remove(&subsystem));
     }
 
     /// Whether a subsystem is registered.
-    pub fn has(&self, room: Room) -> bool {
-        self.with(|boxes| boxes.contains_key(&room))
+    pub fn has(&self, subsystem: SubsystemId) -> bool {
+        self.with(|boxes| boxes.contains_key(&subsystem))
     }
 
-    fn with<R>(&self, act: impl FnOnce(&mut BTreeMap<Room, Mailbox>) -> R) -> R {
+    fn with<R>(&self, act: impl FnOnce(&mut BTreeMap<SubsystemId, Mailbox>) -> R) -> R {
         act(&mut self.boxes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Delivers mail to a subsystem, if it is registered.
-    pub fn put(&self, room: Room, mail: Mail) {
-        let mailbox = self.with(|boxes| boxes.get(&room).cloned());
+    pub fn put(&self, subsystem: SubsystemId, mail: Mail) {
+        let mailbox = self.with(|boxes| boxes.get(&subsystem).cloned());
         match mailbox {
-            Some(mailbox) if !mailbox.put(mail) => self.with(|boxes| drop(boxes.remove(&room))),
+            Some(mailbox) if !mailbox.put(mail) => {
+                self.with(|boxes| drop(boxes.remove(&subsystem)))
+            }
             Some(_) => {}
             None => log::debug!(
-                "subsystem messages: dropping a message to {room}, which is not connected"
+                "subsystem messages: dropping a message to {subsystem}, which is not connected"
             ),
         }
     }
 }
 
 impl Mailboxes {
-    fn room(&self, to: Target) -> Room {
+    fn subsystem(&self, to: Target) -> SubsystemId {
         match to {
-            Target::Here(room) => room,
-            Target::Node(node, room) if node == self.me => room,
-            Target::Node(..) | Target::All(_) => Room::Messaging,
+            Target::Here(subsystem) => subsystem,
+            Target::Node(node, subsystem) if node == self.me => subsystem,
+            Target::Node(..) | Target::All(_) => SubsystemId::Messaging,
         }
     }
 
     /// Whether an envelope leaves this node.
     pub fn is_for_ring(&self, to: Target) -> bool {
-        self.room(to) == Room::Messaging && to.room() != Room::Messaging
+        self.subsystem(to) == SubsystemId::Messaging && to.subsystem() != SubsystemId::Messaging
     }
 
     /// Routes an envelope, decoding it only if the receiver does not do so itself.
@@ -295,15 +297,17 @@ impl Mailboxes {
             Parcel::Open(envelope) => return self.post(envelope),
             Parcel::Sealed(sealed) => sealed,
         };
-        let room = self.room(sealed.to);
+        let subsystem = self.subsystem(sealed.to);
         let goes_on = self.is_for_ring(sealed.to);
-        if goes_on || self.with(|boxes| boxes.get(&room).is_some_and(Mailbox::takes_sealed)) {
-            return self.put(room, Mail::Sealed(sealed));
+        if goes_on || self.with(|boxes| boxes.get(&subsystem).is_some_and(Mailbox::takes_sealed)) {
+            return self.put(subsystem, Mail::Sealed(sealed));
         }
         match sealed.open() {
-            Ok(envelope) => self.put(room, Mail::Envelope(Box::new(envelope))),
+            Ok(envelope) => self.put(subsystem, Mail::Envelope(Box::new(envelope))),
             Err(error) => {
-                log::warn!("subsystem messages: dropping an invalid message to {room}: {error}")
+                log::warn!(
+                    "subsystem messages: dropping an invalid message to {subsystem}: {error}"
+                )
             }
         }
     }
@@ -311,7 +315,7 @@ impl Mailboxes {
 
 impl Outbox for Mailboxes {
     fn post(&self, envelope: Envelope) {
-        self.put(self.room(envelope.to), Mail::Envelope(Box::new(envelope)));
+        self.put(self.subsystem(envelope.to), Mail::Envelope(Box::new(envelope)));
     }
 
     fn gather(&self) {

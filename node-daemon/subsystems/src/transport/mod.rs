@@ -7,15 +7,15 @@
 //!
 //! # Example
 //! ```
-//! use cluster_messages::{Address, Body, Envelope, NodeId, Room, Target};
+//! use cluster_messages::{Address, Body, Envelope, NodeId, SubsystemId, Target};
 //! use cluster_subsystems::transport::{Mail, Mailbox, Mailboxes, Outbox};
 //!
 //! let node = NodeId::new(1).unwrap();
 //! let mailboxes = Mailboxes::new(node);
 //! let (mailbox, inbox) = Mailbox::new(None);
-//! mailboxes.open(Room::Scheduler, mailbox);
-//! let from = Address { node, room: Room::Controller };
-//! mailboxes.post(Envelope { from, to: Target::Here(Room::Scheduler), body: Body::Stop });
+//! mailboxes.open(SubsystemId::Scheduler, mailbox);
+//! let from = Address { node, subsystem: SubsystemId::Controller };
+//! mailboxes.post(Envelope { from, to: Target::Here(SubsystemId::Scheduler), body: Body::Stop });
 //! let Ok(Mail::Envelope(envelope)) = inbox.wait() else { panic!() };
 //! assert_eq!(envelope.from, from);
 //! ```

@@ -13,7 +13,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cluster_messages::{Address, NodeId, Parcel, Room, Sealed, decode};
+use cluster_messages::{Address, NodeId, Parcel, Sealed, SubsystemId, decode};
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::net::sockopt::socket_peercred;
@@ -38,17 +38,17 @@ pub fn socket(state: &Path) -> PathBuf {
 
 /// The path of the file that holds a subsystem's process id while the subsystem is connected or, for messaging,
 /// running.
-pub fn marker(state: &Path, room: Room) -> PathBuf {
-    state.join("rooms").join(room.name())
+pub fn marker(state: &Path, subsystem: SubsystemId) -> PathBuf {
+    state.join("rooms").join(subsystem.name())
 }
 
 /// An event on the subsystem socket, for messaging to handle.
 #[derive(Debug)]
 pub enum News {
     /// A subsystem has connected.
-    Came(Room),
+    Came(SubsystemId),
     /// A subsystem has disconnected.
-    Gone(Room),
+    Gone(SubsystemId),
     /// An envelope for other nodes.
     Mail(Sealed),
 }
@@ -62,7 +62,7 @@ struct Caller {
 }
 
 struct Known {
-    room: Room,
+    subsystem: SubsystemId,
     outgoing: Arc<Outgoing>,
     pid: Pid,
     /// The process itself, whatever has its number by now. None of one that has ended already.
@@ -195,23 +195,26 @@ impl SubsystemSocket {
         while taken < TURN {
             let Some(bytes) = caller.incoming.next_frame()? else { return Ok(false) };
             taken += bytes.len();
-            let Some(Known { room, .. }) = caller.known else {
-                let room: Room = decode(bytes).map_err(io::Error::other)?;
-                if room == Room::Messaging || mailboxes.has(room) {
-                    return Err(io::Error::other(format!("subsystem {room} is already connected")));
+            let Some(Known { subsystem, .. }) = caller.known else {
+                let subsystem: SubsystemId = decode(bytes).map_err(io::Error::other)?;
+                if subsystem == SubsystemId::Messaging || mailboxes.has(subsystem) {
+                    return Err(io::Error::other(format!(
+                        "subsystem {subsystem} is already connected"
+                    )));
                 }
-                let outgoing = Outgoing::new(caller.stream.try_clone()?, &format!("to {room}"))?;
-                mailboxes.enter(room, Mailbox::There(outgoing.clone()));
+                let outgoing =
+                    Outgoing::new(caller.stream.try_clone()?, &format!("to {subsystem}"))?;
+                mailboxes.enter(subsystem, Mailbox::There(outgoing.clone()));
                 let pid = socket_peercred(&caller.stream)?.pid;
                 let process = pidfd_open(pid, PidfdFlags::empty()).ok();
-                caller.known = Some(Known { room, outgoing, pid, process });
+                caller.known = Some(Known { subsystem, outgoing, pid, process });
                 let number = u32::try_from(pid.as_raw_nonzero().get()).ok();
-                self.markers.iter().for_each(|markers| markers.mark(room, number));
-                self.news.push_back(News::Came(room));
+                self.markers.iter().for_each(|markers| markers.mark(subsystem, number));
+                self.news.push_back(News::Came(subsystem));
                 continue;
             };
             // Whoever is connected speaks for itself only.
-            let from = Address { node: self.me, room };
+            let from = Address { node: self.me, subsystem };
             let sealed = Sealed { from, ..Sealed::read(bytes).map_err(io::Error::other)? };
             if mailboxes.is_for_ring(sealed.to) {
                 self.news.push_back(News::Mail(sealed));
@@ -222,27 +225,27 @@ impl SubsystemSocket {
         Ok(true)
     }
 
-    fn find(&self, room: Room) -> Option<(Token, &Known)> {
+    fn find(&self, subsystem: SubsystemId) -> Option<(Token, &Known)> {
         let known = self.callers.iter().filter_map(|(token, c)| Some((*token, c.known.as_ref()?)));
-        known.into_iter().find(|(_, known)| known.room == room)
+        known.into_iter().find(|(_, known)| known.subsystem == subsystem)
     }
 
     /// The process of a subsystem that is connected.
-    pub fn process(&self, room: Room) -> Option<Pid> {
-        self.find(room).map(|(_, known)| known.pid)
+    pub fn process(&self, subsystem: SubsystemId) -> Option<Pid> {
+        self.find(subsystem).map(|(_, known)| known.pid)
     }
 
     /// Kills a subsystem and disconnects it immediately, however long its process takes to exit. Returns false if it is
     /// not a separate process.
-    pub fn end(&mut self, room: Room, mailboxes: &Mailboxes) -> bool {
-        let Some((token, known)) = self.find(room) else { return false };
+    pub fn end(&mut self, subsystem: SubsystemId, mailboxes: &Mailboxes) -> bool {
+        let Some((token, known)) = self.find(subsystem) else { return false };
         let killed = match &known.process {
             Some(process) => pidfd_send_signal(process, Signal::KILL),
             // Linux has pidfds since 5.3.
             None => kill_process(known.pid, Signal::KILL),
         };
         if let Err(error) = killed {
-            log::error!("subsystem socket: failed to kill {room}: {error}");
+            log::error!("subsystem socket: failed to kill {subsystem}: {error}");
         }
         self.hang_up(token, &io::ErrorKind::ConnectionReset.into(), mailboxes);
         true
@@ -256,11 +259,11 @@ impl SubsystemSocket {
         let Some(caller) = self.callers.remove(&token) else { return };
         // Closing it would do the same.
         let _ = self.registry.deregister(&mut SourceFd(&caller.stream.as_raw_fd()));
-        if let Some(Known { room, outgoing, .. }) = caller.known {
+        if let Some(Known { subsystem, outgoing, .. }) = caller.known {
             outgoing.close();
-            mailboxes.leave(room);
-            self.markers.iter().for_each(|markers| markers.mark(room, None));
-            self.news.push_back(News::Gone(room));
+            mailboxes.leave(subsystem);
+            self.markers.iter().for_each(|markers| markers.mark(subsystem, None));
+            self.news.push_back(News::Gone(subsystem));
         }
     }
 }
@@ -303,22 +306,22 @@ mod tests {
                 subsystem_socket.turn(&ready, &inside);
             }
         });
-        let room = Room::Scheduler;
-        let mut lazy = Connection::open(state.path(), room).unwrap();
-        until("it is there", || mailboxes.has(room));
-        let address = Address { node: me, room: Room::Messaging };
-        let envelope = || Envelope { from: address, to: Target::Here(room), body: Body::Stop };
+        let subsystem = SubsystemId::Scheduler;
+        let mut lazy = Connection::open(state.path(), subsystem).unwrap();
+        until("it is there", || mailboxes.has(subsystem));
+        let address = Address { node: me, subsystem: SubsystemId::Messaging };
+        let envelope = || Envelope { from: address, to: Target::Here(subsystem), body: Body::Stop };
         // More than may wait, beside what the socket itself takes.
         let mut posted = 0;
-        while mailboxes.has(room) {
+        while mailboxes.has(subsystem) {
             assert!(posted < 10 * MAX_WAITING, "{posted} messages, and it is still there");
             (0..1000).for_each(|_| mailboxes.post(envelope()));
             posted += 1000;
         }
         assert!(posted >= MAX_WAITING, "cut off after {posted} messages");
         while lazy.receive().is_ok() {}
-        let mut eager = Connection::open(state.path(), room).unwrap();
-        until("it is there again", || mailboxes.has(room));
+        let mut eager = Connection::open(state.path(), subsystem).unwrap();
+        until("it is there again", || mailboxes.has(subsystem));
         mailboxes.post(envelope());
         assert!(matches!(eager.receive().unwrap().body, Body::Stop));
     }

@@ -12,7 +12,7 @@ use cib_model::Document;
 use cluster_ipc::Place;
 use cluster_messages::{
     Address, Body, ControllerAnswer, ControllerRequest, Envelope, FenceAnswer, GroupView, NodeId,
-    Now, Outputs, PeerListing, Room, SharedPatch, Stable, Subsystem, Target,
+    Now, Outputs, PeerListing, SharedPatch, Stable, Subsystem, SubsystemId, Target,
 };
 use cluster_subsystems::cib::{Certificate, CibManager, Loaded, Store};
 use cluster_subsystems::clients::{MAX_MEMORY, Server};
@@ -107,11 +107,16 @@ fn run(mut server: Server, stop: &AtomicBool, controller: &Controller) {
     let mut poll = Poll::new().unwrap();
     server.register(poll.registry()).unwrap();
     let (mut from_server, mut from_cib) = (Outputs::default(), Outputs::default());
-    let view = GroupView { room: Room::Cib, members: vec![me], joined: vec![me], left: vec![] };
-    let from = Address { node: me, room: Room::Messaging };
+    let view = GroupView {
+        subsystem: SubsystemId::Cib,
+        members: vec![me],
+        joined: vec![me],
+        left: vec![],
+    };
+    let from = Address { node: me, subsystem: SubsystemId::Messaging };
     cib.handle(
         now(),
-        Envelope { from, to: Target::Here(Room::Cib), body: view.into() },
+        Envelope { from, to: Target::Here(SubsystemId::Cib), body: view.into() },
         &mut from_cib,
     );
     server.start(now(), &mut from_server);
@@ -143,19 +148,19 @@ fn deliver(
 ) {
     loop {
         let next = [
-            (Room::Clients, from_server.envelopes.pop_front()),
-            (Room::Cib, from_cib.envelopes.pop_front()),
+            (SubsystemId::Clients, from_server.envelopes.pop_front()),
+            (SubsystemId::Cib, from_cib.envelopes.pop_front()),
         ];
         if next.iter().all(|(_, envelope)| envelope.is_none()) {
             return;
         }
-        for (room, envelope) in next {
+        for (subsystem, envelope) in next {
             let Some((to, body)) = envelope else { continue };
-            let envelope = Envelope { from: Address { node: me, room }, to, body };
-            match to.room() {
-                Room::Cib => {
-                    let from = Address { node: me, room: Room::Messaging };
-                    let to = Target::Here(Room::Cib);
+            let envelope = Envelope { from: Address { node: me, subsystem }, to, body };
+            match to.subsystem() {
+                SubsystemId::Cib => {
+                    let from = Address { node: me, subsystem: SubsystemId::Messaging };
+                    let to = Target::Here(SubsystemId::Cib);
                     let ordered = matches!(envelope.body, Body::CibPeer(_));
                     cib.handle(now, envelope, from_cib);
                     if ordered {
@@ -163,19 +168,19 @@ fn deliver(
                         cib.handle(now, Envelope { from, to, body: Stable(1).into() }, from_cib);
                     }
                 }
-                Room::Clients => server.handle(now, envelope, from_server),
-                Room::Fencer => {
+                SubsystemId::Clients => server.handle(now, envelope, from_server),
+                SubsystemId::Fencer => {
                     let Body::FenceRequest(asked) = envelope.body else { continue };
                     // Nothing was ever fenced here.
                     let body = FenceAnswer::History { token: asked.token, records: Vec::new() };
-                    let from = Address { node: me, room: Room::Fencer };
-                    let to = Target::Here(Room::Clients);
+                    let from = Address { node: me, subsystem: SubsystemId::Fencer };
+                    let to = Target::Here(SubsystemId::Clients);
                     server.handle(now, Envelope { from, to, body: body.into() }, from_server);
                 }
-                Room::Controller => {
+                SubsystemId::Controller => {
                     let Some(body) = say(&envelope.body, controller) else { continue };
-                    let from = Address { node: me, room: Room::Controller };
-                    let to = Target::Here(Room::Clients);
+                    let from = Address { node: me, subsystem: SubsystemId::Controller };
+                    let to = Target::Here(SubsystemId::Clients);
                     server.handle(now, Envelope { from, to, body }, from_server);
                 }
                 _ => {}

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use super::settings::Setting;
 use super::shape::{Feature, REMOTE, Shape};
 use crate::agents::Delay;
-use crate::world::{Command, Fault, ROOMS, id};
+use crate::world::{Command, Fault, SUBSYSTEMS, id};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mix {
@@ -21,7 +21,7 @@ pub fn fault(mix: Mix, shape: &Shape, victims: &[NodeId], random: &mut Rng) -> F
     let node = *random.choice(victims).unwrap();
     let other = id((node.get() + random.u32(0..shape.nodes - 1)) % shape.nodes + 1);
     let service = random.choice(shape.services()).unwrap().to_owned();
-    let subsystem = random.choice(ROOMS).unwrap();
+    let subsystem = random.choice(SUBSYSTEMS).unwrap();
     if mix == Mix::Burst && random.u8(0..5) > 0 {
         return match random.u32(0..20) {
             0..=4 => Fault::Crash(node, subsystem),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 
 use super::shape::{Feature, Shape};
 use crate::world::{Fault, World, id};
@@ -56,7 +56,7 @@ pub fn host_of_guests_begins_anew(seed: u64) {
     let mut world = shape.started(seed);
     crate::settle(&mut world, Duration::from_secs(20));
     let host = world.reality.lock().unwrap().places("vm")[0];
-    world.fault(Fault::Crash(host, Room::Executor));
+    world.fault(Fault::Crash(host, SubsystemId::Executor));
     let counts_as_fenced = |world: &World| {
         let mut elements = world.nodes[&host].cib.document().elements();
         elements.any(|state| state.attribute("node_fenced").is_some_and(|time| time != "0"))
@@ -135,7 +135,7 @@ fn a_ring_that_forms_anew_while_the_dc_plans_stops_nothing() {
         let mut world = crate::started(3, seed);
         crate::settle(&mut world, Duration::from_secs(10));
         let dc = world.nodes[&id(1)].controller.dc().unwrap();
-        world.fault(Fault::Hang(dc, Room::Attributes));
+        world.fault(Fault::Hang(dc, SubsystemId::Attributes));
         world.fault(Fault::Write(dc, "change".to_owned()));
         world.run_for(Duration::from_millis(50));
         world.fault(Fault::Pause(dc, Duration::from_millis(990)));

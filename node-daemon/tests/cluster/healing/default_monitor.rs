@@ -1,6 +1,6 @@
 //! Services for which the configuration has no monitor.
 
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 
 use crate::scene::{Bed, each_seed, with_init_defaults};
 use crate::world::Fault;
@@ -57,9 +57,9 @@ fn it_pauses_in_maintenance_and_survives_restarts_of_subsystems() {
             scene.run(45.0);
         }
         assert_eq!((scene.select(failures, "value"), scene.places("plain").len()), (vec![], 1));
-        for (room, count) in [(Room::Controller, "1"), (Room::Executor, "2")] {
+        for (subsystem, count) in [(SubsystemId::Controller, "1"), (SubsystemId::Executor, "2")] {
             let node = scene.place("plain");
-            scene.world.fault(Fault::Crash(node, room));
+            scene.world.fault(Fault::Crash(node, subsystem));
             scene.run(25.0);
             assert_eq!(scene.select("//lrm_rsc_op[@id='plain_monitor_20001']", "id"), [""; 0]);
             scene.reality().dies(node, "plain");

@@ -9,7 +9,7 @@ mod second_copies;
 use cib_model::Document;
 use cib_model::configuration::initial;
 use cluster_lab::order::{self, Event};
-use cluster_messages::{Body, Room};
+use cluster_messages::{Body, SubsystemId};
 
 use crate::scene::{Bed, Scene};
 use crate::world::id;
@@ -77,7 +77,7 @@ impl Scene {
         self.reality().unplugged = nodes.iter().copied().map(id).collect();
         // Any message makes an executor poll its links.
         for node in Vec::from_iter(self.world.nodes.keys().copied()) {
-            self.world.deliver(node, Room::Executor, Body::FencerPeer(Vec::new()));
+            self.world.deliver(node, SubsystemId::Executor, Body::FencerPeer(Vec::new()));
         }
     }
 

@@ -53,7 +53,7 @@ fn inject(scene: &mut Scene, random: &mut Rng) {
         }
         9 => scene.world.fault(Fault::Cut(vec![id(node)])),
         10 => scene.unplug(nodes),
-        11 => scene.world.fault(Fault::Crash(id(node), cluster_messages::Room::Controller)),
+        11 => scene.world.fault(Fault::Crash(id(node), cluster_messages::SubsystemId::Controller)),
         _ => repair(scene),
     }
 }

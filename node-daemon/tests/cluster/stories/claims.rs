@@ -6,7 +6,7 @@ use cib_model::DateTime;
 use cluster_incident::analysis::explain;
 use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
-    CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Room, Scope,
+    CibOperation, CibRequest, CibUpdate, ControllerRequest, NodeId, Scope, SubsystemId,
 };
 use cluster_policy::health::{Facts, Probe, assess};
 
@@ -87,7 +87,7 @@ fn left_running(seed: u64) -> Scene {
         CibUpdate::Delete { scope: Scope::XPath { expression, multiple: false }, content: None };
     let operation = CibOperation::Update { update, dry_run: false };
     let request = CibRequest { token: 0, operation, client: "crm_resource".to_owned(), user: None };
-    scene.world.deliver(id(1), Room::Cib, request.into());
+    scene.world.deliver(id(1), SubsystemId::Cib, request.into());
     scene.settle();
     assert_eq!((holders(&scene, id(1)), scene.fenced()), (vec![name(id(2))], vec![]));
     scene
@@ -143,7 +143,7 @@ fn a_refusal_is_not_shown_once_the_start_is_no_longer_wanted() {
             scene.run(20.0);
             assert_eq!(remedies(&mut scene, id(1)).len(), 2);
             if loses_dc {
-                scene.world.fault(Fault::Crash(scene.dc(), Room::Controller));
+                scene.world.fault(Fault::Crash(scene.dc(), SubsystemId::Controller));
             }
             let ban = "<rsc_location id='nowhere' rsc='d'><rule id='all' score='-INFINITY'>\
                        <expression id='any' attribute='#uname' operation='defined'/></rule></rsc_location>";
@@ -247,7 +247,7 @@ fn purging_a_configured_node_releases_nothing() {
     each_seed(|seed| {
         let mut scene = left_running(seed);
         let purge = ControllerRequest::ForgetNode { id: Some(id(2)), name: None };
-        scene.world.deliver(id(1), Room::Controller, purge.into());
+        scene.world.deliver(id(1), SubsystemId::Controller, purge.into());
         scene.settle();
         assert_eq!(holders(&scene, id(1)), [name(id(2))]);
     });

@@ -1,6 +1,6 @@
 //! The steps of a cleanup, as `cluster-client` takes them, from a slow client.
 
-use cluster_messages::{ControllerRequest, Room, ToController};
+use cluster_messages::{ControllerRequest, SubsystemId, ToController};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -8,7 +8,7 @@ use crate::world::{Fault, id, name};
 fn announce(scene: &mut Scene, session: u64, is_complete: bool) {
     scene.world.deliver(
         id(1),
-        Room::Controller,
+        SubsystemId::Controller,
         ToController::Cleanup { session, is_complete }.into(),
     );
     scene.run(0.1);
@@ -28,7 +28,7 @@ fn a_resource_whose_stop_was_blocked_starts_on_its_preferred_node() {
             scene.reality().broken.clear();
             scene.mark();
             announce(&mut scene, 1, false);
-            scene.world.deliver(id(1), Room::Controller, erase.clone().into());
+            scene.world.deliver(id(1), SubsystemId::Controller, erase.clone().into());
             announce(&mut scene, 2, false);
             announce(&mut scene, 2, true);
             scene.run(3.0);

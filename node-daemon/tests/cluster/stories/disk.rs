@@ -2,7 +2,7 @@
 
 use cib_model::Document;
 use cluster_messages::{
-    Body, CibError, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument,
+    Body, CibError, CibOperation, CibRequest, CibUpdate, NodeId, Scope, SharedDocument, SubsystemId,
 };
 
 use crate::scene::{Bed, Scene, each_seed};
@@ -30,7 +30,7 @@ pub fn ask(scene: &mut Scene, node: NodeId, token: u64, section: &str, text: &st
     let update = CibUpdate::Modify { scope, content, create: true, scores: false };
     let operation = CibOperation::Update { update, dry_run: false };
     let request = CibRequest { token, operation, client: "cibadmin".to_owned(), user: None };
-    scene.world.deliver(node, Room::Cib, request.into());
+    scene.world.deliver(node, SubsystemId::Cib, request.into());
     scene.run(1.0);
 }
 

@@ -1,6 +1,6 @@
 //! Scenarios that have started a resource twice on real processes.
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::agents::{Delay, Role};
 use crate::assert_sound;
@@ -141,7 +141,7 @@ fn the_source_of_a_migration_loses_its_history_after_the_arrival() {
         scene.run(0.5);
         move_to(&mut scene, "r", dc);
         scene.run(0.1);
-        scene.world.fault(Fault::Crash(source, Room::Executor));
+        scene.world.fault(Fault::Crash(source, SubsystemId::Executor));
         finish(scene, 12.0);
     });
 }

@@ -1,6 +1,6 @@
 //! Resources that fail, and what administrators do then.
 
-use cluster_messages::{AgentName, Body, ControllerRequest, NodeId, Room};
+use cluster_messages::{AgentName, Body, ControllerRequest, NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -32,8 +32,8 @@ fn a_failed_monitor_restarts_the_resource_in_place_and_counts_once() {
         assert_eq!(scene.select(failed, "rc-code"), ["7"]);
         // The record comes again when a node confirms that it is in; it is the same failure.
         let other = scene.other_than(&[id(2)]);
-        scene.world.take_down(other, Room::Controller);
-        scene.world.respawn(other, Room::Controller);
+        scene.world.take_down(other, SubsystemId::Controller);
+        scene.world.respawn(other, SubsystemId::Controller);
         scene.settle();
         assert_eq!(scene.attribute(id(2), "fail-count-d#monitor_10000").as_deref(), Some("1"));
         scene.finish();
@@ -147,7 +147,7 @@ pub fn clean_up(scene: &mut Scene, node: NodeId) {
     scene.world.tell_attributes(id(1), &pairs);
     let (resource, agent) = ("d".to_owned(), agent());
     let request = ControllerRequest::CleanUp { token: 77, node: host, resource, agent };
-    scene.world.deliver(id(1), Room::Controller, Body::ControllerRequest(request));
+    scene.world.deliver(id(1), SubsystemId::Controller, Body::ControllerRequest(request));
     scene.settle();
 }
 
@@ -211,7 +211,7 @@ fn a_simulated_failure_is_recovered_like_a_real_one() {
         let mut scene = Bed::three().settled(seed);
         let (node, resource, agent) = ("node2".to_owned(), "d".to_owned(), agent());
         let request = ControllerRequest::Fail { token: 78, node, resource, agent };
-        scene.world.deliver(id(1), Room::Controller, Body::ControllerRequest(request));
+        scene.world.deliver(id(1), SubsystemId::Controller, Body::ControllerRequest(request));
         scene.settle();
         assert_eq!(scene.changes(), ["stop d node2", "start d node2"]);
         assert_eq!(scene.attribute(id(2), "fail-count-d#asyncmon_0").as_deref(), Some("1"));
@@ -241,7 +241,7 @@ fn cleaned_up_while_it_is_failing_it_runs_once_it_is_mended() {
             scene.world.tell_attributes(id(1), &pairs);
             let (resource, agent) = ("d".to_owned(), agent());
             let request = ControllerRequest::CleanUp { token: 77, node: host, resource, agent };
-            scene.world.deliver(id(1), Room::Controller, Body::ControllerRequest(request));
+            scene.world.deliver(id(1), SubsystemId::Controller, Body::ControllerRequest(request));
             let pause = scene.world.random.f64() * 4.0;
             scene.run(pause);
         }

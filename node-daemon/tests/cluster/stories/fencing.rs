@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};
@@ -12,9 +12,9 @@ use crate::world::{Event, Fault, id};
 fn settled_with_another_dc(bed: &Bed, seed: u64) -> Scene {
     let mut scene = bed.settled(seed);
     while scene.dc() == id(2) {
-        scene.world.take_down(id(2), Room::Controller);
+        scene.world.take_down(id(2), SubsystemId::Controller);
         let at = scene.world.now + Duration::from_millis(1);
-        scene.world.schedule(at, Event::Respawn(id(2), Room::Controller));
+        scene.world.schedule(at, Event::Respawn(id(2), SubsystemId::Controller));
         scene.settle();
         scene.until("whole", |world| world.nodes.len() == 3);
         scene.settle();
@@ -197,8 +197,8 @@ fn the_count_of_failed_fencing_outlives_the_dc() {
         scene.settle();
         let orders = scene.reality().orders.len();
         let dc = scene.dc();
-        scene.world.take_down(dc, Room::Controller);
-        scene.world.respawn(dc, Room::Controller);
+        scene.world.take_down(dc, SubsystemId::Controller);
+        scene.world.respawn(dc, SubsystemId::Controller);
         scene.settle();
         scene.run(30.0);
         // The next DC knows how often it failed: it tries once and gives up.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope};
+use cluster_messages::{Body, CibOperation, CibRequest, CibUpdate, NodeId, Scope, SubsystemId};
 
 use crate::world::{World, id};
 use crate::{check, configuration, settle, started, whole_and_quiet};
@@ -46,7 +46,7 @@ fn a_node_sends_its_history_if_the_cib_has_another() {
         CibUpdate::Delete { scope: Scope::XPath { expression, multiple: true }, content: None };
     let operation = CibOperation::Update { update, dry_run: false };
     let request = CibRequest { token: 0, operation, client: "cibadmin".to_owned(), user: None };
-    world.deliver(node, Room::Cib, request.into());
+    world.deliver(node, SubsystemId::Cib, request.into());
     settle(&mut world, LONG);
     assert!(resent(&world).contains(&node.to_string()));
     assert_eq!(resent(&world).len(), 2, "the DC writes its own, and the third node none");
@@ -91,7 +91,7 @@ fn a_follower_puts_changes_off_until_it_is_asked_and_not_for_long() {
 
     let operation = CibOperation::Query { scope: Scope::All, children: true };
     let request = CibRequest { token: 99, operation, client: "cibadmin".to_owned(), user: None };
-    world.deliver(asked, Room::Cib, request.into());
+    world.deliver(asked, SubsystemId::Cib, request.into());
     world.run_for(Duration::ZERO);
     let Some((_, Body::CibAnswer(answer))) = world.answers.pop() else { panic!("no answer") };
     assert!(answer.result.unwrap().unwrap().to_xml().contains("written-it"));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_controller::State;
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -328,7 +328,7 @@ fn a_node_whose_executor_crashes_while_it_leaves_goes_when_all_is_stopped() {
             world.reality.lock().unwrap().deeds.iter().any(|deed| deed.action == "stop")
         });
         scene.run(0.5);
-        scene.world.fault(Fault::Crash(node, Room::Executor));
+        scene.world.fault(Fault::Crash(node, SubsystemId::Executor));
         scene.until("its leaving", |world| !world.nodes.contains_key(&node));
         assert_eq!(scene.places("s").len(), 2);
         scene.finish();

@@ -1,6 +1,6 @@
 //! Configuration changes that are acknowledged without a majority.
 
-use cluster_messages::{CibError, NodeId, Room};
+use cluster_messages::{CibError, NodeId, SubsystemId};
 
 use super::disk::{answer, ask};
 use crate::agents::FenceMode;
@@ -49,7 +49,7 @@ fn they_survive_when_the_other_nodes_start() {
         for crashes in [false, true] {
             let mut scene = edited_alone(seed);
             if crashes {
-                scene.world.fault(Fault::Crash(id(1), Room::Cib));
+                scene.world.fault(Fault::Crash(id(1), SubsystemId::Cib));
             }
             start(&mut scene, &[2, 3]);
             assert_outcome(&mut scene, &["a", "b"], 0);

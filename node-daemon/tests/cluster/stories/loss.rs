@@ -1,7 +1,7 @@
 //! The DC crashes, alone or with others.
 
 use cluster_controller::State;
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, each_seed};
 use crate::world::{World, id, name};
@@ -49,7 +49,7 @@ fn an_election_is_repeated_at_once_if_its_winner_fails_before_the_join_offers() 
             if loses_power {
                 scene.world.kill(winner);
             } else {
-                scene.world.take_down(winner, Room::Controller);
+                scene.world.take_down(winner, SubsystemId::Controller);
             }
             let began = scene.world.now;
             scene.until("a DC", |world| world.nodes.values().any(|sim| sim.controller.leads()));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Command, Fault, id};
@@ -52,8 +52,8 @@ fn one_node_in_maintenance_keeps_what_it_has_whatever_happens_to_its_daemons() {
         scene.world.modify(id(1), 0, "nodes", text);
         scene.settle();
         assert_eq!(scene.changes(), [] as [String; 0]);
-        scene.world.take_down(id(2), Room::Executor);
-        scene.world.respawn(id(2), Room::Executor);
+        scene.world.take_down(id(2), SubsystemId::Executor);
+        scene.world.respawn(id(2), SubsystemId::Executor);
         scene.settle();
         assert_eq!(scene.changes(), [] as [String; 0]);
         scene.delete("//nvpair[@name='maintenance']");
@@ -107,7 +107,7 @@ fn a_service_that_was_moved_by_hand_is_found_however_maintenance_ends() {
             scene.settle();
             move_by_hand(&scene);
             if seed % 2 == 0 {
-                scene.world.fault(Fault::Crash(scene.dc(), Room::Controller));
+                scene.world.fault(Fault::Crash(scene.dc(), SubsystemId::Controller));
                 scene.run(3.0);
                 scene.settle();
             }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use cib_model::elements::TransitionKey;
 use cluster_controller::State;
 use cluster_messages::{
-    Address, Body, ControllerPeer, Envelope, Membership, Now, Outputs, Room, Subsystem, Target,
+    Address, Body, ControllerPeer, Envelope, Membership, Now, Outputs, Subsystem, SubsystemId,
+    Target,
 };
 
 use crate::scene::{Bed, Scene, each_seed};
@@ -28,7 +29,7 @@ pub fn late_results(seed: u64) {
     let TransitionKey { action, transition, uuid, .. } = TransitionKey::parse(&awaited).unwrap();
     let earlier = format!("{action}:{}:0:{uuid}", transition - 1);
     let late = result("s", [("transition-key", &*earlier), ("rc-code", "0"), ("op-status", "0")]);
-    scene.world.deliver(scene.dc(), Room::Controller, late);
+    scene.world.deliver(scene.dc(), SubsystemId::Controller, late);
     scene.run(2.0);
     assert_eq!(scene.did("d", "start"), []);
     scene.finish();
@@ -80,8 +81,10 @@ fn an_offer_that_overtakes_the_news_of_its_ring_is_accepted() {
             ControllerPeer::JoinOffer { round: 9, leaving: false, feature_set: "3.20.5".into() };
         let now = Now { elapsed: scene.world.now, ..Now::default() };
         for body in [without_dc.into(), Body::from(Box::new(offer)), whole.into()] {
-            let (from, to) =
-                (Address { node: dc, room: Room::Controller }, Target::Here(Room::Controller));
+            let (from, to) = (
+                Address { node: dc, subsystem: SubsystemId::Controller },
+                Target::Here(SubsystemId::Controller),
+            );
             sim.controller.handle(now, Envelope { from, to, body }, &mut Outputs::default());
         }
         assert_eq!((sim.controller.state(), sim.controller.dc()), (State::Pending, Some(dc)));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_incident::analysis::explain;
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Fault, id, name};
@@ -369,7 +369,7 @@ cases! {
     a_waiting_recovery_survives_its_dc: with_shared_clone(), [Follower], |it, _| {
         it.begin_restart("slow", "start");
         it.waits_for("start of slow", it.takeover);
-        it.scene.world.fault(Fault::Crash(it.bystander, Room::Controller));
+        it.scene.world.fault(Fault::Crash(it.bystander, SubsystemId::Controller));
         it.finish();
         assert_eq!(it.notified("clone-n"), pairs(&["stop"]));
         assert_eq!(it.scene.fenced().len(), 1);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cluster_controller::State;
-use cluster_messages::{Body, CibUpdate, NodeId, Room, Scope, Subsystem};
+use cluster_messages::{Body, CibUpdate, NodeId, Scope, Subsystem, SubsystemId};
 
 use crate::agents::FenceMode;
 use crate::scene::{Bed, Scene, each_seed};
@@ -75,9 +75,9 @@ fn a_crashed_node_whose_vote_restores_quorum_has_dc_deadtime_to_start_its_contro
             scene.world.kill(id(3));
             scene.run(15.0);
             scene.world.start(id(2));
-            scene.world.take_down(id(2), Room::Controller);
+            scene.world.take_down(id(2), SubsystemId::Controller);
             scene.run(late);
-            scene.world.respawn(id(2), Room::Controller);
+            scene.world.respawn(id(2), SubsystemId::Controller);
             scene.run(2.0);
             assert!(scene.fenced().contains(&name(id(3))), "{late} s");
             assert_eq!(scene.fenced().contains(&name(id(2))), is_fenced, "{late} s");
@@ -102,7 +102,7 @@ fn after_quorum_returns_fencing_waits_only_for_a_booting_node_that_is_needed() {
             } else {
                 scene.world.start(id(3));
             }
-            scene.world.take_down(id(2), Room::Controller);
+            scene.world.take_down(id(2), SubsystemId::Controller);
             scene.run(10.0);
             assert!(scene.fenced().contains(&name(id(2))), "joined: {has_joined}");
         }
@@ -159,7 +159,7 @@ fn who_waits_for_a_dc_is_let_in_with_the_verdict_on_the_common_ring() {
             scene.reality().fencing = FenceMode::Fails;
             cut(&mut scene, node);
             scene.run(1.5);
-            scene.world.fault(Fault::Crash(node, Room::Controller));
+            scene.world.fault(Fault::Crash(node, SubsystemId::Controller));
             scene
                 .until("it waits", |world| world.nodes[&node].controller.state() == State::Pending);
             scene.world.fault(Fault::Heal);

@@ -1,6 +1,6 @@
 //! The agent or the parameters of an active resource change.
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Command, Fault, id};
@@ -79,10 +79,10 @@ fn the_old_definition_survives_crashes_and_cleanups() {
     let restarted = "stop Dummy(), start Dummy(1)";
     each_seed(|seed| {
         for (fault, agent, probes, rest) in [
-            (Fault::Crash(id(2), Room::Controller), "New", "", REPLACED),
-            (Fault::Crash(id(2), Room::Controller), "Dummy", "", restarted),
-            (Fault::Crash(id(2), Room::Executor), "New", "monitor Dummy(), ", REPLACED),
-            (Fault::Crash(id(2), Room::Executor), "Dummy", "monitor Dummy(), ", restarted),
+            (Fault::Crash(id(2), SubsystemId::Controller), "New", "", REPLACED),
+            (Fault::Crash(id(2), SubsystemId::Controller), "Dummy", "", restarted),
+            (Fault::Crash(id(2), SubsystemId::Executor), "New", "monitor Dummy(), ", REPLACED),
+            (Fault::Crash(id(2), SubsystemId::Executor), "Dummy", "monitor Dummy(), ", restarted),
             (Fault::Admin(id(1), Command::RefreshAll), "New", "monitor Dummy(), ", REPLACED),
             (
                 Fault::CleanUp(id(2), "d".into()),
@@ -217,7 +217,7 @@ fn a_resource_that_is_deleted_while_the_executor_restarts_is_stopped() {
         let mut scene = start(Bed::three(), seed);
         redefine(&mut scene, "d", "Dummy");
         scene.mark();
-        scene.world.fault(Fault::Crash(id(2), Room::Executor));
+        scene.world.fault(Fault::Crash(id(2), SubsystemId::Executor));
         scene.delete("//constraints/*[@rsc='d']");
         inject(&mut scene, Fault::Delete(id(1), "d".into()));
         assert_eq!(calls(&scene, "d", id(2)), "monitor Dummy(1), stop Dummy(1)");

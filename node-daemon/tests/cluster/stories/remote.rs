@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Event, Fault, id, name};
@@ -364,9 +364,9 @@ fn a_start_under_way_on_a_remote_node_is_known_to_whoever_plans_anew() {
                     scene.run(millis as f64 / 1000.0);
                     let node = if of_dc { scene.dc() } else { host(&scene) };
                     scene.world.modify(id(1), 0, "constraints", &prefers("node3"));
-                    scene.world.take_down(node, Room::Controller);
+                    scene.world.take_down(node, SubsystemId::Controller);
                     let back = scene.world.now + Duration::from_millis(20);
-                    scene.world.schedule(back, Event::Respawn(node, Room::Controller));
+                    scene.world.schedule(back, Event::Respawn(node, SubsystemId::Controller));
                     scene.run(6.0);
                     scene.settle();
                     assert_eq!(scene.place("r"), id(3));

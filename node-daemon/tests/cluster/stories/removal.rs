@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cib_model::Document;
-use cluster_messages::{CibUpdate, Room, Scope};
+use cluster_messages::{CibUpdate, Scope, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Event, Fault, id};
@@ -60,7 +60,7 @@ fn new_ids_start_after_the_removed_ones_have_stopped_in_their_old_order() {
             rename(&mut scene, &Bed::three());
             scene.run(1.0);
             if has_new_dc {
-                scene.world.fault(Fault::Crash(scene.dc(), Room::Controller));
+                scene.world.fault(Fault::Crash(scene.dc(), SubsystemId::Controller));
             }
             scene.run(15.0);
             scene.settle();
@@ -124,8 +124,13 @@ fn the_old_and_the_new_ids_never_run_together_whatever_fails_meanwhile() {
             let mut scene = start(&Bed::three(), seed);
             rename(&mut scene, &Bed::three());
             let node = id(random.u32(1..=3));
-            let rooms = [Room::Cib, Room::Controller, Room::Executor, Room::Scheduler];
-            let crash = Fault::Crash(node, random.choice(rooms).unwrap());
+            let subsystems = [
+                SubsystemId::Cib,
+                SubsystemId::Controller,
+                SubsystemId::Executor,
+                SubsystemId::Scheduler,
+            ];
+            let crash = Fault::Crash(node, random.choice(subsystems).unwrap());
             let faults = [
                 Fault::Kill(node),
                 Fault::Shutdown(node),

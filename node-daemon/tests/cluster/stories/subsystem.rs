@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room, ToController};
+use cluster_messages::{NodeId, SubsystemId, ToController};
 
 use crate::agents::{Deed, FenceMode};
 use crate::assert_sound;
@@ -10,38 +10,44 @@ use crate::scene::{Bed, Scene, each_seed};
 use crate::world::{Event, Fault, id, name};
 
 /// A subsystem of a node crashes and is back after this time.
-fn crash(scene: &mut Scene, node: NodeId, room: Room, millis: u64) {
-    scene.world.take_down(node, room);
+fn crash(scene: &mut Scene, node: NodeId, subsystem: SubsystemId, millis: u64) {
+    scene.world.take_down(node, subsystem);
     let at = scene.world.now + Duration::from_millis(millis);
-    scene.world.schedule(at, Event::Respawn(node, room));
+    scene.world.schedule(at, Event::Respawn(node, subsystem));
 }
 
-const ROOMS: [Room; 6] =
-    [Room::Scheduler, Room::Attributes, Room::Executor, Room::Fencer, Room::Cib, Room::Controller];
+const SUBSYSTEMS: [SubsystemId; 6] = [
+    SubsystemId::Scheduler,
+    SubsystemId::Attributes,
+    SubsystemId::Executor,
+    SubsystemId::Fencer,
+    SubsystemId::Cib,
+    SubsystemId::Controller,
+];
 
 /// Whether anything that runs was touched.
-fn assert_untouched(scene: &Scene, room: Room) {
-    assert_eq!(scene.changes(), [] as [&str; 0], "{room}");
+fn assert_untouched(scene: &Scene, subsystem: SubsystemId) {
+    assert_eq!(scene.changes(), [] as [&str; 0], "{subsystem}");
 }
 
 #[test]
 fn back_at_once_it_touches_nothing_that_runs() {
     each_seed(|seed| {
-        for room in ROOMS {
+        for subsystem in SUBSYSTEMS {
             for of_dc in [false, true] {
                 let mut scene = Bed::three().settled(seed);
                 scene.run(13.0);
                 let node = if of_dc { scene.dc() } else { scene.other_than(&[]) };
                 scene.mark();
-                crash(&mut scene, node, room, 0);
+                crash(&mut scene, node, subsystem, 0);
                 scene.run(0.1);
                 scene.settle();
                 if scene.fenced().is_empty() {
-                    assert_untouched(&scene, room);
+                    assert_untouched(&scene, subsystem);
                 }
                 scene.run(13.0);
                 scene.finish();
-                assert!(scene.fenced().is_empty(), "{room} of node {node}, DC {of_dc}");
+                assert!(scene.fenced().is_empty(), "{subsystem} of node {node}, DC {of_dc}");
                 assert_eq!((scene.place("d"), scene.places("s").len()), (id(2), 3));
                 assert_eq!(
                     scene.select("//nvpair[contains(@name,'fail-count')]", "name"),
@@ -60,7 +66,7 @@ fn a_dc_whose_controller_is_started_again_soon_is_not_fenced() {
         for millis in [5, 50, 500] {
             let mut scene = Bed::three().settled(seed);
             let dc = scene.dc();
-            crash(&mut scene, dc, Room::Controller, millis);
+            crash(&mut scene, dc, SubsystemId::Controller, millis);
             scene.run(2.0);
             scene.settle();
             assert_eq!(scene.fenced(), [] as [&str; 0], "back after {millis} ms");
@@ -77,8 +83,13 @@ fn a_controller_may_be_away_for_the_tolerance_even_if_another_node_dies() {
         let tolerance = ToController::Tolerance(Duration::from_secs(10));
         let (dc, node) = (scene.dc(), scene.other_than(&[]));
         let dead = scene.other_than(&[node]);
-        scene.world.deliver_from(Room::Messaging, dc, Room::Controller, tolerance.into());
-        crash(&mut scene, node, Room::Controller, 8000);
+        scene.world.deliver_from(
+            SubsystemId::Messaging,
+            dc,
+            SubsystemId::Controller,
+            tolerance.into(),
+        );
+        crash(&mut scene, node, SubsystemId::Controller, 8000);
         scene.run(0.5);
         scene.world.fault(Fault::Kill(dead));
         scene.run(20.0);
@@ -89,13 +100,13 @@ fn a_controller_may_be_away_for_the_tolerance_even_if_another_node_dies() {
 #[test]
 fn a_failover_continues_when_the_scheduler_or_fencer_of_the_dc_is_back() {
     each_seed(|seed| {
-        for room in [Room::Scheduler, Room::Fencer] {
+        for subsystem in [SubsystemId::Scheduler, SubsystemId::Fencer] {
             let mut scene = Bed::three().settled(seed);
             let (dc, dead) = (scene.dc(), scene.other_than(&[]));
-            crash(&mut scene, dc, room, 8000);
+            crash(&mut scene, dc, subsystem, 8000);
             scene.world.fault(Fault::Kill(dead));
             scene.run(11.0);
-            assert_eq!((scene.dc(), scene.fenced()), (dc, vec![name(dead)]), "{room}");
+            assert_eq!((scene.dc(), scene.fenced()), (dc, vec![name(dead)]), "{subsystem}");
         }
     });
 }
@@ -105,7 +116,7 @@ fn a_controller_that_is_away_too_long_has_its_node_fenced() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
         let node = scene.other_than(&[]);
-        crash(&mut scene, node, Room::Controller, 8000);
+        crash(&mut scene, node, SubsystemId::Controller, 8000);
         scene.until("fencing", |world| !world.reality.lock().unwrap().fenced.is_empty());
         scene.until("its return", |world| world.nodes.len() == 3);
         scene.settle();
@@ -121,7 +132,7 @@ fn back_while_its_node_is_being_fenced_it_waits_for_the_end_of_it() {
         for millis in [2, 20, 60, 120, 200] {
             let mut scene = Bed::three().settled(seed);
             let node = scene.other_than(&[]);
-            crash(&mut scene, node, Room::Controller, millis);
+            crash(&mut scene, node, SubsystemId::Controller, millis);
             scene.run(1.0);
             scene.until("whole", |world| world.nodes.len() == 3 && world.is_stable());
             scene.settle();
@@ -142,11 +153,11 @@ fn a_node_lost_before_its_services_were_looked_for_again_is_fenced() {
                 let mut scene = Bed::of(nodes).quorum("two_node", quorum).settled(seed);
                 let node = scene.place("d");
                 scene.reality().fencing = FenceMode::Fails;
-                scene.world.fault(Fault::Crash(node, Room::Executor));
+                scene.world.fault(Fault::Crash(node, SubsystemId::Executor));
                 scene.run(millis as f64 / 1000.0);
                 scene.world.fault(Fault::Cut(vec![node]));
                 for other in (1..=nodes).map(id).filter(|other| *other != node) {
-                    crash(&mut scene, other, Room::Controller, 20);
+                    crash(&mut scene, other, SubsystemId::Controller, 20);
                 }
                 // Whoever hears of no DC waits for one, and then takes over.
                 scene.run(40.0);
@@ -165,7 +176,7 @@ fn a_cib_manager_comes_back_with_the_configuration_and_gets_the_rest() {
         let node = scene.other_than(&[]);
         scene.set_option("written", "yes");
         scene.run(0.5);
-        crash(&mut scene, node, Room::Cib, 20);
+        crash(&mut scene, node, SubsystemId::Cib, 20);
         scene.run(0.2);
         scene.settle();
         scene.until("whole", |world| world.nodes.len() == 3 && world.is_stable());
@@ -195,7 +206,7 @@ fn a_start_under_way_is_known_to_whoever_plans_anew() {
                         "constraints",
                         "<rsc_location id='d-prefers' rsc='d' node='node3' score='10'/>",
                     );
-                    crash(&mut scene, node, Room::Controller, 20);
+                    crash(&mut scene, node, SubsystemId::Controller, 20);
                     scene.run(6.0);
                     scene.settle();
                     assert_eq!(scene.place("d"), id(3));
@@ -211,7 +222,7 @@ fn a_dc_without_attribute_manager_plans_all_the_same() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
         let dc = scene.dc();
-        crash(&mut scene, dc, Room::Attributes, 3000);
+        crash(&mut scene, dc, SubsystemId::Attributes, 3000);
         scene.set_meta("target-role", "Stopped");
         scene.run(0.5);
         assert_eq!(scene.did("d", "stop"), [id(2)]);
@@ -245,7 +256,7 @@ fn a_stop_that_ends_while_its_node_is_let_in_by_the_next_dc_is_recorded() {
                 scene.run(0.030 + f64::from(step) * 0.0005);
                 scene.world.modify(id(1), 0, "resources", &role(resource, "Started"));
                 let dc = scene.dc();
-                crash(&mut scene, dc, Room::Controller, 5);
+                crash(&mut scene, dc, SubsystemId::Controller, 5);
                 scene.run(2.0);
                 scene.settle();
                 assert_eq!(scene.places(resource).len(), 1, "{resource}, step {step}");

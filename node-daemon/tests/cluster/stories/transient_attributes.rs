@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use cluster_messages::{NodeId, Room};
+use cluster_messages::{NodeId, SubsystemId};
 
 use crate::scene::{Bed, Scene, each_seed};
-use crate::world::{Event, Fault, ROOMS, id, name};
+use crate::world::{Event, Fault, SUBSYSTEMS, id, name};
 
 /// `d` runs on the node because of a dampened attribute, as with `ocf:pacemaker:ping`.
 fn depending_on_an_attribute(
@@ -37,17 +37,17 @@ fn they_stay_in_the_cib_throughout_the_restart_of_any_subsystem() {
         for number in 1..=3 {
             let (mut scene, node) = depending_on_an_attribute(Bed::three(), |_| id(number), seed);
             let witness = id(number % 3 + 1);
-            for room in ROOMS {
-                scene.world.take_down(node, room);
+            for subsystem in SUBSYSTEMS {
+                scene.world.take_down(node, subsystem);
                 let back = scene.world.now + Duration::from_millis(200);
-                scene.world.schedule(back, Event::Respawn(node, room));
+                scene.world.schedule(back, Event::Respawn(node, subsystem));
                 let vanished = scene.world.run_until(back + Duration::from_secs(1), |world| {
                     let mut elements = world.nodes[&witness].cib.document().root().descendants();
                     !elements.any(|element| element.attribute("name") == Some("pingd"))
                 });
-                assert!(!vanished, "{room} of node {node}");
+                assert!(!vanished, "{subsystem} of node {node}");
                 scene.finish();
-                assert_eq!(scene.changes(), [] as [&str; 0], "{room} of node {node}");
+                assert_eq!(scene.changes(), [] as [&str; 0], "{subsystem} of node {node}");
             }
         }
     });
@@ -61,7 +61,7 @@ fn a_late_deletion_after_a_partition_stops_no_resource() {
             let bed = Bed::three().option("stonith-enabled", "false");
             let (mut scene, _) =
                 depending_on_an_attribute(bed, |scene| scene.other_than(&[slow]), seed);
-            scene.world.set_stalled(slow, Room::Cib, true);
+            scene.world.set_stalled(slow, SubsystemId::Cib, true);
             scene.world.fault(Fault::Cut(vec![slow]));
             scene.until("the partition", |world| !world.is_quorate(slow));
             scene.run(0.5);
@@ -69,10 +69,10 @@ fn a_late_deletion_after_a_partition_stops_no_resource() {
             scene.until("the merge", |world| world.is_quorate(slow));
             scene.run(0.5);
             // This delays the repair.
-            scene.world.set_stalled(slow, Room::Attributes, true);
-            scene.world.set_stalled(slow, Room::Cib, false);
+            scene.world.set_stalled(slow, SubsystemId::Attributes, true);
+            scene.world.set_stalled(slow, SubsystemId::Cib, false);
             scene.run(0.3);
-            scene.world.set_stalled(slow, Room::Attributes, false);
+            scene.world.set_stalled(slow, SubsystemId::Attributes, false);
             scene.finish();
             assert_eq!(scene.did("d", "stop"), [], "node {slow} was cut off");
         }
@@ -138,7 +138,7 @@ fn a_value_that_a_refresh_has_replaced_does_not_return() {
             scene.run(1.0);
             set_pingd(&mut scene, node, Some("0"));
             scene.run(1.0);
-            scene.world.fault(Fault::Crash(refreshing, Room::Attributes));
+            scene.world.fault(Fault::Crash(refreshing, SubsystemId::Attributes));
             scene.run(5.0);
             assert_ne!(scene.attribute(node, "pingd").as_deref(), Some("1"), "on node {node}");
             scene.run(35.0);
@@ -153,7 +153,8 @@ fn dampened_values_return_at_once_after_the_restart_of_all_cibs() {
     each_seed(|seed| {
         for node in (1..=3).map(id) {
             let (mut scene, _) = depending_on_an_attribute(Bed::three(), |_| node, seed);
-            (1..=3).for_each(|number| scene.world.fault(Fault::Crash(id(number), Room::Cib)));
+            (1..=3)
+                .for_each(|number| scene.world.fault(Fault::Crash(id(number), SubsystemId::Cib)));
             scene.run(10.0);
             scene.finish();
             assert_eq!(scene.did("d", "stop"), [], "on node {node}");
@@ -184,7 +185,7 @@ fn a_joining_manager_does_not_end_the_dampening_of_a_change() {
                 scene.run(1.0);
                 match boots {
                     true => scene.world.start(joining),
-                    false => scene.world.fault(Fault::Crash(joining, Room::Attributes)),
+                    false => scene.world.fault(Fault::Crash(joining, SubsystemId::Attributes)),
                 }
                 scene.run(20.0);
                 let case = format!("{before:?} to {after:?}, boots: {boots}");
@@ -209,7 +210,7 @@ fn the_restart_of_a_manager_does_not_end_the_dampening_of_its_own_change() {
                 scene.run(31.0);
                 set_pingd(&mut scene, node, Some("0"));
                 scene.run(1.0);
-                scene.world.fault(Fault::Crash(node, Room::Attributes));
+                scene.world.fault(Fault::Crash(node, SubsystemId::Attributes));
                 scene.run(20.0);
                 assert_eq!(scene.attribute(node, "pingd").as_deref(), before, "on node {node}");
                 scene.run(20.0);
@@ -236,7 +237,7 @@ fn outdated_minority(seed: u64, dc_is_writer: bool) -> Option<Scene> {
     scene.settle();
     let dc = scene.dc();
     let not_writer = if dc_is_writer { scene.other_than(&[dc]) } else { dc };
-    scene.world.fault(Fault::Crash(not_writer, Room::Attributes));
+    scene.world.fault(Fault::Crash(not_writer, SubsystemId::Attributes));
     scene.run(5.0);
     let writer = scene.world.nodes[&dc].attributes.manager().writer();
     ((writer == Some(&name(dc))) == dc_is_writer).then_some(scene)
@@ -255,15 +256,15 @@ fn they_survive_the_join_of_a_node_with_a_newer_cib() {
             scene.mark();
             scene.world.start(id(3));
             // Its attribute manager comes last, because it may cause an election, whose winner writes everything.
-            scene.world.take_down(id(3), Room::Attributes);
-            scene.world.take_down(id(3), Room::Controller);
+            scene.world.take_down(id(3), SubsystemId::Attributes);
+            scene.world.take_down(id(3), SubsystemId::Controller);
             scene.run(2.0);
             assert!(scene.select_at(id(3), "//nvpair[@name='standby']", "id").is_empty());
-            scene.world.respawn(id(3), Room::Controller);
+            scene.world.respawn(id(3), SubsystemId::Controller);
             scene.run(10.0);
             assert_eq!(scene.select("//nvpair[@name='cluster-delay']", "value"), ["61s"]);
             assert_eq!(scene.attribute(id(2), "standby").as_deref(), Some("on"));
-            scene.world.respawn(id(3), Room::Attributes);
+            scene.world.respawn(id(3), SubsystemId::Attributes);
             scene.finish();
             assert_eq!(scene.did("d", "start"), [scene.place("d")]);
             assert_ne!(scene.place("d"), id(2));
@@ -275,14 +276,14 @@ fn they_survive_the_join_of_a_node_with_a_newer_cib() {
 fn a_single_node_recovers_them_and_those_of_its_remote_nodes() {
     each_seed(|seed| {
         let (mut scene, node) = depending_on_an_attribute(Bed::of(1), |_| id(1), seed);
-        scene.world.fault(Fault::Crash(node, Room::Cib));
+        scene.world.fault(Fault::Crash(node, SubsystemId::Cib));
         scene.finish();
         assert_eq!(scene.changes(), [] as [&str; 0]);
 
         let mut scene = Bed::of(1).remotes(1).settled(seed);
         scene.world.set_attribute(id(101), "colour", Some("blue"));
         scene.settle();
-        scene.world.fault(Fault::Crash(node, Room::Attributes));
+        scene.world.fault(Fault::Crash(node, SubsystemId::Attributes));
         scene.finish();
         let pair = format!("//node_state[@id='{}']//nvpair[@name='colour']", name(id(101)));
         assert_eq!(scene.select(&pair, "value"), ["blue"]);
@@ -294,7 +295,7 @@ fn they_are_removed_if_the_node_leaves_before_its_manager_is_back() {
     each_seed(|seed| {
         let bed = Bed::three().option("stonith-enabled", "false");
         let (mut scene, node) = depending_on_an_attribute(bed, |scene| scene.other_than(&[]), seed);
-        scene.world.take_down(node, Room::Attributes);
+        scene.world.take_down(node, SubsystemId::Attributes);
         scene.run(0.5);
         scene.world.kill(node);
         scene.run(5.0);

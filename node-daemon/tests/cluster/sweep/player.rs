@@ -8,14 +8,14 @@ use cluster_lab::cib;
 use cluster_lab::order::Event;
 use cluster_lab::sweep::{History, Names, OPTIONS, Role, Step};
 use cluster_messages::{
-    Body, CibOperation, CibRequest, CibUpdate, NodeId, Room, Scope, SharedDocument,
+    Body, CibOperation, CibRequest, CibUpdate, NodeId, Scope, SharedDocument, SubsystemId,
 };
 
 use super::Failure;
 use crate::agents::{self, Reality};
 use crate::oracle::Policy;
 use crate::scene::{Bed, with_init_defaults};
-use crate::world::{Fault, ROOMS, World, id, name};
+use crate::world::{Fault, SUBSYSTEMS, World, id, name};
 
 const AGENT: &str = "class='ocf' provider='virtual' type='Virtual'";
 const REMOTE: u32 = 101;
@@ -116,10 +116,13 @@ impl Player {
             Step::AwaitFencing(role) => self.await_fencing(role),
             Step::PowerOn(role) => self.world.fault(Fault::Start(self.node(role))),
             Step::Kill(role, subsystem) => {
-                let is_named = |room: &Room| format!("{room:?}").eq_ignore_ascii_case(&subsystem);
-                let room = ROOMS.into_iter().find(is_named).expect("unknown subsystem");
+                let is_named = |subsystem_id: &SubsystemId| {
+                    format!("{subsystem_id:?}").eq_ignore_ascii_case(&subsystem)
+                };
+                let subsystem_id =
+                    SUBSYSTEMS.into_iter().find(is_named).expect("unknown subsystem");
                 self.world.trace(self.node(role), Event::Faulted);
-                self.world.fault(Fault::Crash(self.node(role), room));
+                self.world.fault(Fault::Crash(self.node(role), subsystem_id));
             }
             Step::Crash(resource) => self.crash(resource),
             Step::Suspend(on) => self.world.remotes_suspended = on,
@@ -167,7 +170,7 @@ impl Player {
         let operation = CibOperation::Update { update, dry_run: false };
         let request = CibRequest { token: 1, operation, client: "cibadmin".into(), user: None };
         self.world.answers.clear();
-        self.world.deliver(node, Room::Cib, request.into());
+        self.world.deliver(node, SubsystemId::Cib, request.into());
         let is_accepted = |world: &World| {
             world.answers.iter().find_map(|(_, body)| match body {
                 Body::CibAnswer(answer) if answer.token == 1 => Some(answer.result.is_ok()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster_messages::Room;
+use cluster_messages::SubsystemId;
 use fastrand::Rng;
 
 use super::history::pick;
@@ -39,7 +39,10 @@ fn draw(seed: u64) -> History {
             5 => Fault::Kill(node),
             6 | 7 => Fault::Shutdown(node),
             8 | 9 => Fault::Start(node),
-            10 => Fault::Crash(node, pick(random, &[Room::Fencer, Room::Cib, Room::Executor])),
+            10 => Fault::Crash(
+                node,
+                pick(random, &[SubsystemId::Fencer, SubsystemId::Cib, SubsystemId::Executor]),
+            ),
             11 | 12 => maintenance(other, true),
             _ => maintenance(other, false),
         };
@@ -120,12 +123,12 @@ fn a_node_that_is_back_within_the_wait_is_not_fenced_while_its_controller_starts
         scene.world.kill(id(2));
         scene.run(6.0);
         scene.world.start(id(2));
-        scene.world.take_down(id(2), Room::Controller);
+        scene.world.take_down(id(2), SubsystemId::Controller);
         let attempts = scene.reality().orders.len();
         scene.until("it is back", |world| world.nodes[&id(2)].membership().members.len() == 3);
         assert!(attempts > 0 && scene.places("d").is_empty());
         scene.run(delay);
-        scene.world.respawn(id(2), Room::Controller);
+        scene.world.respawn(id(2), SubsystemId::Controller);
         scene.run(3.0);
         assert_eq!(scene.reality().orders.len() > attempts, is_fenced_again, "{delay}");
     }

@@ -1,7 +1,7 @@
 //! Administrative commands, as the requests that the CLI tools send.
 
 use cib_model::Element;
-use cluster_messages::{ControllerRequest, NodeId, Room};
+use cluster_messages::{ControllerRequest, NodeId, SubsystemId};
 
 use super::{World, name};
 
@@ -80,7 +80,7 @@ impl World {
         pairs.extend(host.as_deref().map(|host| ("attr_host", host)));
         self.tell_attributes(node, &pairs);
         let request = ControllerRequest::Reprobe { token: 0, node: host };
-        self.deliver(node, Room::Controller, request.into());
+        self.deliver(node, SubsystemId::Controller, request.into());
     }
 
     fn clean_up_all(&mut self, node: NodeId) {
@@ -95,7 +95,7 @@ impl World {
         let requests: Vec<_> = failed.filter_map(request).collect();
         self.tell_attributes(node, &[("task", "clear-failure")]);
         for request in requests {
-            self.deliver(node, Room::Controller, request.into());
+            self.deliver(node, SubsystemId::Controller, request.into());
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster_messages::{CibKept, NodeId, Room};
+use cluster_messages::{CibKept, NodeId, SubsystemId};
 use cluster_subsystems::messaging::VotesStore;
 use quorum::store::Persistent;
 
@@ -72,7 +72,7 @@ impl World {
         let mut disk = self.disks[&node].lock().unwrap();
         (disk.full, disk.syncing) = (full, false);
         drop(disk);
-        self.deliver(node, Room::Cib, CibKept.into());
+        self.deliver(node, SubsystemId::Cib, CibKept.into());
         self.disk_work(node);
     }
 
@@ -88,7 +88,7 @@ impl World {
         }
         disk.sync();
         drop(disk);
-        self.deliver(node, Room::Cib, CibKept.into());
+        self.deliver(node, SubsystemId::Cib, CibKept.into());
     }
 
     /// The memory of a node is gone. Acknowledged writes that fewer than a quorum of the nodes still have, in

@@ -9,7 +9,7 @@ use cluster_incident::event::Event;
 use cluster_incident::exchange::{self, Message, Transport};
 use cluster_incident::journal::{Journal, Stream};
 use cluster_incident::{format, millis};
-use cluster_messages::{Body, NodeId, Outputs, Room, ToMessaging, ToObserver};
+use cluster_messages::{Body, NodeId, Outputs, SubsystemId, ToMessaging, ToObserver};
 use cluster_subsystems::messaging::Messaging;
 
 use super::{EPOCH, World, name};
@@ -97,7 +97,7 @@ impl Transport for Query<'_> {
         out.send(ToMessaging::Events(Box::new(message.clone())));
         // A real node looks at its ring before it takes mail.
         self.0.ring_work(self.1);
-        self.0.take(self.1, Room::Observer, out);
+        self.0.take(self.1, SubsystemId::Observer, out);
         Ok(())
     }
 

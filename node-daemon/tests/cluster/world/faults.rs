@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use cluster_messages::{Body, NodeId, Outputs, Room};
+use cluster_messages::{Body, NodeId, Outputs, SubsystemId};
 use cluster_subsystems::cib::CibManager;
-use cluster_subsystems::executor::ExecutorRoom;
+use cluster_subsystems::executor::ExecutorSubsystem;
 
 use super::remote::VirtualLinks;
 use super::{Command, Event, Traced, VirtualStore, World, attributes, name, with};
@@ -25,7 +25,7 @@ pub enum Fault {
     Shutdown(NodeId),
     Standby(NodeId, bool),
     /// One subsystem crashes and is started again, as a supervisor does.
-    Crash(NodeId, Room),
+    Crash(NodeId, SubsystemId),
     /// Fence agents fail, or work again.
     Fencing(bool),
     /// The disk of a node is full, or has room again.
@@ -43,7 +43,7 @@ pub enum Fault {
     /// The next three writes to the disk of a node fail in their middle.
     DiskErrors(NodeId),
     /// A subsystem does nothing until it is ended for that.
-    Hang(NodeId, Room),
+    Hang(NodeId, SubsystemId),
     /// Fence agents say that they worked, and do nothing.
     FencingLies,
     /// An action of a resource fails on a node.
@@ -110,14 +110,14 @@ impl Fault {
 
 impl World {
     /// A stalled subsystem handles no message or timer. Unlike after [`Fault::Hang`], it is not restarted.
-    pub fn set_stalled(&mut self, node: NodeId, room: Room, is_stalled: bool) {
+    pub fn set_stalled(&mut self, node: NodeId, subsystem: SubsystemId, is_stalled: bool) {
         let hanging = &mut self.nodes.get_mut(&node).expect("a running node").hanging;
-        assert!(if is_stalled { hanging.insert(room) } else { hanging.remove(&room) });
+        assert!(if is_stalled { hanging.insert(subsystem) } else { hanging.remove(&subsystem) });
     }
 
     /// A subsystem crashes, and those that cannot go on without what they told it end with it.
-    pub fn take_down(&mut self, node: NodeId, room: Room) {
-        if with(room).contains(&Room::Controller) {
+    pub fn take_down(&mut self, node: NodeId, subsystem: SubsystemId) {
+        if with(subsystem).contains(&SubsystemId::Controller) {
             self.trace_if_dc(node);
         }
         let (time, seed, own) = (self.time(), self.random.u64(..), name(node));
@@ -125,13 +125,13 @@ impl World {
         let (mut anew, mut fencer) =
             (Some(self.controller(node, seed)), Some(self.fencer(node, seed)));
         let Some(sim) = self.nodes.get_mut(&node) else { return };
-        for room in with(room) {
-            sim.messaging.detach(*room, &mut sim.ring, time);
-            sim.inboxes.remove(room);
-            sim.gone.insert(*room);
-            sim.hanging.remove(room);
-            match room {
-                Room::Cib => {
+        for subsystem in with(subsystem) {
+            sim.messaging.detach(*subsystem, &mut sim.ring, time);
+            sim.inboxes.remove(subsystem);
+            sim.gone.insert(*subsystem);
+            sim.hanging.remove(subsystem);
+            match subsystem {
+                SubsystemId::Cib => {
                     if self.random.bool() {
                         // The process had handed it to the system already.
                         disk.lock().unwrap().sync();
@@ -142,11 +142,11 @@ impl World {
                     sim.cib = CibManager::new(node, &own, store, "pacemaker-3.9")
                         .with_packing_above(self.large_above);
                 }
-                Room::Attributes => {
+                SubsystemId::Attributes => {
                     sim.attributes =
                         attributes(node, &sim.attribute_snapshot).large_above(self.large_above)
                 }
-                Room::Fencer => {
+                SubsystemId::Fencer => {
                     let fencer = fencer.take().unwrap();
                     let serves = self
                         .reality
@@ -161,13 +161,13 @@ impl World {
                         fencer
                     };
                 }
-                Room::Executor => {
+                SubsystemId::Executor => {
                     sim.executor.local_mut().orphan(self.now);
                     let local = VirtualExecutor::new(node, self.reality.clone());
                     let links = VirtualLinks::new(node, self.lines.clone());
-                    sim.executor = ExecutorRoom::new(&own, local).with_links(Box::new(links));
+                    sim.executor = ExecutorSubsystem::new(&own, local).with_links(Box::new(links));
                 }
-                Room::Scheduler => sim.scheduler = crate::chronicle::scheduler(),
+                SubsystemId::Scheduler => sim.scheduler = crate::chronicle::scheduler(),
                 _ => {
                     sim.controller = anew.take().expect("one controller ends at a time");
                     // A new process has used no time yet.
@@ -176,38 +176,38 @@ impl World {
                 }
             }
         }
-        if with(room).contains(&Room::Fencer) {
+        if with(subsystem).contains(&SubsystemId::Fencer) {
             let cuts = self.reality.lock().unwrap().power_cuts.clone();
             for cut in cuts.into_iter().filter(|cut| cut.node == node) {
                 self.schedule(cut.at, Event::OrphanedFenceAgent(cut));
             }
         }
-        if with(room).contains(&Room::Cib) {
+        if with(subsystem).contains(&SubsystemId::Cib) {
             self.excuse_lost_quorum(node);
         }
         self.ring_work(node);
     }
 
     /// The supervisor starts again what ended with a subsystem.
-    pub fn respawn(&mut self, node: NodeId, room: Room) {
-        for room in with(room) {
+    pub fn respawn(&mut self, node: NodeId, subsystem_id: SubsystemId) {
+        for subsystem_id in with(subsystem_id) {
             let now = self.moment(node);
             let mut out = Outputs::default();
             let Some(sim) = self.nodes.get_mut(&node) else { return };
-            if !sim.gone.remove(room) {
+            if !sim.gone.remove(subsystem_id) {
                 continue;
             }
-            sim.messaging.attach(*room);
-            if let Some(subsystem) = sim.subsystem(*room) {
+            sim.messaging.attach(*subsystem_id);
+            if let Some(subsystem) = sim.subsystem(*subsystem_id) {
                 subsystem.start(now, &mut out);
             }
-            self.take(node, *room, out);
+            self.take(node, *subsystem_id, out);
         }
     }
 
-    pub(super) fn crash(&mut self, node: NodeId, room: Room) {
-        self.take_down(node, room);
-        self.respawn(node, room);
+    pub(super) fn crash(&mut self, node: NodeId, subsystem: SubsystemId) {
+        self.take_down(node, subsystem);
+        self.respawn(node, subsystem);
     }
 
     /// Takes the power from a node.
@@ -283,9 +283,9 @@ impl World {
                 self.slow_links.insert((from, to), Duration::from_millis(late));
             }
             Fault::DiskErrors(node) => self.disks[&node].lock().unwrap().errors = 3,
-            Fault::Hang(node, room) => {
-                if self.nodes.get_mut(&node).is_some_and(|sim| sim.hanging.insert(room)) {
-                    self.schedule(self.now + SILENCE, Event::Unhang(node, room));
+            Fault::Hang(node, subsystem) => {
+                if self.nodes.get_mut(&node).is_some_and(|sim| sim.hanging.insert(subsystem)) {
+                    self.schedule(self.now + SILENCE, Event::Unhang(node, subsystem));
                 }
             }
             Fault::FencingLies => self.reality.lock().unwrap().fencing = FenceMode::Lies,
@@ -316,7 +316,7 @@ impl World {
                 self.reality.lock().unwrap().failing.insert((node, resource));
             }
             Fault::Full(node, full) => self.fill_disk(node, full),
-            Fault::Crash(node, room) => self.crash(node, room),
+            Fault::Crash(node, subsystem) => self.crash(node, subsystem),
             Fault::Fencing(works) => {
                 let mode = if works { FenceMode::Works } else { FenceMode::Fails };
                 self.reality.lock().unwrap().fencing = mode;
@@ -328,7 +328,7 @@ impl World {
                     self.escalated.insert(node);
                 }
                 self.reality.lock().unwrap().exemptions.leaving.entry(node).or_insert(self.now);
-                self.deliver(node, Room::Controller, Body::Stop);
+                self.deliver(node, SubsystemId::Controller, Body::Stop);
             }
             Fault::Standby(node, on) => {
                 let value = if on { "on" } else { "off" };

@@ -25,13 +25,13 @@ use cluster_controller::Controller;
 use cluster_lab::order::Event as Traced;
 use cluster_messages::tenure::HolderListing;
 use cluster_messages::{
-    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs, Room,
-    Subsystem, Target, ToController, ToExecutor, encode,
+    Address, Body, Ending, Envelope, FencingTask, Membership, NodeId, NodeName, Now, Outputs,
+    Subsystem, SubsystemId, Target, ToController, ToExecutor, encode,
 };
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::CibManager;
-use cluster_subsystems::executor::ExecutorRoom;
-use cluster_subsystems::fencer::FencerRoom;
+use cluster_subsystems::executor::ExecutorSubsystem;
+use cluster_subsystems::fencer::FencerSubsystem;
 use cluster_subsystems::messaging::Messaging;
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_tenure::Refusal;
@@ -73,14 +73,14 @@ pub struct SimNode {
     pub cib: CibManager,
     pub attributes: Attributes,
     attribute_snapshot: Arc<Mutex<Option<Document>>>,
-    pub executor: ExecutorRoom<VirtualExecutor>,
-    pub fencer: FencerRoom<VirtualFence>,
+    pub executor: ExecutorSubsystem<VirtualExecutor>,
+    pub fencer: FencerSubsystem<VirtualFence>,
     scheduler: Scheduler,
     pub controller: Controller,
-    inboxes: BTreeMap<Room, VecDeque<Envelope>>,
-    gone: BTreeSet<Room>,
+    inboxes: BTreeMap<SubsystemId, VecDeque<Envelope>>,
+    gone: BTreeSet<SubsystemId>,
     /// Subsystems that take nothing and do nothing.
-    hanging: BTreeSet<Room>,
+    hanging: BTreeSet<SubsystemId>,
     /// What the fencer has answered to this controller.
     fence_answers: Vec<Body>,
     cpu: Duration,
@@ -98,31 +98,37 @@ impl SimNode {
         self.messaging.listing()
     }
 
-    fn subsystem(&mut self, room: Room) -> Option<&mut dyn Subsystem> {
-        Some(match room {
-            Room::Cib => &mut self.cib,
-            Room::Attributes => &mut self.attributes,
-            Room::Executor => &mut self.executor,
-            Room::Fencer => &mut self.fencer,
-            Room::Scheduler => &mut self.scheduler,
-            Room::Controller => &mut self.controller,
-            Room::Messaging
-            | Room::Clients
-            | Room::Supervisor
-            | Room::Watchdog
-            | Room::Observer => return None,
+    fn subsystem(&mut self, subsystem_id: SubsystemId) -> Option<&mut dyn Subsystem> {
+        Some(match subsystem_id {
+            SubsystemId::Cib => &mut self.cib,
+            SubsystemId::Attributes => &mut self.attributes,
+            SubsystemId::Executor => &mut self.executor,
+            SubsystemId::Fencer => &mut self.fencer,
+            SubsystemId::Scheduler => &mut self.scheduler,
+            SubsystemId::Controller => &mut self.controller,
+            SubsystemId::Messaging
+            | SubsystemId::Clients
+            | SubsystemId::Supervisor
+            | SubsystemId::Watchdog
+            | SubsystemId::Observer => return None,
         })
     }
 
-    fn put(&mut self, room: Room, envelope: Envelope) {
-        if !self.gone.contains(&room) {
-            self.inboxes.entry(room).or_default().push_back(envelope);
+    fn put(&mut self, subsystem: SubsystemId, envelope: Envelope) {
+        if !self.gone.contains(&subsystem) {
+            self.inboxes.entry(subsystem).or_default().push_back(envelope);
         }
     }
 }
 
-pub const ROOMS: [Room; 6] =
-    [Room::Cib, Room::Fencer, Room::Executor, Room::Attributes, Room::Scheduler, Room::Controller];
+pub const SUBSYSTEMS: [SubsystemId; 6] = [
+    SubsystemId::Cib,
+    SubsystemId::Fencer,
+    SubsystemId::Executor,
+    SubsystemId::Attributes,
+    SubsystemId::Scheduler,
+    SubsystemId::Controller,
+];
 
 /// Something that will happen.
 #[derive(Debug, Clone)]
@@ -144,12 +150,12 @@ pub enum Event {
     /// The disk of a node answers the write of the limit of its ring numbers.
     Reserved(NodeId),
     /// A subsystem that crashed, and those that ended with it, are started again.
-    Respawn(NodeId, Room),
+    Respawn(NodeId, SubsystemId),
     Fault(Fault),
     /// A machine that stood still goes on.
     GoOn(NodeId),
     /// A subsystem that hangs is ended and started again.
-    Unhang(NodeId, Room),
+    Unhang(NodeId, SubsystemId),
     /// The watchdog of a machine is due, unless it was fed since.
     Watchdog(NodeId),
     /// A fence agent that has outlived its fencer takes effect.
@@ -426,8 +432,8 @@ impl World {
                 LocalDevice::new(node.into(), "arbiter", Duration::from_millis(250), arbiter);
             messaging = messaging.with_device(Box::new(device));
         }
-        for room in ROOMS {
-            messaging.attach(room);
+        for subsystem_id in SUBSYSTEMS {
+            messaging.attach(subsystem_id);
         }
         let seed = self.random.u64(..);
         let own = name(node);
@@ -448,7 +454,7 @@ impl World {
                 .with_packing_above(self.large_above),
             attributes: attributes(node, &attribute_snapshot).large_above(self.large_above),
             attribute_snapshot,
-            executor: ExecutorRoom::new(&own, local).with_links(links),
+            executor: ExecutorSubsystem::new(&own, local).with_links(links),
             fencer: self.fencer(node, seed),
             scheduler: crate::chronicle::scheduler(),
             controller: self.controller(node, seed),
@@ -460,13 +466,15 @@ impl World {
             cpu: Duration::from_micros(self.random.u64(0..500)),
         };
         self.nodes.insert(node, sim);
-        for room in ROOMS {
+        for subsystem_id in SUBSYSTEMS {
             let now = self.moment(node);
             let mut out = Outputs::default();
-            if let Some(subsystem) = self.nodes.get_mut(&node).and_then(|n| n.subsystem(room)) {
+            if let Some(subsystem) =
+                self.nodes.get_mut(&node).and_then(|n| n.subsystem(subsystem_id))
+            {
                 subsystem.start(now, &mut out);
             }
-            self.take(node, room, out);
+            self.take(node, subsystem_id, out);
         }
         for other in self.everyone.clone() {
             for (of, other) in [(node, other), (other, node)] {
@@ -514,7 +522,7 @@ impl World {
                 if let Body::ToExecutor(ToExecutor::Decided { refusal, .. }) = &mut envelope.body {
                     refusal.take_if(|_| WITHOUT_GATE.get());
                 }
-                sim.put(envelope.to.room(), envelope);
+                sim.put(envelope.to.subsystem(), envelope);
             }
             if must_reserve {
                 let at = self.end_of_write();
@@ -542,15 +550,16 @@ impl World {
     }
 
     /// Takes what a subsystem wants done.
-    fn take(&mut self, node: NodeId, room: Room, out: Outputs) {
+    fn take(&mut self, node: NodeId, subsystem: SubsystemId, out: Outputs) {
         let Some(sim) = self.nodes.get_mut(&node) else { return };
-        let from = Address { node, room };
-        let news = sim.inboxes.get(&Room::Controller).is_some_and(|inbox| {
+        let from = Address { node, subsystem };
+        let news = sim.inboxes.get(&SubsystemId::Controller).is_some_and(|inbox| {
             inbox.iter().any(|envelope| matches!(envelope.body, Body::Membership(_)))
         });
         let membership = sim.messaging.membership();
-        let may_fence =
-            room != Room::Controller || news || membership.quorate && membership.settled;
+        let may_fence = subsystem != SubsystemId::Controller
+            || news
+            || membership.quorate && membership.settled;
         let partition =
             if may_fence || !membership.settled { Vec::new() } else { membership.members.clone() };
         let membership_settled = membership.settled;
@@ -582,8 +591,8 @@ impl World {
                 envelope = Envelope::decode(&encode(&envelope).unwrap()).unwrap();
             }
             match to {
-                Target::Here(room) => sim.put(room, envelope),
-                Target::Node(other, room) if other == node => sim.put(room, envelope),
+                Target::Here(subsystem) => sim.put(subsystem, envelope),
+                Target::Node(other, subsystem) if other == node => sim.put(subsystem, envelope),
                 Target::Node(..) | Target::All(_) => {
                     is_for_ring = true;
                     sim.messaging.send(&envelope);
@@ -592,7 +601,7 @@ impl World {
         }
         self.disk_work(node);
         if let Some(ending) = out.ended {
-            self.ended(node, room, ending);
+            self.ended(node, subsystem, ending);
         } else if is_for_ring {
             self.ring_work(node);
         }
@@ -609,9 +618,9 @@ impl World {
     }
 
     /// A subsystem has ended: in order, so that it is started again, or so that the node ends.
-    fn ended(&mut self, node: NodeId, room: Room, ending: Ending) {
-        self.note(format!("{room} of {node} ended: {ending:?}"));
-        if room == Room::Controller && ending == Ending::Done {
+    fn ended(&mut self, node: NodeId, subsystem: SubsystemId, ending: Ending) {
+        self.note(format!("{subsystem} of {node} ended: {ending:?}"));
+        if subsystem == SubsystemId::Controller && ending == Ending::Done {
             let time = self.time();
             let left = self.newest_cib_near(node).map_or_else(Vec::new, |cib| {
                 self.reality.lock().unwrap().left_behind(self.now, node, cib)
@@ -623,8 +632,8 @@ impl World {
                     self.reality.lock().unwrap().violations.push(text);
                 }
                 self.disks[&node].lock().unwrap().sync();
-                sim.gone.insert(Room::Controller);
-                sim.messaging.detach(Room::Controller, &mut sim.ring, time);
+                sim.gone.insert(SubsystemId::Controller);
+                sim.messaging.detach(SubsystemId::Controller, &mut sim.ring, time);
                 sim.messaging.record(cluster_incident::event::Event::Stopped);
                 sim.ring.shut_down(time);
             }
@@ -633,7 +642,7 @@ impl World {
             self.excuse_lost_quorum(node);
             self.disconnect(node);
         } else if ending == Ending::Failed {
-            self.crash(node, room);
+            self.crash(node, subsystem);
         } else {
             self.kill(node);
         }
@@ -692,13 +701,18 @@ fn attributes(node: NodeId, snapshot: &Arc<Mutex<Option<Document>>>) -> Attribut
 type Records = BTreeMap<String, Vec<u8>>;
 
 /// What ends with a subsystem.
-fn with(room: Room) -> &'static [Room] {
-    match room {
-        Room::Cib => &[Room::Cib, Room::Controller, Room::Attributes, Room::Fencer],
-        Room::Scheduler => &[Room::Scheduler],
-        Room::Fencer => &[Room::Fencer],
-        Room::Executor => &[Room::Executor, Room::Controller],
-        Room::Attributes => &[Room::Attributes],
-        _ => &[Room::Controller],
+fn with(subsystem: SubsystemId) -> &'static [SubsystemId] {
+    match subsystem {
+        SubsystemId::Cib => &[
+            SubsystemId::Cib,
+            SubsystemId::Controller,
+            SubsystemId::Attributes,
+            SubsystemId::Fencer,
+        ],
+        SubsystemId::Scheduler => &[SubsystemId::Scheduler],
+        SubsystemId::Fencer => &[SubsystemId::Fencer],
+        SubsystemId::Executor => &[SubsystemId::Executor, SubsystemId::Controller],
+        SubsystemId::Attributes => &[SubsystemId::Attributes],
+        _ => &[SubsystemId::Controller],
     }
 }

@@ -5,22 +5,28 @@ use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
     Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
     ControllerPeer, ControllerRequest, Envelope, FenceRequest, FenceVerb, FencingTask,
-    HistoryRecord, NodeId, Outputs, Room, Scope, SharedDocument, Target, UpdateOrigin,
+    HistoryRecord, NodeId, Outputs, Scope, SharedDocument, SubsystemId, Target, UpdateOrigin,
 };
 
 use super::{World, name};
 
 impl World {
     /// Sends a body to a subsystem as a local client.
-    pub fn deliver(&mut self, node: NodeId, room: Room, body: Body) {
-        self.deliver_from(Room::Clients, node, room, body);
+    pub fn deliver(&mut self, node: NodeId, subsystem: SubsystemId, body: Body) {
+        self.deliver_from(SubsystemId::Clients, node, subsystem, body);
     }
 
-    pub fn deliver_from(&mut self, sender: Room, node: NodeId, room: Room, body: Body) {
-        let from = Address { node, room: sender };
+    pub fn deliver_from(
+        &mut self,
+        sender: SubsystemId,
+        node: NodeId,
+        subsystem: SubsystemId,
+        body: Body,
+    ) {
+        let from = Address { node, subsystem: sender };
         if let Some(sim) = self.nodes.get_mut(&node) {
-            let envelope = Envelope { from, to: Target::Here(room), body };
-            sim.put(room, envelope);
+            let envelope = Envelope { from, to: Target::Here(subsystem), body };
+            sim.put(subsystem, envelope);
         }
     }
 
@@ -28,7 +34,7 @@ impl World {
     pub fn ask_tenures(&mut self, node: NodeId, request: TenureRequest) {
         let mut out = Outputs::default();
         request.send(&mut out);
-        self.take(node, Room::Observer, out);
+        self.take(node, SubsystemId::Observer, out);
     }
 
     /// Sets a transient attribute of a node there, as a command line does.
@@ -48,7 +54,7 @@ impl World {
             message.set_attribute(root, key, text);
         }
         let message = SharedDocument::new(message);
-        self.deliver(node, Room::Attributes, AttributesRequest { token: 1, message }.into());
+        self.deliver(node, SubsystemId::Attributes, AttributesRequest { token: 1, message }.into());
     }
 
     pub fn modify(&mut self, node: NodeId, token: u64, section: &str, text: &str) {
@@ -65,8 +71,8 @@ impl World {
         };
         let mut out = Outputs::default();
         let (number, updates) = (token, vec![update]);
-        out.all(Room::Cib, CibPeer::Apply { number, origin, updates, dry_run: false });
-        self.take(node, Room::Clients, out);
+        out.all(SubsystemId::Cib, CibPeer::Apply { number, origin, updates, dry_run: false });
+        self.take(node, SubsystemId::Clients, out);
     }
 
     pub(super) fn define(&mut self, node: NodeId, id: &str, value: u8) {
@@ -84,7 +90,7 @@ impl World {
         let update = CibUpdate::Delete { scope, content: None };
         let operation = CibOperation::Update { update, dry_run: false };
         let request = CibRequest { token: 0, operation, client: "cibadmin".to_owned(), user: None };
-        self.deliver(node, Room::Cib, request.into());
+        self.deliver(node, SubsystemId::Cib, request.into());
     }
 
     pub(super) fn clean_up(&mut self, node: NodeId, resource: String) {
@@ -94,7 +100,7 @@ impl World {
             &[("task", "clear-failure"), ("attr_resource", &resource), ("attr_host", &host)],
         );
         let request = ControllerRequest::CleanUp { token: 0, node: host, resource, agent: None };
-        self.deliver(node, Room::Controller, request.into());
+        self.deliver(node, SubsystemId::Controller, request.into());
     }
 
     pub(super) fn reboot(&mut self, node: NodeId, target: NodeId) {
@@ -108,7 +114,7 @@ impl World {
             by_id: false,
         };
         let request = FenceRequest { token: 0, client: "stonith_admin".to_owned(), task };
-        self.deliver(node, Room::Fencer, request.into());
+        self.deliver(node, SubsystemId::Fencer, request.into());
     }
 
     pub(super) fn grant(&mut self, node: NodeId, granted: bool) {
@@ -129,7 +135,7 @@ impl World {
             late.extend(sim.fence_answers.iter().map(|answer| (*node, answer.clone())));
         }
         for (node, body) in late {
-            self.deliver(node, Room::Controller, body);
+            self.deliver(node, SubsystemId::Controller, body);
         }
     }
 

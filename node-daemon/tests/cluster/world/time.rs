@@ -3,37 +3,40 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use cluster_messages::{Body, NodeId, Outputs, Room, Subsystem};
+use cluster_messages::{Body, NodeId, Outputs, Subsystem, SubsystemId};
 
-use super::{Event, Fault, ROOMS, SimNode, Traced, World, name};
+use super::{Event, Fault, SUBSYSTEMS, SimNode, Traced, World, name};
 
 impl World {
     /// Lets one subsystem of one node take one envelope, chosen at random. False if there is none.
     fn deliver_one(&mut self) -> bool {
-        let waiting: Vec<(NodeId, Room)> = self
+        let waiting: Vec<(NodeId, SubsystemId)> = self
             .going()
             .flat_map(|(node, sim)| {
                 let full = sim.inboxes.iter().filter(|(_, inbox)| !inbox.is_empty());
-                full.map(|(room, _)| (*node, *room)).filter(|(_, room)| !sim.hanging.contains(room))
+                full.map(|(subsystem_id, _)| (*node, *subsystem_id))
+                    .filter(|(_, subsystem_id)| !sim.hanging.contains(subsystem_id))
             })
             .collect();
         if waiting.is_empty() {
             return false;
         }
-        let (node, room) = waiting[self.random.usize(0..waiting.len())];
+        let (node, subsystem_id) = waiting[self.random.usize(0..waiting.len())];
         let now = self.moment(node);
         let Some(sim) = self.nodes.get_mut(&node) else { return true };
-        let Some(envelope) = sim.inboxes.get_mut(&room).and_then(VecDeque::pop_front) else {
+        let Some(envelope) = sim.inboxes.get_mut(&subsystem_id).and_then(VecDeque::pop_front)
+        else {
             return true;
         };
         sim.cpu += Duration::from_micros(20);
-        if room == Room::Controller && matches!(envelope.body, Body::FenceAnswer(_)) {
+        if subsystem_id == SubsystemId::Controller && matches!(envelope.body, Body::FenceAnswer(_))
+        {
             sim.fence_answers.push(envelope.body.clone());
         }
-        if room == Room::Observer {
+        if subsystem_id == SubsystemId::Observer {
             self.events.take_answer(&envelope.body);
         }
-        if room == Room::Clients {
+        if subsystem_id == SubsystemId::Clients {
             self.answers.push((node, envelope.body.clone()));
             let members: BTreeSet<_> = sim.messaging.membership().members.iter().copied().collect();
             // Each of two nodes may go on alone, and then one of them has to forget what it did.
@@ -62,10 +65,10 @@ impl World {
             return true;
         }
         let mut out = Outputs::default();
-        if let Some(subsystem) = sim.subsystem(room) {
+        if let Some(subsystem) = sim.subsystem(subsystem_id) {
             subsystem.handle(now, envelope, &mut out);
         }
-        self.take(node, room, out);
+        self.take(node, subsystem_id, out);
         true
     }
 
@@ -81,7 +84,7 @@ impl World {
         let of_node = |(_, sim): (_, &SimNode)| {
             let timed: [&dyn Subsystem; 5] =
                 [&sim.cib, &sim.attributes, &sim.executor, &sim.fencer, &sim.controller];
-            let awake = timed.into_iter().filter(|one| !sim.hanging.contains(&one.room()));
+            let awake = timed.into_iter().filter(|one| !sim.hanging.contains(&one.subsystem()));
             awake.filter_map(|one| one.poll_timeout()).min()
         };
         self.going().filter_map(of_node).chain(self.next_remote_moment()).min()
@@ -102,16 +105,16 @@ impl World {
             if ring_is_due || messaging_is_due || sim.messaging.is_waiting() {
                 self.ring_work(node);
             }
-            for room in ROOMS {
+            for subsystem_id in SUBSYSTEMS {
                 let Some(sim) = self.nodes.get_mut(&node) else { break };
-                if sim.gone.contains(&room) || sim.hanging.contains(&room) {
+                if sim.gone.contains(&subsystem_id) || sim.hanging.contains(&subsystem_id) {
                     continue;
                 }
-                let Some(subsystem) = sim.subsystem(room) else { continue };
+                let Some(subsystem) = sim.subsystem(subsystem_id) else { continue };
                 if subsystem.poll_timeout().is_some_and(|at| at <= now.elapsed) {
                     let mut out = Outputs::default();
                     subsystem.handle_timeout(now, &mut out);
-                    self.take(node, room, out);
+                    self.take(node, subsystem_id, out);
                 }
             }
         }
@@ -238,12 +241,12 @@ impl World {
             Event::StartRemote(node) => self.start_remote(node),
             Event::Synced(node, store) => self.synced(node, store),
             Event::Reserved(node) => self.reserved(node),
-            Event::Respawn(node, room) => self.respawn(node, room),
+            Event::Respawn(node, subsystem) => self.respawn(node, subsystem),
             Event::Fault(fault) => self.fault(fault),
             Event::GoOn(node) => self.go_on(node),
-            Event::Unhang(node, room) => {
-                if self.nodes.get(&node).is_some_and(|sim| sim.hanging.contains(&room)) {
-                    self.crash(node, room);
+            Event::Unhang(node, subsystem) => {
+                if self.nodes.get(&node).is_some_and(|sim| sim.hanging.contains(&subsystem)) {
+                    self.crash(node, subsystem);
                 }
             }
             Event::Watchdog(node) => self.watchdog_due(node),

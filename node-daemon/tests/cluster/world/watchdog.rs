@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cluster_messages::{Address, Body, Envelope, NodeId, Outputs, Room, Subsystem, Target};
-use cluster_subsystems::fencer::{BootMark, FencerRoom};
+use cluster_messages::{Address, Body, Envelope, NodeId, Outputs, Subsystem, SubsystemId, Target};
+use cluster_subsystems::fencer::{BootMark, FencerSubsystem};
 use cluster_subsystems::messaging::driver::has_claims;
 use fencing::watchdog::FeedingPlan;
 use tempfile::TempDir;
@@ -20,10 +20,10 @@ pub(super) fn has_taken_part() -> BootMark {
 }
 
 impl World {
-    pub(super) fn fencer(&mut self, node: NodeId, seed: u64) -> FencerRoom<VirtualFence> {
+    pub(super) fn fencer(&mut self, node: NodeId, seed: u64) -> FencerSubsystem<VirtualFence> {
         let agents = VirtualFence::new(node, self.reality.clone());
         let claims = self.stored_claims.entry(node).or_default().clone();
-        FencerRoom::new(node, &super::name(node), agents, seed)
+        FencerSubsystem::new(node, &super::name(node), agents, seed)
             .unwrap()
             .with_shared_quorum(self.quorum_options.contains(&("two_node", "1")))
             .with_watchdog(self.watchdog_timeout)
@@ -36,7 +36,7 @@ impl World {
         let going = self.going().map(|(node, sim)| (*node, sim.fencer.may_live()));
         for (node, is_well) in going.collect::<Vec<_>>() {
             let sim = self.nodes.get_mut(&node).unwrap();
-            if is_well && !sim.hanging.contains(&Room::Fencer) {
+            if is_well && !sim.hanging.contains(&SubsystemId::Fencer) {
                 sim.trusted_until = self.now + plan.trust;
             }
             let is_fed = sim.trusted_until >= self.now;
@@ -58,16 +58,17 @@ impl World {
         else {
             return;
         };
-        if !sim.fencer.may_live() || sim.gone.contains(&Room::Fencer) {
+        if !sim.fencer.may_live() || sim.gone.contains(&SubsystemId::Fencer) {
             return;
         }
-        let (from, mut out) = (Address { node, room: Room::Supervisor }, Outputs::default());
-        let stop = Envelope { from, to: Target::Here(Room::Fencer), body: Body::Stop };
+        let (from, mut out) =
+            (Address { node, subsystem: SubsystemId::Supervisor }, Outputs::default());
+        let stop = Envelope { from, to: Target::Here(SubsystemId::Fencer), body: Body::Stop };
         sim.fencer.handle(now, stop, &mut out);
-        sim.gone.insert(Room::Fencer);
+        sim.gone.insert(SubsystemId::Fencer);
         out.ended = None;
         self.resets.remove(&node);
-        self.take(node, Room::Fencer, out);
+        self.take(node, SubsystemId::Fencer, out);
     }
 
     pub(super) fn watchdog_due(&mut self, node: NodeId) {

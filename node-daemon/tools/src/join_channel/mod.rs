@@ -8,7 +8,7 @@
 #![forbid(unsafe_code)]
 
 mod token;
-pub use token::{Token, TokenError};
+pub use token::Token;
 
 mod tls;
 

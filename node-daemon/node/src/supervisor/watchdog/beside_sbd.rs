@@ -6,7 +6,7 @@ use std::{fs, io, thread};
 
 use cluster_configuration::directories;
 use cluster_configuration::sbd::Sbd;
-use cluster_messages::{Body, HealthQuestion, Room};
+use cluster_messages::{Body, HealthQuestion, SubsystemId};
 use cluster_types::files::AtomicFile;
 use fencing::watchdog::least_wait;
 
@@ -113,17 +113,18 @@ impl Health {
     }
 
     /// The round of a health check is its time in milliseconds. Returns the timer's new expiry.
-    fn receive(&mut self, now: Duration, sender: Room, body: &Body) -> Option<Duration> {
+    fn receive(&mut self, now: Duration, sender: SubsystemId, body: &Body) -> Option<Duration> {
         if let Body::Membership(ring) = body {
             self.quorum.is_inquorate = ring.settled && !ring.quorate;
             self.is_quorate = ring.settled && ring.quorate;
         }
         let Body::HealthAnswer(answer) = body else { return None };
-        if sender == Room::Fencer {
+        if sender == SubsystemId::Fencer {
             self.quorum.fencer_answered(now, answer.is_fit);
         }
         // Nobody counts a member as fenced, so its fencer may take its time to restart.
-        let is_healthy = self.quorum.at.is_none() && (sender == Room::Fencer || self.is_quorate);
+        let is_healthy =
+            self.quorum.at.is_none() && (sender == SubsystemId::Fencer || self.is_quorate);
         let timeout = self.quorum.timeout;
         let expiry = Duration::from_millis(answer.round) + least_wait(timeout) - timeout / 4;
         (is_healthy && self.expiry < expiry).then(|| {
@@ -156,8 +157,8 @@ impl Watcher {
             if next_check <= now() {
                 next_check = now() + self.health.quorum.timeout / 8;
                 let question = HealthQuestion { round: now().as_millis().try_into().unwrap_or(0) };
-                link.send(Room::Fencer, question.into());
-                link.send(Room::Messaging, question.into());
+                link.send(SubsystemId::Fencer, question.into());
+                link.send(SubsystemId::Messaging, question.into());
             }
             match link.receive(next_check) {
                 Some(Input::Message(sender, body)) => {
@@ -239,10 +240,10 @@ mod tests {
                 settled: true,
                 configured: vec![],
             };
-            queue.extend(messaging.then(|| (Room::Messaging, ring.into())));
-            queue.extend((supervisor && messaging).then(|| (Room::Messaging, answer(true))));
+            queue.extend(messaging.then(|| (SubsystemId::Messaging, ring.into())));
+            queue.extend((supervisor && messaging).then(|| (SubsystemId::Messaging, answer(true))));
             queue.extend(
-                (supervisor && messaging && fencer).then(|| (Room::Fencer, answer(quorate))),
+                (supervisor && messaging && fencer).then(|| (SubsystemId::Fencer, answer(quorate))),
             );
         }
         None

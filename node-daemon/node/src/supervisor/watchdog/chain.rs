@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cluster_messages::{HealthAnswer, Room};
+use cluster_messages::{HealthAnswer, SubsystemId};
 use fencing::watchdog::{FeedingPlan, least_wait};
 
-use super::vigil::{Duty, VITAL, Vigil};
+use super::health_check::{Duty, HealthCheck, VITAL};
 
 /// A device as Linux runs it.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ impl Device {
 }
 
 enum Event {
-    Answer { boot: u32, room: Room, answer: HealthAnswer },
+    Answer { boot: u32, subsystem: SubsystemId, answer: HealthAnswer },
     Kill,
     Start,
 }
@@ -45,7 +45,7 @@ struct Machine {
     now: Duration,
     timeout: Duration,
     device: Device,
-    vigil: Option<Vigil>,
+    health_check: Option<HealthCheck>,
     /// Supervisors so far.
     boot: u32,
     /// When quorum is lost, if ever.
@@ -64,7 +64,7 @@ impl Machine {
             now: Duration::ZERO,
             timeout,
             device,
-            vigil: Some(Vigil::new(Duration::ZERO, timeout)),
+            health_check: Some(HealthCheck::new(Duration::ZERO, timeout)),
             boot: 0,
             lost,
             events: BTreeMap::new(),
@@ -94,12 +94,12 @@ impl Machine {
                 Duty::Arm => self.device.open(self.now),
                 Duty::Feed => self.device.feed(self.now),
                 Duty::Ask(round) => {
-                    for room in VITAL {
+                    for subsystem in VITAL {
                         let heard = self.now + self.up_to(self.timeout / 100);
-                        let is_fit = room != Room::Fencer || heard < self.lost;
+                        let is_fit = subsystem != SubsystemId::Fencer || heard < self.lost;
                         let answer = HealthAnswer { round, is_fit };
                         let back = heard + self.up_to(self.timeout / 20);
-                        self.at(back, Event::Answer { boot: self.boot, room, answer });
+                        self.at(back, Event::Answer { boot: self.boot, subsystem, answer });
                     }
                 }
             }
@@ -110,7 +110,7 @@ impl Machine {
     fn run(&mut self, end: Duration) -> Option<Duration> {
         loop {
             let event = self.events.first_key_value().map(|((at, _), _)| *at);
-            let tick = self.vigil.as_ref().map(Vigil::poll_timeout);
+            let tick = self.health_check.as_ref().map(HealthCheck::poll_timeout);
             let next = event.into_iter().chain(tick).min().unwrap_or(end).max(self.now);
             if let Some(reset) = self.device.resets_at.filter(|at| *at <= next.min(end)) {
                 return Some(reset);
@@ -124,24 +124,24 @@ impl Machine {
                 && let Some((_, event)) = self.events.pop_first()
             {
                 match event {
-                    Event::Answer { boot, room, answer } if boot == self.boot => {
-                        if let Some(vigil) = &mut self.vigil {
-                            vigil.answered(next, room, answer, &mut duties);
+                    Event::Answer { boot, subsystem, answer } if boot == self.boot => {
+                        if let Some(health_check) = &mut self.health_check {
+                            health_check.answered(next, subsystem, answer, &mut duties);
                         }
                     }
                     Event::Answer { .. } => {}
                     Event::Kill => {
-                        self.vigil = None;
+                        self.health_check = None;
                         self.device.lose(next);
                     }
                     Event::Start => {
                         self.boot += 1;
-                        self.vigil = Some(Vigil::resumed(next, self.timeout));
+                        self.health_check = Some(HealthCheck::resumed(next, self.timeout));
                     }
                 }
             }
-            if let Some(vigil) = &mut self.vigil {
-                vigil.tick(next, &mut duties);
+            if let Some(health_check) = &mut self.health_check {
+                health_check.tick(next, &mut duties);
             }
             self.carry_out(duties);
         }

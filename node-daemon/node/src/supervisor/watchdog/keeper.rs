@@ -9,7 +9,7 @@ use cluster_messages::{Body, HealthQuestion, ToFencer, WatchdogDuty};
 use cluster_types::threads::inherit;
 use fencing::watchdog::{FeederInput, FeedingPlan, Watchdog, WatchdogError};
 
-use super::vigil::{Duty, VITAL, Vigil};
+use super::health_check::{Duty, HealthCheck, VITAL};
 use super::{Input, Link, now, time_asleep};
 
 /// A host that was suspended for longer may have been declared dead.
@@ -37,16 +37,16 @@ struct Armed<W> {
     settings: WatchdogSettings,
     /// `None` while it still counts from an earlier supervisor's keepalive.
     device: Option<W>,
-    vigil: Vigil,
+    health_check: HealthCheck,
     /// The most time asleep that is harmless; `None` once it was exceeded.
     sleep_limit: Option<Duration>,
 }
 
 impl<W> Armed<W> {
     fn new(settings: WatchdogSettings, device: Option<W>) -> Armed<W> {
-        let start = if device.is_some() { Vigil::new } else { Vigil::resumed };
-        let vigil = start(now(), settings.timeout);
-        Armed { settings, device, vigil, sleep_limit: Some(time_asleep() + NAP) }
+        let start = if device.is_some() { HealthCheck::new } else { HealthCheck::resumed };
+        let health_check = start(now(), settings.timeout);
+        Armed { settings, device, health_check, sleep_limit: Some(time_asleep() + NAP) }
     }
 
     fn tick(&mut self, duties: &mut Vec<Duty>) {
@@ -54,9 +54,9 @@ impl<W> Armed<W> {
             log::error!(
                 "watchdog: this host was suspended and may have been declared dead; stopping keepalives to self-fence"
             );
-            self.vigil.tell(now(), FeederInput::MustReset, duties);
+            self.health_check.tell(now(), FeederInput::MustReset, duties);
         }
-        self.vigil.tick(now(), duties);
+        self.health_check.tick(now(), duties);
     }
 }
 
@@ -91,14 +91,15 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
                 );
             }
             self.feed(link, &mut duties)?;
-            let next = self.armed.as_ref().map_or(now() + IDLE, |armed| armed.vigil.poll_timeout());
+            let next =
+                self.armed.as_ref().map_or(now() + IDLE, |armed| armed.health_check.poll_timeout());
             let input = match self.retry.take_if(|(_, due)| *due <= now()) {
                 Some((duty, _)) => Some(Input::Duty(duty)),
                 None => link.receive(self.retry.as_ref().map_or(next, |(_, due)| next.min(*due))),
             };
             match (input, &mut self.armed) {
                 (Some(Input::Message(sender, Body::HealthAnswer(answer))), Some(armed)) => {
-                    armed.vigil.answered(now(), sender, answer, &mut duties);
+                    armed.health_check.answered(now(), sender, answer, &mut duties);
                 }
                 (Some(Input::Duty(duty)), _) if !self.is_fixed => {
                     self.follow(duty)?;
@@ -130,15 +131,15 @@ impl<W: Watchdog, A: Fn(&Path, Duration) -> Result<W, WatchdogError>> Keeper<W, 
     fn feed(&mut self, link: &Link, duties: &mut Vec<Duty>) -> Result<(), WatchdogError> {
         let Some(armed) = &mut self.armed else { return Ok(()) };
         armed.tick(duties);
-        armed.vigil.take_event().into_iter().for_each(|event| link.record(event));
+        armed.health_check.take_event().into_iter().for_each(|event| link.record(event));
         for duty in duties.drain(..) {
             match duty {
                 Duty::Arm => armed.device = Some(arm(&self.open, &armed.settings)?),
                 Duty::Feed => armed.device.as_mut().map_or(Ok(()), Watchdog::feed)?,
                 Duty::Ask(round) => {
-                    VITAL
-                        .into_iter()
-                        .for_each(|room| link.send(room, HealthQuestion { round }.into()));
+                    VITAL.into_iter().for_each(|subsystem| {
+                        link.send(subsystem, HealthQuestion { round }.into())
+                    });
                 }
             }
         }

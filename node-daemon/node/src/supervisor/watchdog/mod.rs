@@ -8,8 +8,8 @@
 mod beside_sbd;
 #[cfg(test)]
 mod chain;
+mod health_check;
 mod keeper;
-mod vigil;
 
 pub use beside_sbd::ResetTimer;
 
@@ -22,7 +22,7 @@ use cluster_admin::watchdog::Host;
 use cluster_configuration::sbd::Sbd;
 use cluster_incident::event::Event;
 use cluster_messages::{
-    Address, Body, Ending, Envelope, NodeId, Outputs, Room, Target, ToFencer, ToWatchdog,
+    Address, Body, Ending, Envelope, NodeId, Outputs, SubsystemId, Target, ToFencer, ToWatchdog,
     WatchdogDuty,
 };
 use cluster_subsystems::fencer::BootMark;
@@ -48,9 +48,9 @@ pub struct Guard {
 impl Guard {
     /// Disarms the watchdog, so that the node can stop without a reset. False if other nodes may be waiting for one.
     pub fn release(mut self) -> bool {
-        let room = Room::Watchdog;
-        let from = Address { node: self.me, room };
-        let stop = Envelope { from, to: Target::Here(room), body: Body::Stop };
+        let subsystem = SubsystemId::Watchdog;
+        let from = Address { node: self.me, subsystem };
+        let stop = Envelope { from, to: Target::Here(subsystem), body: Body::Stop };
         self.end(Mail::Envelope(Box::new(stop)))
     }
 
@@ -71,7 +71,7 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        self.end(Mail::Detach(Room::Messaging));
+        self.end(Mail::Detach(SubsystemId::Messaging));
     }
 }
 
@@ -119,7 +119,7 @@ fn spawn<E: std::fmt::Display>(
         link.notify(ToFencer::FeederStarted);
         let result = run(&mut link).inspect_err(|error| {
             log::error!("watchdog: {error}; self-fencing");
-            send_news(&link.news, News::Ended(Room::Watchdog, Ending::Panic));
+            send_news(&link.news, News::Ended(SubsystemId::Watchdog, Ending::Panic));
         });
         result.is_ok() && !link.is_awaited
     }))?;
@@ -139,7 +139,7 @@ struct Link {
 enum Input {
     Duty(WatchdogDuty),
     /// Any other message of a local subsystem.
-    Message(Room, Body),
+    Message(SubsystemId, Body),
     /// The node has joined without any means of being fenced.
     ShutDown,
     /// The node has shut down cleanly.
@@ -149,8 +149,8 @@ enum Input {
 }
 
 impl Link {
-    fn send(&self, to: Room, body: Body) {
-        let from = Address { node: self.me, room: Room::Watchdog };
+    fn send(&self, to: SubsystemId, body: Body) {
+        let from = Address { node: self.me, subsystem: SubsystemId::Watchdog };
         self.outbox.post(Envelope { from, to: Target::Here(to), body });
     }
 
@@ -163,7 +163,8 @@ impl Link {
 
     /// Adds an event to the record behind `why`.
     fn record(&self, event: Event) {
-        let (mut out, from) = (Outputs::default(), Address { node: self.me, room: Room::Watchdog });
+        let (mut out, from) =
+            (Outputs::default(), Address { node: self.me, subsystem: SubsystemId::Watchdog });
         out.record(event);
         out.envelopes
             .into_iter()
@@ -171,7 +172,7 @@ impl Link {
     }
 
     fn notify(&self, message: ToFencer) {
-        self.send(Room::Fencer, message.into());
+        self.send(SubsystemId::Fencer, message.into());
     }
 
     fn receive(&mut self, until: Duration) -> Option<Input> {
@@ -181,15 +182,15 @@ impl Link {
             Ok(Some(Mail::Detach(_))) | Err(_) => return Some(Input::Abandon),
             Ok(Some(Mail::Attach(_)) | None) => return None,
         };
-        let sender = Some(envelope.from).filter(|from| from.node == self.me)?.room;
+        let sender = Some(envelope.from).filter(|from| from.node == self.me)?.subsystem;
         match envelope.body {
-            Body::Stop if sender == Room::Watchdog && self.is_awaited => {
+            Body::Stop if sender == SubsystemId::Watchdog && self.is_awaited => {
                 log::error!(
                     "watchdog: this node has shut down while cut off from nodes that may be waiting for its reset"
                 );
                 Some(Input::Abandon)
             }
-            Body::Stop if sender == Room::Watchdog => Some(Input::Release),
+            Body::Stop if sender == SubsystemId::Watchdog => Some(Input::Release),
             Body::ToWatchdog(ToWatchdog::Duty(duty)) => {
                 self.is_awaited = duty.is_awaited;
                 Some(Input::Duty(duty))
@@ -261,9 +262,9 @@ mod tests {
     impl Outbox for Well {
         fn post(&self, envelope: Envelope) {
             let Body::HealthQuestion(asked) = envelope.body else { return };
-            let from = Address { room: envelope.to.room(), ..envelope.from };
+            let from = Address { subsystem: envelope.to.subsystem(), ..envelope.from };
             let body = HealthAnswer { round: asked.round, is_fit: true }.into();
-            let to = Target::Here(Room::Watchdog);
+            let to = Target::Here(SubsystemId::Watchdog);
             self.0.put(Mail::Envelope(Box::new(Envelope { from, to, body })));
         }
     }
@@ -339,10 +340,10 @@ mod tests {
         let Guarded { guard, noted, mailbox, _state } = guarded(true, true);
         let duty = WatchdogDuty { wanted: None, is_relied_on: true, is_awaited: true };
         let body = ToWatchdog::Duty(duty).into();
-        let from = Address { node: NodeId::new(1).unwrap(), room: Room::Fencer };
+        let from = Address { node: NodeId::new(1).unwrap(), subsystem: SubsystemId::Fencer };
         mailbox.put(Mail::Envelope(Box::new(Envelope {
             from,
-            to: Target::Here(Room::Watchdog),
+            to: Target::Here(SubsystemId::Watchdog),
             body,
         })));
         assert!(!guard.release());
@@ -352,11 +353,12 @@ mod tests {
     #[test]
     fn nobody_else_can_have_it_disarmed() {
         let Guarded { guard, noted, mailbox, _state } = guarded(true, true);
-        let me = Address { node: NodeId::new(1).unwrap(), room: Room::Watchdog };
-        for from in
-            [Address { node: NodeId::new(2).unwrap(), ..me }, Address { room: Room::Clients, ..me }]
-        {
-            let to = Target::Here(Room::Watchdog);
+        let me = Address { node: NodeId::new(1).unwrap(), subsystem: SubsystemId::Watchdog };
+        for from in [
+            Address { node: NodeId::new(2).unwrap(), ..me },
+            Address { subsystem: SubsystemId::Clients, ..me },
+        ] {
+            let to = Target::Here(SubsystemId::Watchdog);
             mailbox.put(Mail::Envelope(Box::new(Envelope { from, to, body: Body::Stop })));
         }
         thread::sleep(Duration::from_millis(100));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_client::Change;
 use policy_engine::status::State::*;
 use policy_engine::status::State::{self};
-use policy_engine::trial::census;
+use policy_engine::trial::running_counts;
 
 use super::{Case, DOWN, LOST, NODES, PENDING};
 use crate::health::serving::{Answers, serves};
@@ -67,12 +67,12 @@ const CASES: &[(&str, &str, State, Edit)] = &[
 ];
 
 #[test]
-fn the_client_the_census_status_and_the_health_check_agree() {
+fn the_client_the_counts_status_and_the_health_check_agree() {
     for &(title, id, state, edit) in CASES {
         let (case, client) = (edited(&[edit]), client(&[edit]));
         assert_eq!(client.typed().resource(id).unwrap().state(), state, "{title}");
         assert_eq!(client.is_stopped(id), state == Stopped, "{title}");
-        let counted = census(&case.cib(), case.facts.now).resources;
+        let counted = running_counts(&case.cib(), case.facts.now).resources;
         let is_down = |finding: &crate::health::Finding| {
             use crate::health::Code::{NoDc, ResourceFailed, ResourceStopped};
             let is_outage = matches!(finding.code, ResourceFailed | ResourceStopped);

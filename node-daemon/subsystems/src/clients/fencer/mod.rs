@@ -8,7 +8,7 @@ use cib_model::{Document, Element};
 
 pub(super) use self::answers::News;
 use cluster_ipc::parts::Message;
-use cluster_messages::{FenceRequest, FencingResult, FencingTask, Now, Outputs, Room};
+use cluster_messages::{FenceRequest, FencingResult, FencingTask, Now, Outputs, SubsystemId};
 
 use self::answers::with_result;
 use super::authority::{Permit, Right};
@@ -150,7 +150,10 @@ impl Clients {
     ) {
         let client = self.sessions.get(&id).map(|s| format!("{}.{}", s.name(), s.access.pid));
         let token = self.ask(id, message, Kind::Fencer(call));
-        out.here(Room::Fencer, FenceRequest { token, client: client.unwrap_or_default(), task });
+        out.here(
+            SubsystemId::Fencer,
+            FenceRequest { token, client: client.unwrap_or_default(), task },
+        );
     }
 }
 

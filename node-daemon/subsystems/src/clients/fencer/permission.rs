@@ -4,7 +4,7 @@
 use cib_model::Document;
 use cluster_ipc::parts::Message;
 use cluster_messages::{
-    CibAnswer, CibOperation, CibRequest, CibUpdate, FencingTask, Outputs, Room, Scope,
+    CibAnswer, CibOperation, CibRequest, CibUpdate, FencingTask, Outputs, Scope, SubsystemId,
 };
 
 use super::{Call, orders};
@@ -43,7 +43,7 @@ impl Clients {
         };
         let operation = CibOperation::Update { update, dry_run: true };
         let token = self.ask(id, message, Kind::FencePermission(call, task));
-        out.here(Room::Cib, CibRequest { token, operation, client, user });
+        out.here(SubsystemId::Cib, CibRequest { token, operation, client, user });
     }
 
     /// Takes the result of the dry run. False if the answer is to another request.

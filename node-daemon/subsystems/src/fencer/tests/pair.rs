@@ -30,7 +30,7 @@ enum Step {
 }
 
 struct Pair {
-    fencers: [FencerRoom<Nobody>; 2],
+    fencers: [FencerSubsystem<Nobody>; 2],
     feeder: Feeder,
     second: u64,
     ring: u64,
@@ -46,9 +46,12 @@ struct Pair {
 impl Pair {
     fn new(feeder: Feeder, option: &'static str, devices: &str) -> Pair {
         let timeout = (feeder != Feeder::Missing).then_some(Duration::from_secs(TIMEOUT));
-        let target = FencerRoom::new(id(1), "n2", Nobody, 2).unwrap().with_watchdog(timeout);
+        let target = FencerSubsystem::new(id(1), "n2", Nobody, 2).unwrap().with_watchdog(timeout);
         let mut pair = Pair {
-            fencers: [room(Some(TIMEOUT)), target.with_supervisor(feeder == Feeder::SbdWithDisk)],
+            fencers: [
+                subsystem(Some(TIMEOUT)),
+                target.with_supervisor(feeder == Feeder::SbdWithDisk),
+            ],
             feeder,
             second: 0,
             ring: 0,
@@ -82,12 +85,12 @@ impl Pair {
         let mut queue = std::collections::VecDeque::from([(at, at, body)]);
         while let Some((from, at, body)) = queue.pop_front() {
             let (now, mut out) = (self.now(), Outputs::default());
-            let from = Address { node: id(from), room: Room::Fencer };
+            let from = Address { node: id(from), subsystem: SubsystemId::Fencer };
             match body {
                 _ if at == 1 && !self.has_fencer => continue,
                 Some(body) => self.fencers[at].handle(
                     now,
-                    Envelope { from, to: Target::Here(Room::Fencer), body },
+                    Envelope { from, to: Target::Here(SubsystemId::Fencer), body },
                     &mut out,
                 ),
                 None => self.fencers[at].handle_timeout(now, &mut out),
@@ -98,8 +101,11 @@ impl Pair {
                     continue;
                 }
                 let is_meant = |other: &usize| {
-                    [Target::All(Room::Fencer), Target::Node(id(*other), Room::Fencer)]
-                        .contains(&to)
+                    [
+                        Target::All(SubsystemId::Fencer),
+                        Target::Node(id(*other), SubsystemId::Fencer),
+                    ]
+                    .contains(&to)
                 };
                 queue.extend(
                     self.group(at)
@@ -118,7 +124,10 @@ impl Pair {
         let members = self.group(at).into_iter().map(id).collect();
         self.deliver(
             at,
-            Some(GroupView { room: Room::Fencer, members, joined: vec![], left: vec![] }.into()),
+            Some(
+                GroupView { subsystem: SubsystemId::Fencer, members, joined: vec![], left: vec![] }
+                    .into(),
+            ),
         );
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
-use cluster_messages::{Address, Envelope, HealthAnswer, Room, Target};
+use cluster_messages::{Address, Envelope, HealthAnswer, SubsystemId, Target};
 use cluster_types::threads::ThreadGroup;
 use rustix::process::Pid;
 
@@ -24,18 +24,18 @@ const SILENT: u32 = 40;
 pub const EXITING: u64 = u64::MAX;
 
 /// The subsystems that are asked: those that the supervisor starts.
-const ASKED: [Room; 7] = [
-    Room::Cib,
-    Room::Attributes,
-    Room::Executor,
-    Room::Fencer,
-    Room::Scheduler,
-    Room::Controller,
-    Room::Clients,
+const ASKED: [SubsystemId; 7] = [
+    SubsystemId::Cib,
+    SubsystemId::Attributes,
+    SubsystemId::Executor,
+    SubsystemId::Fencer,
+    SubsystemId::Scheduler,
+    SubsystemId::Controller,
+    SubsystemId::Clients,
 ];
 
 /// A subsystem's answer to a health check.
-pub fn answer(from: Address, asker: Room, round: u64, is_fit: bool) -> Envelope {
+pub fn answer(from: Address, asker: SubsystemId, round: u64, is_fit: bool) -> Envelope {
     Envelope { from, to: Target::Here(asker), body: HealthAnswer { round, is_fit }.into() }
 }
 
@@ -56,7 +56,7 @@ pub(super) struct HealthChecks {
     pub tolerance: Duration,
     round: u64,
     next: Duration,
-    subsystems: BTreeMap<Room, Tracked>,
+    subsystems: BTreeMap<SubsystemId, Tracked>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -64,26 +64,26 @@ pub(super) struct Round {
     /// The number of this health check round.
     pub round: u64,
     /// The subsystems to send a health check to.
-    pub ask: Vec<Room>,
+    pub ask: Vec<SubsystemId>,
     /// The subsystems that hang; they are no longer tracked.
-    pub hang: Vec<Room>,
+    pub hang: Vec<SubsystemId>,
 }
 
 impl HealthChecks {
     /// Starts tracking a subsystem that has connected.
-    pub fn connected(&mut self, subsystem: Room) {
+    pub fn connected(&mut self, subsystem: SubsystemId) {
         if ASKED.contains(&subsystem) {
             self.subsystems.insert(subsystem, Tracked::default());
         }
     }
 
     /// Stops tracking a subsystem that has disconnected.
-    pub fn disconnected(&mut self, subsystem: Room) {
+    pub fn disconnected(&mut self, subsystem: SubsystemId) {
         self.subsystems.remove(&subsystem);
     }
 
     /// Records a health check reply.
-    pub fn answered(&mut self, subsystem: Room, round: u64) {
+    pub fn answered(&mut self, subsystem: SubsystemId, round: u64) {
         if round == EXITING {
             self.disconnected(subsystem);
         } else if let Some(tracked) = self.subsystems.get_mut(&subsystem) {
@@ -97,7 +97,7 @@ impl HealthChecks {
     }
 
     /// Evaluates the replies. `works` reports whether a subsystem that has not replied is busy rather than hung.
-    pub fn check(&mut self, now: Duration, works: impl Fn(Room) -> bool) -> Round {
+    pub fn check(&mut self, now: Duration, works: impl Fn(SubsystemId) -> bool) -> Round {
         self.next = now + INTERVAL;
         self.round += 1;
         let mut check = Round { round: self.round, ..Round::default() };
@@ -110,7 +110,7 @@ impl HealthChecks {
                 if is_hung && INTERVAL * tracked.silent >= self.tolerance {
                     check.hang.push(*subsystem);
                 }
-            } else if *subsystem == Room::Controller
+            } else if *subsystem == SubsystemId::Controller
                 || !tracked.has_answered
                 || self.round.is_multiple_of(2)
             {
@@ -126,20 +126,20 @@ impl HealthChecks {
 
 /// Whether the loop of a subsystem runs, or waits for a processor. To wait for a disk counts, too, but for the
 /// controller: the others may have to read an agent or a file, and would have to again if they were restarted.
-pub(super) fn works(subsystem: Room, process: Option<Pid>) -> bool {
+pub(super) fn works(subsystem: SubsystemId, process: Option<Pid>) -> bool {
     let state = match process {
         Some(pid) => fs::read_to_string(format!("/proc/{pid}/stat")).ok(),
         None => thread_of(subsystem),
     };
     match state.as_deref().and_then(state_in) {
         Some('R') => true,
-        Some('D') => subsystem != Room::Controller,
+        Some('D') => subsystem != SubsystemId::Controller,
         _ => false,
     }
 }
 
 /// The status line of the thread that runs a subsystem. A program that embeds the node may have others of that name.
-fn thread_of(subsystem: Room) -> Option<String> {
+fn thread_of(subsystem: SubsystemId) -> Option<String> {
     let mut threads = match ThreadGroup::current() {
         Some(group) => group.tasks(),
         None => fs::read_dir("/proc/self/task").ok()?.flatten().map(|entry| entry.path()).collect(),
@@ -162,10 +162,10 @@ mod tests {
 
     /// At which second each subsystem is found to hang. `answers` says who answers when it is asked.
     fn hang(
-        subsystems: &[Room],
-        answers: impl Fn(u64, Room) -> bool,
-        works: impl Fn(Room) -> bool,
-    ) -> Vec<(u64, Room)> {
+        subsystems: &[SubsystemId],
+        answers: impl Fn(u64, SubsystemId) -> bool,
+        works: impl Fn(SubsystemId) -> bool,
+    ) -> Vec<(u64, SubsystemId)> {
         let mut health = HealthChecks::default();
         let mut found = Vec::new();
         for subsystem in subsystems {
@@ -184,36 +184,36 @@ mod tests {
     #[test]
     fn a_subsystem_that_is_silent_and_idle_hangs_within_seconds_and_nobody_else() {
         // From the tenth second on two of them do not answer.
-        let silent = [Room::Controller, Room::Executor];
+        let silent = [SubsystemId::Controller, SubsystemId::Executor];
         let found = hang(
             &ASKED,
             |second, subsystem| second < 10 || !silent.contains(&subsystem),
             |_| false,
         );
-        assert_eq!(found, [(13, Room::Controller), (14, Room::Executor)]);
+        assert_eq!(found, [(13, SubsystemId::Controller), (14, SubsystemId::Executor)]);
     }
 
     #[test]
     fn a_subsystem_that_works_has_more_time_and_not_for_ever() {
-        let found = hang(&[Room::Scheduler], |second, _| second < 10, |_| true);
-        assert_eq!(found, [(51, Room::Scheduler)]);
+        let found = hang(&[SubsystemId::Scheduler], |second, _| second < 10, |_| true);
+        assert_eq!(found, [(51, SubsystemId::Scheduler)]);
         let mut health = HealthChecks::default();
-        health.connected(Room::Scheduler);
+        health.connected(SubsystemId::Scheduler);
         for second in 0..200 {
             assert_eq!(health.check(Duration::from_secs(second), |_| true).hang, []);
             if second % 35 == 0 {
-                health.answered(Room::Scheduler, second);
+                health.answered(SubsystemId::Scheduler, second);
             }
         }
     }
 
     #[test]
     fn a_subsystem_that_begins_has_more_time_and_a_subsystem_that_ends_may_write_a_slow_disk() {
-        assert_eq!(hang(&[Room::Cib], |_, _| false, |_| false), [(10, Room::Cib)]);
+        assert_eq!(hang(&[SubsystemId::Cib], |_, _| false, |_| false), [(10, SubsystemId::Cib)]);
         let mut health = HealthChecks::default();
-        health.connected(Room::Cib);
-        health.answered(Room::Cib, 1);
-        health.answered(Room::Cib, EXITING);
+        health.connected(SubsystemId::Cib);
+        health.answered(SubsystemId::Cib, 1);
+        health.answered(SubsystemId::Cib, EXITING);
         for second in 0..100 {
             assert_eq!(health.check(Duration::from_secs(second), |_| false).hang, []);
         }
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn a_subsystem_may_be_silent_for_as_long_as_a_node() {
         let mut health = HealthChecks { tolerance: Duration::from_secs(66), ..Default::default() };
-        health.connected(Room::Controller);
+        health.connected(SubsystemId::Controller);
         let hangs =
             |second: &u64| !health.check(Duration::from_secs(*second), |_| false).hang.is_empty();
         assert_eq!((0..100).find(hangs), Some(66));
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_thread_is_seen_to_work_and_to_rest() {
         let (stop, stopped) = std::sync::mpsc::channel::<()>();
-        let rests = std::thread::Builder::new().name(Room::Fencer.name().to_owned());
+        let rests = std::thread::Builder::new().name(SubsystemId::Fencer.name().to_owned());
         let (started, is_started) = std::sync::mpsc::channel();
         let block = move || {
             started.send(()).unwrap();
@@ -239,7 +239,7 @@ mod tests {
         };
         let rests = rests.spawn(block).unwrap();
         is_started.recv().unwrap();
-        cluster_lab::wait_until("the thread blocks", || !works(Room::Fencer, None));
+        cluster_lab::wait_until("the thread blocks", || !works(SubsystemId::Fencer, None));
         drop(stop);
         rests.join().unwrap().unwrap_err();
         let own = std::fs::read_to_string("/proc/thread-self/stat").unwrap();

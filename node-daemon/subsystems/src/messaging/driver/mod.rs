@@ -26,7 +26,7 @@ use cluster_configuration::keys::{Effect, OwnKeys};
 use cluster_configuration::{NodeSettings, SettingsError, directories};
 use cluster_ipc::control::admin::Answer;
 use cluster_ipc::control::server::Caller;
-use cluster_messages::{Address, Body, Ending, Envelope, HealthQuestion, Now, Room, Target};
+use cluster_messages::{Address, Body, Ending, Envelope, HealthQuestion, Now, SubsystemId, Target};
 use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
 use mio::{Token, Waker};
@@ -283,7 +283,7 @@ impl RingLoop {
             for _ in 0..BATCH {
                 match self.inbox.next() {
                     // The node has failed, so the others must not take this for a clean exit.
-                    Ok(Some(Mail::Detach(Room::Messaging))) => return Ok(Ending::Failed),
+                    Ok(Some(Mail::Detach(SubsystemId::Messaging))) => return Ok(Ending::Failed),
                     Ok(Some(mail)) => {
                         if self.take(mail, mailboxes)? {
                             return self.leave(mailboxes);
@@ -365,7 +365,7 @@ impl RingLoop {
         let check = self
             .health
             .check(now, |subsystem| health::works(subsystem, subsystem_socket.process(subsystem)));
-        let from = Address { node: self.running.node.id, room: Room::Messaging };
+        let from = Address { node: self.running.node.id, subsystem: SubsystemId::Messaging };
         for subsystem in check.ask {
             let body = HealthQuestion { round: check.round }.into();
             mailboxes.post(Envelope { from, to: Target::Here(subsystem), body });
@@ -413,14 +413,17 @@ impl RingLoop {
             }
             Mail::Sealed(sealed) => self.messaging.send_sealed(&sealed),
             Mail::Envelope(envelope) => match envelope.body {
-                Body::Stop if envelope.to.room() == Room::Messaging => return Ok(true),
-                Body::HealthQuestion(asked) if envelope.to.room() == Room::Messaging => {
-                    let from = Address { node: envelope.from.node, room: Room::Messaging };
-                    let asker = envelope.from.room;
+                Body::Stop if envelope.to.subsystem() == SubsystemId::Messaging => return Ok(true),
+                Body::HealthQuestion(asked)
+                    if envelope.to.subsystem() == SubsystemId::Messaging =>
+                {
+                    let from =
+                        Address { node: envelope.from.node, subsystem: SubsystemId::Messaging };
+                    let asker = envelope.from.subsystem;
                     mailboxes.post(health::answer(from, asker, asked.round, true));
                 }
-                Body::HealthAnswer(answer) if envelope.to.room() == Room::Messaging => {
-                    self.health.answered(envelope.from.room, answer.round);
+                Body::HealthAnswer(answer) if envelope.to.subsystem() == SubsystemId::Messaging => {
+                    self.health.answered(envelope.from.subsystem, answer.round);
                 }
                 _ => self.messaging.send(&envelope),
             },

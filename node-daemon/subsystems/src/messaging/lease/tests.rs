@@ -66,7 +66,7 @@ impl Host {
         let (settings, _) = Settings::start(me.into(), &section, &voters).unwrap();
         let votes = quorum::Votes::new(settings, Default::default());
         let mut messaging = Messaging::new(me, vec![], votes, Box::new(Nowhere));
-        messaging.attach(Room::Fencer);
+        messaging.attach(SubsystemId::Fencer);
         let configuration =
             EndpointConfiguration { ring: cluster.ring(), links: cluster.links(), keyring: None };
         Host {

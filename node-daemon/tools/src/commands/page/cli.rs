@@ -194,8 +194,8 @@ fn readers(board: Arc<Board>) -> impl Fn(u32) -> bool {
     let sees_all = own.is_some_and(|own| acl::is_exempt(&own.user))
         && std::env::var_os(USER_VARIABLE).is_none();
     move |user| {
-        let glance = board.glance();
-        let seen = glance.seen.filter(|_| sees_all && glance.contact == Contact::Present);
+        let snapshot = board.snapshot();
+        let seen = snapshot.seen.filter(|_| sees_all && snapshot.contact == Contact::Present);
         let is_open = seen.is_some_and(|seen| !acl::is_enabled(&seen.cib, now()));
         authority.access_of_user(user).is_some_and(|access| access.privileged || is_open)
     }

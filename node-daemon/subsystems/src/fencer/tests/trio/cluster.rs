@@ -80,7 +80,7 @@ pub struct Setup {
 
 #[derive(Default)]
 struct Node {
-    fencer: Option<FencerRoom<Nobody>>,
+    fencer: Option<FencerSubsystem<Nobody>>,
     has_messaging: bool,
     /// Its ring's sequence number and members.
     ring: (u64, Vec<usize>),
@@ -194,31 +194,35 @@ impl Trio {
 
     /// `None` stands for the passing of time.
     fn deliver(&mut self, at: usize, body: Option<Body>) {
-        self.deliver_all(VecDeque::from([(Room::Messaging, at, at, body)]));
+        self.deliver_all(VecDeque::from([(SubsystemId::Messaging, at, at, body)]));
     }
 
     /// Each entry has the sending subsystem and node, and the receiving node.
-    fn deliver_all(&mut self, mut queue: VecDeque<(Room, usize, usize, Option<Body>)>) {
-        while let Some((room, from, at, body)) = queue.pop_front() {
+    fn deliver_all(&mut self, mut queue: VecDeque<(SubsystemId, usize, usize, Option<Body>)>) {
+        while let Some((subsystem, from, at, body)) = queue.pop_front() {
             let time = Duration::from_secs(self.second);
             let now = Now { elapsed: time, wall: time, ..Now::default() };
             let (mut out, is_running) = (Outputs::default(), self.is_running(at));
             let Some(fencer) = self.nodes[at].fencer.as_mut().filter(|_| is_running) else {
                 continue;
             };
-            let (from, to) = (Address { node: id(from), room }, Target::Here(Room::Fencer));
+            let (from, to) =
+                (Address { node: id(from), subsystem }, Target::Here(SubsystemId::Fencer));
             match body {
                 None => fencer.handle_timeout(now, &mut out),
                 Some(body) => fencer.handle(now, Envelope { from, to, body }, &mut out),
             }
             for (to, body) in out.envelopes {
                 let is_meant = |other: &usize| {
-                    [Target::All(Room::Fencer), Target::Node(id(*other), Room::Fencer)]
-                        .contains(&to)
+                    [
+                        Target::All(SubsystemId::Fencer),
+                        Target::Node(id(*other), SubsystemId::Fencer),
+                    ]
+                    .contains(&to)
                 };
                 self.observe(at, &body);
                 for other in self.partition(at).into_iter().filter(is_meant) {
-                    queue.push_back((Room::Fencer, at, other, Some(body.clone())));
+                    queue.push_back((SubsystemId::Fencer, at, other, Some(body.clone())));
                 }
             }
         }
@@ -238,7 +242,7 @@ impl Trio {
 
     pub fn tell(&mut self, from: usize, at: usize, message: ToFencer) {
         let body = Some(message.into());
-        self.deliver_all(VecDeque::from([(Room::Fencer, from, at, body)]));
+        self.deliver_all(VecDeque::from([(SubsystemId::Fencer, from, at, body)]));
     }
 
     fn relies_on_watchdog(&self, at: usize) -> bool {
@@ -291,10 +295,15 @@ impl Trio {
             let group = Vec::from_iter(running.into_iter().map(id));
             let mut ring = ring_of_three(self.nodes[at].ring.0, members);
             ring.quorate = self.is_quorate(at) || at == 0 && self.is(Mutation::MissQuorumLoss);
-            let group =
-                GroupView { room: Room::Fencer, members: group, joined: vec![], left: vec![] };
+            let group = GroupView {
+                subsystem: SubsystemId::Fencer,
+                members: group,
+                joined: vec![],
+                left: vec![],
+            };
             views.extend(
-                [ring.into(), group.into()].map(|view| (Room::Messaging, at, at, Some(view))),
+                [ring.into(), group.into()]
+                    .map(|view| (SubsystemId::Messaging, at, at, Some(view))),
             );
         }
         self.deliver_all(views);
@@ -330,11 +339,12 @@ impl Trio {
         let sees_claim = at == TARGET && !self.is(Mutation::MissActivity);
         let timeout = (at != TARGET || self.setup.is_armed).then_some(Duration::from_secs(TIMEOUT));
         let name = format!("n{}", at + 1);
-        let mut fencer = FencerRoom::new(id(at), &name, Nobody, self.last_ring * 3 + at as u64)
-            .unwrap()
-            .with_watchdog(timeout)
-            .with_supervisor(false)
-            .with_activity(move || sees_claim && has_claim.load(Ordering::Relaxed));
+        let mut fencer =
+            FencerSubsystem::new(id(at), &name, Nobody, self.last_ring * 3 + at as u64)
+                .unwrap()
+                .with_watchdog(timeout)
+                .with_supervisor(false)
+                .with_activity(move || sees_claim && has_claim.load(Ordering::Relaxed));
         if at == TARGET && !self.is(Mutation::NoMark) {
             fencer = fencer.with_boot_mark(self.mark.0.clone());
         }
@@ -472,7 +482,8 @@ impl Trio {
     fn wait(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.second += 1;
-            let may_live = self.nodes[TARGET].fencer.as_ref().is_some_and(FencerRoom::may_live);
+            let may_live =
+                self.nodes[TARGET].fencer.as_ref().is_some_and(FencerSubsystem::may_live);
             if may_live || self.is_paused {
                 self.fed = self.fed.map(|_| self.second);
             } else if self.fed.is_some_and(|fed| self.second >= fed + 2 * TIMEOUT) {

@@ -12,13 +12,13 @@ use cluster_configuration::{directories, settings};
 use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::accounts::cluster_user;
-use cluster_messages::{Address, CibKept, Ending, Envelope, RelayAnswer, Room, Target};
+use cluster_messages::{Address, CibKept, Ending, Envelope, RelayAnswer, SubsystemId, Target};
 use cluster_policy::input::time::LOCAL;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
 use cluster_subsystems::clients::Server;
-use cluster_subsystems::executor::{ExecutorRoom, NetworkLinks, RealExecutor};
-use cluster_subsystems::fencer::{BootMark, FencerRoom, RealAgents, WatchdogCheck};
+use cluster_subsystems::executor::{ExecutorSubsystem, NetworkLinks, RealExecutor};
+use cluster_subsystems::fencer::{BootMark, FencerSubsystem, RealAgents, WatchdogCheck};
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_subsystems::scheduler::inputs::InputFiles;
 use cluster_subsystems::transport::make_private;
@@ -30,20 +30,20 @@ use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 
 use super::activity::Activity;
-use super::event_loop::{EventLoop, FIRST_TOKEN, Resident};
+use super::event_loop::{EventLoop, FIRST_TOKEN, PolledSubsystem};
 use super::executor::Executor;
 use super::fence_agents::AllAgents;
 use super::{
     Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence,
 };
 
-impl Resident for CibManager {}
-impl Resident for Attributes {}
-impl Resident for Controller {}
-impl Resident for Scheduler {}
+impl PolledSubsystem for CibManager {}
+impl PolledSubsystem for Attributes {}
+impl PolledSubsystem for Controller {}
+impl PolledSubsystem for Scheduler {}
 
-impl Resident for Server {
-    fn settle(&mut self, registry: &Registry) -> io::Result<()> {
+impl PolledSubsystem for Server {
+    fn register(&mut self, registry: &Registry) -> io::Result<()> {
         self.register(registry)
     }
 
@@ -52,15 +52,15 @@ impl Resident for Server {
     }
 }
 
-impl Resident for ExecutorRoom<RealExecutor> {
-    fn settle(&mut self, registry: &Registry) -> io::Result<()> {
+impl PolledSubsystem for ExecutorSubsystem<RealExecutor> {
+    fn register(&mut self, registry: &Registry) -> io::Result<()> {
         let descriptor = self.local().as_raw_fd();
         registry.register(&mut SourceFd(&descriptor), Token(FIRST_TOKEN), Interest::READABLE)?;
         self.settle_links(registry, FIRST_TOKEN)
     }
 }
 
-impl Resident for FencerRoom<RealAgents> {
+impl PolledSubsystem for FencerSubsystem<RealAgents> {
     fn ready(&mut self, event: &Event) {
         self.agents_mut().ready(event);
     }
@@ -70,7 +70,7 @@ impl Resident for FencerRoom<RealAgents> {
     }
 }
 
-impl Resident for FencerRoom<AllAgents> {
+impl PolledSubsystem for FencerSubsystem<AllAgents> {
     fn ready(&mut self, event: &Event) {
         self.agents_mut().ready(event);
     }
@@ -85,18 +85,18 @@ impl Resident for FencerRoom<AllAgents> {
 /// # Errors
 /// When the subsystem cannot start, or polling fails.
 pub fn run(
-    room: Room,
+    subsystem: SubsystemId,
     node: &NodeSettings,
     clock: Clock,
     outbox: &dyn Outbox,
     inside: EventLoop,
 ) -> io::Result<Ending> {
-    run_with(room, node, clock, outbox, inside, None)
+    run_with(subsystem, node, clock, outbox, inside, None)
 }
 
 /// `agents` are those of the program that embeds the node, if one does.
 pub(crate) fn run_with(
-    room: Room,
+    subsystem: SubsystemId,
     node: &NodeSettings,
     clock: Clock,
     outbox: &dyn Outbox,
@@ -105,19 +105,21 @@ pub(crate) fn run_with(
 ) -> io::Result<Ending> {
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
-    precedence::take(room, node);
-    let inside = match room {
+    precedence::take(subsystem, node);
+    let inside = match subsystem {
         // The others only answer.
-        Room::Controller | Room::Executor | Room::Fencer => inside.minding_absence(node.clone()),
+        SubsystemId::Controller | SubsystemId::Executor | SubsystemId::Fencer => {
+            inside.minding_absence(node.clone())
+        }
         _ => inside,
     };
-    match room {
-        Room::Cib => {
+    match subsystem {
+        SubsystemId::Cib => {
             let files = CibFiles::new(&directories::directory(&node.state, "cib"))?;
-            let from = Address { node: me, room };
+            let from = Address { node: me, subsystem };
             let own = inside.mailbox();
             let store = BackgroundStore::new(files, move || {
-                let (to, body) = (Target::Here(Room::Cib), CibKept.into());
+                let (to, body) = (Target::Here(SubsystemId::Cib), CibKept.into());
                 own.put(Mail::Envelope(Box::new(Envelope { from, to, body })));
             })?;
             let state = node.state.clone();
@@ -133,13 +135,13 @@ pub(crate) fn run_with(
             let check = WatchdogCheck { node: name.to_owned(), own: watchdog_time(node) };
             inside.run(me, clock, outbox, manager.with_system_groups().with_watchdog(check))
         }
-        Room::Attributes => inside.run(me, clock, outbox, attribute_snapshot::manager(node)),
-        Room::Scheduler => {
+        SubsystemId::Attributes => inside.run(me, clock, outbox, attribute_snapshot::manager(node)),
+        SubsystemId::Scheduler => {
             let inputs = InputFiles::new(&directories::directory(&node.state, "pengine"))?;
             let scheduler = Scheduler::new(0).with_zone(LOCAL).keeping(Box::new(inputs));
             inside.run(me, clock, outbox, scheduler.warning_of(preflight::unsupported))
         }
-        Room::Controller => {
+        SubsystemId::Controller => {
             let controller = definitions::restore(Controller::new(me, name, seed), node);
             let controller = super::health_checks::restore(controller, node)?;
             let controller = controller.with_watchdog(node.watchdog.is_some());
@@ -153,7 +155,7 @@ pub(crate) fn run_with(
             let controller = controller.with_clients_of(&Understood::here().feature_set);
             inside.run(me, clock, outbox, controller.with_zone(LOCAL))
         }
-        Room::Executor => {
+        SubsystemId::Executor => {
             let scratch = scratch(node)?;
             let mut paths = AgentPaths::below(node.ocf_root.clone());
             paths.fence.clone_from(&node.fence_agents);
@@ -175,12 +177,12 @@ pub(crate) fn run_with(
             let local =
                 local.with_boot_mark(BootMark::of(&directories::runtime(&node.state, &node.ipc)));
             // Programs that spoke with an executor before this one are to connect anew.
-            let (from, to) = (Address { node: me, room }, Target::Here(Room::Clients));
+            let (from, to) = (Address { node: me, subsystem }, Target::Here(SubsystemId::Clients));
             outbox.post(Envelope { from, to, body: RelayAnswer::Began.into() });
             let key = variable("PCMK_authkey_location").unwrap_or_else(|| KEY_FILE.to_owned());
             let ciphers = variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
             let links = NetworkLinks::new(name, key.into(), &ciphers);
-            let executor = |local| ExecutorRoom::new(name, local).with_links(Box::new(links));
+            let executor = |local| ExecutorSubsystem::new(name, local).with_links(Box::new(links));
             match agents {
                 None => inside.run(
                     me,
@@ -194,7 +196,7 @@ pub(crate) fn run_with(
                 }
             }
         }
-        Room::Fencer => {
+        SubsystemId::Fencer => {
             let secrets = SecretStore::new(settings::secrets_of(&node.state));
             let mut environment = node.environment.clone();
             environment.extend(fencing::process::fencer_environment());
@@ -203,7 +205,7 @@ pub(crate) fn run_with(
             let programs = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
             let devices = agents.map(|agents| agents.fence_devices).unwrap_or_default();
             let agents = AllAgents::new(name, programs, devices, secrets, inside.registry())?;
-            let fencer = FencerRoom::new(me, name, agents, seed).map_err(io::Error::other)?;
+            let fencer = FencerSubsystem::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_zone(LOCAL);
             let fencer = fencer.with_supervisor(
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| !sbd.resets_failed_node()),
@@ -220,14 +222,17 @@ pub(crate) fn run_with(
                 fencer.with_boot_mark(BootMark::of(&directories::runtime(&node.state, &node.ipc))),
             )
         }
-        Room::Clients => {
+        SubsystemId::Clients => {
             let server = Server::new(me, name, &node.ipc, FIRST_TOKEN)?;
             let awaits =
                 Sbd::in_use(&node.ipc).is_some_and(|sbd| sbd.start_sync() != StartSync::Off);
             inside.run(me, clock, outbox, server.awaiting_sbd(awaits))
         }
-        Room::Messaging | Room::Supervisor | Room::Watchdog | Room::Observer => {
-            Err(io::Error::other(format!("{room} cannot be run as an ordinary subsystem")))
+        SubsystemId::Messaging
+        | SubsystemId::Supervisor
+        | SubsystemId::Watchdog
+        | SubsystemId::Observer => {
+            Err(io::Error::other(format!("{subsystem} cannot be run as an ordinary subsystem")))
         }
     }
 }

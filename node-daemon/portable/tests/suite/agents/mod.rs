@@ -36,7 +36,7 @@ impl Node {
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(BINARY);
         command.args(line.split(' ')).current_dir(&self.0).stdin(Stdio::null()).env_clear();
-        command.env("PATH", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/agents"));
+        command.env("PATH", concat!(env!("CARGO_MANIFEST_DIR"), "/tests/suite/agents"));
         command
     }
 

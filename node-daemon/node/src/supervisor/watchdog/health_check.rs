@@ -4,14 +4,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_incident::event::Event;
-use cluster_messages::{HealthAnswer, Room};
+use cluster_messages::{HealthAnswer, SubsystemId};
 use fencing::watchdog::{Feeder, FeederInput, FeederOutput, FeedingPlan};
 
 /// Subsystems that must answer. The scheduler may calculate for long, and the others follow these.
-pub(super) const VITAL: [Room; 5] =
-    [Room::Messaging, Room::Cib, Room::Fencer, Room::Executor, Room::Controller];
+pub(super) const VITAL: [SubsystemId; 5] = [
+    SubsystemId::Messaging,
+    SubsystemId::Cib,
+    SubsystemId::Fencer,
+    SubsystemId::Executor,
+    SubsystemId::Controller,
+];
 
-/// What a [`Vigil`] wants done.
+/// What a [`HealthCheck`] wants done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Duty {
     /// Ask all vital subsystems.
@@ -25,7 +30,7 @@ const NO_QUORUM: &str = "it has no quorum, and resources may be active on it";
 
 /// See the [module](self).
 #[derive(Debug)]
-pub(super) struct Vigil {
+pub(super) struct HealthCheck {
     feeder: Feeder,
     pace: Duration,
     round: u64,
@@ -35,7 +40,7 @@ pub(super) struct Vigil {
     /// When to arm the watchdog at the latest, until it is armed.
     arm_by: Option<Duration>,
     /// Who has not answered in this round, or is not fit.
-    missing: BTreeSet<Room>,
+    missing: BTreeSet<SubsystemId>,
     /// Whether the fencer has answered in this round that the node must be reset.
     lacks_quorum: bool,
     failed_rounds: u32,
@@ -45,11 +50,11 @@ pub(super) struct Vigil {
     event: Option<Option<String>>,
 }
 
-impl Vigil {
+impl HealthCheck {
     /// For a newly armed watchdog on a node that runs no resources yet. The host must be reset within twice `timeout`.
-    pub fn new(now: Duration, timeout: Duration) -> Vigil {
+    pub fn new(now: Duration, timeout: Duration) -> HealthCheck {
         let plan = FeedingPlan::new(timeout);
-        Vigil {
+        HealthCheck {
             feeder: Feeder::new(now, plan.device).trusting(plan.trust),
             pace: plan.device / 8,
             round: 0,
@@ -66,11 +71,11 @@ impl Vigil {
 
     /// For a node whose watchdog was armed earlier and that may have been declared dead since. The watchdog is still
     /// counting, and opening it would send a keepalive. If the timeout passes without a reset, it was not armed.
-    pub fn resumed(now: Duration, timeout: Duration) -> Vigil {
+    pub fn resumed(now: Duration, timeout: Duration) -> HealthCheck {
         let plan = FeedingPlan::new(timeout);
         let feeder = Feeder::resuming(now, plan.device).trusting(plan.trust);
         let arm_by = Some(now + timeout + Duration::from_secs(1));
-        Vigil { feeder, arm_by, ..Vigil::new(now, timeout) }
+        HealthCheck { feeder, arm_by, ..HealthCheck::new(now, timeout) }
     }
 
     pub fn tick(&mut self, now: Duration, duties: &mut Vec<Duty>) {
@@ -86,7 +91,7 @@ impl Vigil {
             if self.missing.is_empty() { 0 } else { self.failed_rounds.saturating_add(1) };
         // One round is missed at each start, and costs no keepalive.
         if self.failed_rounds > 1 && !self.is_told {
-            let names: Vec<&str> = self.missing.iter().map(|room| room.name()).collect();
+            let names: Vec<&str> = self.missing.iter().map(|subsystem| subsystem.name()).collect();
             let cause = match self.lacks_quorum {
                 true => NO_QUORUM.to_owned(),
                 false => format!("these subsystems fail the health check: {}", names.join(", ")),
@@ -108,12 +113,13 @@ impl Vigil {
     pub fn answered(
         &mut self,
         now: Duration,
-        room: Room,
+        subsystem: SubsystemId,
         answer: HealthAnswer,
         duties: &mut Vec<Duty>,
     ) {
-        self.lacks_quorum |= room == Room::Fencer && answer.round == self.round && !answer.is_fit;
-        let counts = answer.round == self.round && answer.is_fit && self.missing.remove(&room);
+        self.lacks_quorum |=
+            subsystem == SubsystemId::Fencer && answer.round == self.round && !answer.is_fit;
+        let counts = answer.round == self.round && answer.is_fit && self.missing.remove(&subsystem);
         if counts && self.missing.is_empty() {
             if std::mem::take(&mut self.is_told) {
                 log::info!("watchdog: keepalives resumed");
@@ -154,51 +160,66 @@ mod tests {
     }
 
     /// For 10 s: the device has 8 s, and the rounds are one second apart.
-    fn vigil() -> Vigil {
-        Vigil::new(at(0), Duration::from_secs(10))
+    fn health_check() -> HealthCheck {
+        HealthCheck::new(at(0), Duration::from_secs(10))
     }
 
-    fn ask(vigil: &mut Vigil, now: Duration) -> Vec<Duty> {
+    fn ask(health_check: &mut HealthCheck, now: Duration) -> Vec<Duty> {
         let mut duties = Vec::new();
-        vigil.tick(now, &mut duties);
+        health_check.tick(now, &mut duties);
         duties
     }
 
-    fn answer(vigil: &mut Vigil, now: Duration, round: u64, rooms: &[Room]) -> Vec<Duty> {
+    fn answer(
+        health_check: &mut HealthCheck,
+        now: Duration,
+        round: u64,
+        subsystems: &[SubsystemId],
+    ) -> Vec<Duty> {
         let mut duties = Vec::new();
-        for room in rooms {
-            vigil.answered(now, *room, HealthAnswer { round, is_fit: true }, &mut duties);
+        for subsystem in subsystems {
+            health_check.answered(
+                now,
+                *subsystem,
+                HealthAnswer { round, is_fit: true },
+                &mut duties,
+            );
         }
         duties
     }
 
     #[test]
     fn fed_while_all_answer() {
-        let mut vigil = vigil();
-        assert_eq!(ask(&mut vigil, at(0)), [Duty::Feed, Duty::Ask(1)]);
-        assert_eq!(answer(&mut vigil, at(1), 1, &VITAL), []);
-        assert_eq!(ask(&mut vigil, at(10)), [Duty::Ask(2)]);
-        assert_eq!(answer(&mut vigil, at(11), 2, &VITAL), []);
-        assert_eq!(ask(&mut vigil, at(20)), [Duty::Ask(3)]);
-        assert_eq!(answer(&mut vigil, at(21), 3, &VITAL), []);
-        assert_eq!(ask(&mut vigil, at(27)), [Duty::Feed], "a third of the device's time");
+        let mut health_check = health_check();
+        assert_eq!(ask(&mut health_check, at(0)), [Duty::Feed, Duty::Ask(1)]);
+        assert_eq!(answer(&mut health_check, at(1), 1, &VITAL), []);
+        assert_eq!(ask(&mut health_check, at(10)), [Duty::Ask(2)]);
+        assert_eq!(answer(&mut health_check, at(11), 2, &VITAL), []);
+        assert_eq!(ask(&mut health_check, at(20)), [Duty::Ask(3)]);
+        assert_eq!(answer(&mut health_check, at(21), 3, &VITAL), []);
+        assert_eq!(ask(&mut health_check, at(27)), [Duty::Feed], "a third of the device's time");
     }
 
     #[test]
     fn not_fed_while_one_is_silent_unfit_or_late() {
         for answers in 0..3 {
-            let mut vigil = vigil();
+            let mut health_check = health_check();
             let (mut fed, mut duties) = (0, Vec::new());
             for second in 0..20 {
-                duties.extend(ask(&mut vigil, at(second * 10)));
-                duties.extend(answer(&mut vigil, at(second * 10 + 1), second + 1, &VITAL[..4]));
+                duties.extend(ask(&mut health_check, at(second * 10)));
+                duties.extend(answer(
+                    &mut health_check,
+                    at(second * 10 + 1),
+                    second + 1,
+                    &VITAL[..4],
+                ));
                 let last = match answers {
                     0 => None,
                     1 => Some(HealthAnswer { round: second + 1, is_fit: false }),
                     _ => Some(HealthAnswer { round: second, is_fit: true }),
                 };
                 if let Some(last) = last {
-                    vigil.answered(at(second * 10 + 2), VITAL[4], last, &mut duties);
+                    health_check.answered(at(second * 10 + 2), VITAL[4], last, &mut duties);
                 }
                 fed += duties.drain(..).filter(|duty| *duty == Duty::Feed).count();
             }
@@ -208,16 +229,16 @@ mod tests {
 
     #[test]
     fn somebody_else_is_no_replacement() {
-        let mut vigil = vigil();
-        ask(&mut vigil, at(0));
-        answer(&mut vigil, at(1), 1, &VITAL[..4]);
-        answer(&mut vigil, at(1), 1, &[Room::Scheduler, Room::Cib]);
-        assert_eq!(vigil.missing, BTreeSet::from([VITAL[4]]));
+        let mut health_check = health_check();
+        ask(&mut health_check, at(0));
+        answer(&mut health_check, at(1), 1, &VITAL[..4]);
+        answer(&mut health_check, at(1), 1, &[SubsystemId::Scheduler, SubsystemId::Cib]);
+        assert_eq!(health_check.missing, BTreeSet::from([VITAL[4]]));
     }
 
     #[test]
     fn a_device_that_may_run_is_left_alone_until_all_are_well_or_its_time_is_over() {
-        let resumed = || Vigil::resumed(at(0), Duration::from_secs(10));
+        let resumed = || HealthCheck::resumed(at(0), Duration::from_secs(10));
         let mut well = resumed();
         assert_eq!(ask(&mut well, at(0)), [Duty::Ask(1)]);
         assert_eq!(answer(&mut well, at(1), 1, &VITAL), [Duty::Arm]);

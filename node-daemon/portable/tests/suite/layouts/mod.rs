@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::inputs::Folder;
 
 fn read(name: &str) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/offline/layouts");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suite/layouts");
     std::fs::read_to_string(folder.join(name).with_extension("toml")).unwrap()
 }
 
