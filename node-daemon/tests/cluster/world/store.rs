@@ -113,7 +113,7 @@ impl Disk {
         };
         let records: Option<Vec<Record>> =
             self.pending.iter_mut().map(|step| step.2.take()).collect();
-        let records = records.filter(|_| self.files.subsystem() > 0 && self.random.bool());
+        let records = records.filter(|_| self.files.room() > 0 && self.random.bool());
         let calls = if records.is_some() { 3 } else { CALLS };
         self.system.fail_after(may_fail.then(|| self.random.u32(0..calls)));
         while let Some(operation) = self.local_changes.first() {

@@ -84,7 +84,7 @@ impl World {
         let of_node = |(_, sim): (_, &SimNode)| {
             let timed: [&dyn Subsystem; 5] =
                 [&sim.cib, &sim.attributes, &sim.executor, &sim.fencer, &sim.controller];
-            let awake = timed.into_iter().filter(|one| !sim.hanging.contains(&one.subsystem()));
+            let awake = timed.into_iter().filter(|one| !sim.hanging.contains(&one.id()));
             awake.filter_map(|one| one.poll_timeout()).min()
         };
         self.going().filter_map(of_node).chain(self.next_remote_moment()).min()
