@@ -60,7 +60,6 @@ pub enum EndpointOutput {
 }
 
 /// The times from which a lease on the membership can be derived.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Evidence {
@@ -130,20 +129,17 @@ impl Endpoint {
 
     /// Enables reporting, through [`Endpoint::take_unlisted`], of nodes that have the cluster's encryption key but are
     /// not in the nodelist.
-    #[doc(hidden)]
     pub fn report_unlisted(&mut self) {
         self.links.reports_unlisted = true;
     }
 
     /// Takes the id and address of the latest sender that has the cluster's encryption key but is not in the nodelist.
     /// Its datagram may have been a replay.
-    #[doc(hidden)]
     pub fn take_unlisted(&mut self) -> Option<(NodeId, SocketAddr)> {
         self.links.unlisted.take()
     }
 
     /// See [`Evidence`].
-    #[doc(hidden)]
     pub fn evidence(&self) -> Evidence {
         let env = &self.node.protocol().env;
         Evidence {
@@ -155,7 +151,6 @@ impl Endpoint {
     }
 
     /// The other members of the last installed ring. An answer that is older than `validity` confirms nothing.
-    #[doc(hidden)]
     pub fn contacts(&self, validity: Duration, now: Time) -> impl Iterator<Item = Contact> {
         let accusers = &self.node.protocol().env.accusers;
         self.links.contacts(validity, now).map(|contact| Contact {
@@ -221,13 +216,11 @@ impl Endpoint {
     }
 
     /// Starts to watch for a peer that sends with this loaded key, or stops with `None`.
-    #[doc(hidden)]
     pub fn watch_key(&mut self, key: Option<KeyId>) {
         self.links.watched_key = key.map(|key| (key, false));
     }
 
     /// Whether a peer has sent with the key of [`Endpoint::watch_key`].
-    #[doc(hidden)]
     pub fn is_watched_key_used(&self) -> bool {
         self.links.watched_key.is_some_and(|(_, is_used)| is_used)
     }

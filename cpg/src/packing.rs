@@ -170,7 +170,7 @@ impl Outbox {
 /// A malformed packet payload. The rest of the packet is discarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
-pub enum PackingError {
+pub(crate) enum PackingError {
     #[error("malformed packet: a message chunk is longer than the packet")]
     Truncated,
     #[error("unknown chunk flags {0}")]

@@ -217,7 +217,7 @@ pub fn read_levels(section: roxmltree::Node<'_, '_>) -> (Vec<LevelDefinition>, V
 }
 
 /// Reads one `fencing-level` element.
-pub fn read_level(node: roxmltree::Node<'_, '_>) -> Result<LevelDefinition, String> {
+pub(crate) fn read_level(node: roxmltree::Node<'_, '_>) -> Result<LevelDefinition, String> {
     let id = node.attribute("id").unwrap_or_default().to_owned();
     let at = |what: &str, error: &dyn std::fmt::Display| {
         format!("fencing-level '{id}': {what}: {error}")

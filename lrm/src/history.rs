@@ -16,7 +16,6 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 use crate::watch::SETTING;
 
 /// In the reason of a degraded monitor whose health check is not known to have passed.
-#[doc(hidden)]
 pub const NEVER_PASSED: &str = "it has never passed";
 
 /// What stands for the unknown transition of a result without a key.

@@ -114,7 +114,6 @@ pub fn log_environment(
 
 /// The environment variables that the named Pacemaker 2.1 daemon passes to all agents, in addition to those from
 /// [`log_environment`]. An inherited `debug` option is not overridden.
-#[doc(hidden)]
 #[must_use]
 pub fn daemon_environment(
     daemon: &str,

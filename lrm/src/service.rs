@@ -48,7 +48,6 @@ pub enum ServiceOutput {
     /// Check that the cluster's `fencing-watchdog-timeout`, if set, is compatible with this host's watchdog.
     CheckWatchdog(Option<String>),
     /// The units that the cluster manages on this host.
-    #[doc(hidden)]
     Units(crate::systemd::ManagedUnits),
 }
 

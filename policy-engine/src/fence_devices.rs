@@ -71,7 +71,6 @@ pub fn fence_devices(document: &Document, node: &str, now: DateTime) -> FenceDev
 }
 
 /// The same for each of several nodes.
-#[doc(hidden)]
 pub fn of_nodes(
     document: &Document,
     nodes: &[&str],

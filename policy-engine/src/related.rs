@@ -22,7 +22,6 @@ pub fn related_resources(cib: &Document, now: DateTime) -> BTreeMap<String, usiz
 }
 
 /// Each primitive other than a fence device, with those that are ordered directly after it.
-#[doc(hidden)]
 pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>> {
     let document = upgraded_configuration(cib);
     let generated = input::generate(&document);
@@ -35,7 +34,6 @@ pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>>
 }
 
 /// What must wait while an action of a primitive is in flight, if it may leave that primitive running.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Conflicts {
     /// The resources that depend on it, with all else in their groups and clones. None of their actions may run.
@@ -59,7 +57,6 @@ pub struct Conflicts {
 /// that affects resources without any constraint.
 ///
 /// Also returns sets like [`related_resources`], in which neither capacity nor a clone without a primary links anything.
-#[doc(hidden)]
 pub fn conflicts(
     cib: &Document,
     now: DateTime,

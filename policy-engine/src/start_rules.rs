@@ -67,7 +67,6 @@ impl StartRules {
     }
 }
 
-#[doc(hidden)]
 impl StartRules {
     /// Whether a primitive of this id is configured.
     pub fn contains(&self, resource: &str) -> bool {
@@ -127,7 +126,6 @@ pub fn start_rules(cib: &Document, now: DateTime) -> StartRules {
 
 /// Whether a resource could be active on a node that has no quorum and has stopped all that it knew of. That is so if
 /// one may start without quorum, or is unmanaged and so may have been started by hand. Reads a CIB or its `configuration`.
-#[doc(hidden)]
 pub fn allows_activity_without_quorum(cib: &Document, now: DateTime) -> bool {
     let mut document = Document::new("cib");
     let configuration = cib.root().child("configuration").unwrap_or(cib.root());

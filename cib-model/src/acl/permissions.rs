@@ -29,7 +29,6 @@ pub fn is_exempt(user: &str) -> bool {
 }
 
 /// The user of a request from a remote node, for the CIB manager. No Unix user has a colon in its name.
-#[doc(hidden)]
 pub fn remote_user(user: &str, node: &str) -> String {
     format!("{user}:{node}")
 }

@@ -9,7 +9,6 @@ use crate::validate::conforms;
 
 /// Whether ACLs have visibly removed something from a cluster's CIB: its schema's name, or a part that the schema requires
 /// or another refers to. The CIB manager accepts no invalid configuration.
-#[doc(hidden)]
 pub fn is_partial(cib: &Document) -> bool {
     let options = cib.root().child("configuration").and_then(|all| all.child("crm_config"));
     let may_have_acls = options.is_some_and(|section| {
@@ -22,7 +21,6 @@ pub fn is_partial(cib: &Document) -> bool {
 }
 
 /// Marks a [partial](is_partial) CIB as not validated, so that it can still be interpreted.
-#[doc(hidden)]
 pub fn with_schema(mut cib: Document) -> Document {
     if is_partial(&cib) {
         cib.set_attribute(cib.root_id(), "validate-with", "none");

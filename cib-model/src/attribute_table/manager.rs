@@ -311,7 +311,6 @@ impl AttributeManager {
     }
 
     /// Continues with a member under its real name, which became known after it had joined under a placeholder.
-    #[doc(hidden)]
     pub fn rename_member(&mut self, old: &str, new: &str) {
         if !self.members.remove(old) {
             return;

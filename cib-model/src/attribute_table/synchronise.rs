@@ -59,7 +59,6 @@ impl AttributeManager {
     }
 
     /// Learns which values are published from a snapshot whose entries have just been applied.
-    #[doc(hidden)]
     pub fn learn_published(&mut self, snapshot: &[Update]) {
         self.learn_from(by_value(snapshot));
     }

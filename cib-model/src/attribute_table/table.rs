@@ -83,7 +83,6 @@ impl Attribute {
 
     /// The entries that a table or snapshot has for one of this attribute's values: the current value, after an unset one
     /// if the node has no published value yet. A reader that applies them in order gets the current value.
-    #[doc(hidden)]
     pub fn entries(&self, value: &Value) -> impl Iterator<Item = Option<String>> + use<> {
         let is_first = self.is_being_dampened() && !value.is_published && value.current.is_some();
         is_first.then_some(None).into_iter().chain([value.current.clone()])

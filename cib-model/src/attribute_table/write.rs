@@ -185,7 +185,6 @@ impl AttributeManager {
 
     /// Takes the current values that the CIB may have lost while their attribute is being dampened, each with
     /// the user whose ACLs apply. The caller adds each one only if the CIB has no value for that node.
-    #[doc(hidden)]
     pub fn take_values_to_fill(&mut self) -> Vec<(CibChange, Option<String>)> {
         let mut fills = Vec::new();
         for name in std::mem::take(&mut self.to_fill) {

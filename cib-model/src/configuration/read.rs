@@ -58,7 +58,7 @@ impl Configuration {
         Configuration::export_with(cib, options, &Secrets::of(cib))
     }
 
-    #[doc(hidden)]
+    /// Exports a CIB, and takes from `secrets` which further parameters are secret.
     pub fn export_with(
         cib: &Document,
         options: ExportOptions,

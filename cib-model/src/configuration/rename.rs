@@ -11,7 +11,6 @@ use crate::{Document, Element};
 
 impl Configuration {
     /// The new ids by the old ones, for the renames that `current` has yet to undergo.
-    #[doc(hidden)]
     pub fn renames_in(&self, current: &Document) -> Result<BTreeMap<String, String>, Error> {
         let owners = Owners::of(current);
         let error = |table, id, message: String| {

@@ -56,12 +56,6 @@ fn parameters(cib: &Document) -> BTreeMap<&str, BTreeSet<(&str, &str)>> {
     all.filter(|(_, pairs)| !pairs.is_empty()).collect()
 }
 
-/// The primitives and bundles that `after` deletes or gives another agent, or whose agent and parameters it hands to
-/// another id. Fence devices are left out, because a stopped one cannot fence.
-pub fn retired(before: &Document, after: &Document) -> BTreeSet<String> {
-    retired_by(before, &Settings::unconditional(after))
-}
-
 /// [`retired`], with the options that are in force after the change.
 pub fn retired_by(before: &Document, after: &Settings<'_>) -> BTreeSet<String> {
     let (leaves_running, after) =

@@ -6,7 +6,7 @@ use super::{Error, KeyPath, Suppression};
 use crate::{Element, ElementId};
 
 impl Suppression {
-    #[doc(hidden)]
+    /// The cluster option that stores the suppressions.
     pub const OPTION: &str = "understudy-suppress";
 
     /// The code and the subject, if this element of a CIB stores a suppression.

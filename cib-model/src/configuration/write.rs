@@ -46,19 +46,16 @@ pub struct Rendered {
     /// Secrets whose file or environment variable does not exist.
     pub unresolved: Vec<UnresolvedSecret>,
     /// The keys with a placeholder for a secret, such as `****`, that the current CIB does not have there.
-    #[doc(hidden)]
     pub placeholders: Vec<KeyPath>,
     /// The names of the values, and the ids of the recipients, that were given as secrets.
     pub secret_names: BTreeSet<String>,
     /// Notes on renames, and on settings that were dropped with a resource or in the upgrade of the current CIB's schema.
     pub notes: Vec<String>,
     /// The key paths at which one builder call has replaced the value of another.
-    #[doc(hidden)]
     pub replaced: BTreeSet<String>,
     /// The values of agents that the configuration contradicts, such as `attribute master-db of anna`.
     pub conflicts: Vec<String>,
     /// The new ids of renamed resources, by their old ones.
-    #[doc(hidden)]
     pub renames: BTreeMap<String, String>,
     paths: BTreeMap<String, KeyPath>,
     /// The preserved values of agents, and those that `keep` selects.
@@ -68,7 +65,6 @@ pub struct Rendered {
 
 impl Rendered {
     /// The new CIB with the record of what the configuration has set, even if the current CIB has no such record.
-    #[doc(hidden)]
     pub fn recorded(&self) -> Document {
         let mut cib = self.cib.clone();
         self.owners.write(&mut cib, true);
@@ -76,7 +72,6 @@ impl Rendered {
     }
 
     /// The configuration of a CIB without the agents' state that this result preserves.
-    #[doc(hidden)]
     pub fn without_agent_state(&self, cib: &Document) -> Document {
         let mut cib = super::read::without_status(cib);
         conflicts::remove(&mut cib, &self.agent_state);
@@ -114,7 +109,7 @@ impl Configuration {
         self.render_with(current, secrets, OnConflict::Overwrite)
     }
 
-    #[doc(hidden)]
+    /// Renders the configuration. `on_conflict` decides about values that an agent has set in `current`.
     pub fn render_with(
         &self,
         current: Option<&Document>,
@@ -126,7 +121,6 @@ impl Configuration {
 
     /// For older software: the schema is above `newest` only if the configuration needs that, and `translate` respells
     /// the configuration's own settings before they get their ids.
-    #[doc(hidden)]
     pub fn render_for(
         &self,
         current: Option<&Document>,

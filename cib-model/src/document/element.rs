@@ -162,14 +162,6 @@ impl<'d> Element<'d> {
         Attributes { document, slots: document.attributes_of(self.0.id).iter() }
     }
 
-    /// All attributes in document order, as interned names with lazily resolved values.
-    #[inline]
-    pub fn slots(self) -> impl Iterator<Item = (Name, Slot<'d>)> {
-        let document = self.document();
-        let slots = document.attributes_of(self.0.id).iter();
-        slots.map(|data| (data.name, Slot { document, data }))
-    }
-
     /// The number of attributes.
     pub fn attribute_count(self) -> usize {
         self.document().data(self.0.id).len as usize
@@ -235,27 +227,6 @@ impl<'d> Element<'d> {
 impl std::fmt::Debug for Element<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.0.fmt(f)
-    }
-}
-
-/// A lazy handle to an attribute's value.
-#[derive(Clone, Copy)]
-pub struct Slot<'d> {
-    document: &'d Document,
-    data: &'d AttributeData,
-}
-
-impl std::fmt::Debug for Slot<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Slot").finish_non_exhaustive()
-    }
-}
-
-impl<'d> Slot<'d> {
-    /// Returns the attribute's value.
-    #[inline]
-    pub fn text(self) -> &'d str {
-        self.document.text_at(self.data.start, self.data.len)
     }
 }
 

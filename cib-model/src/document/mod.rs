@@ -41,12 +41,13 @@ mod references;
 mod write;
 
 pub use characters::is_name;
-pub use element::{Ancestors, Attributes, ChildNodes, Children, Descendants, Element, Node, Slot};
+pub use element::{Ancestors, Attributes, ChildNodes, Children, Descendants, Element, Node};
 pub(crate) use error::line_prefix;
 pub use error::{ParseError, ParseErrorKind};
 pub use guard::ParseLimits;
 pub use names::Name;
-pub use references::{IdIndex, ReferenceError, References};
+pub(crate) use references::IdIndex;
+pub use references::{ReferenceError, References};
 
 pub(crate) use kinship::Kinship;
 

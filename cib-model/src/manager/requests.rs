@@ -76,7 +76,6 @@ impl<H: Host> Manager<H> {
     }
 
     /// The account whose groups decide about a request of this user; `None` if no ACL for a group is in force.
-    #[doc(hidden)]
     pub fn account_for_acls(&self, now: Now, user: &str) -> Option<String> {
         let acls = self.document.root().child("configuration")?.child("acls")?;
         acls.child("acl_group")?;

@@ -148,7 +148,6 @@ impl<H: Host> Manager<H> {
     }
 
     /// A copy of the CIB with only its configuration section. It does not decompress the operation history.
-    #[doc(hidden)]
     pub fn configuration(&self) -> Document {
         let mut copy = Document::new("cib");
         if let Some(configuration) = self.document.root().child("configuration") {

@@ -45,7 +45,7 @@ pub use error::OperationError;
 pub(crate) use merge::Merge;
 pub use options::CallOptions;
 pub use process::{Context, Outcome, empty_cib, process};
-pub use query::part_at;
+pub(crate) use query::part_at;
 pub use request::{Operation, Request};
 pub use section::{SECTIONS, section_element};
 

@@ -14,7 +14,7 @@ use crate::xpath::{Match, XPath};
 ///
 /// # Errors
 /// Fails if nothing matches.
-pub fn part_at(
+pub(crate) fn part_at(
     document: &Document,
     place: Place<'_>,
     children: bool,

@@ -4,7 +4,7 @@ use super::skip_spaces;
 
 /// The result of [`scan_integer`]: a leading integer and the remaining text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Scan<'t> {
+pub(crate) struct Scan<'t> {
     /// The number, clipped to the 64-bit range.
     pub value: i64,
     /// Whether the number was out of range and was clamped.
@@ -15,7 +15,7 @@ pub struct Scan<'t> {
 
 /// Reads optional white space, an optional sign and decimal digits; `None` without digits. What follows
 /// the digits is left in [`Scan::rest`].
-pub fn scan_integer(text: &str) -> Option<Scan<'_>> {
+pub(crate) fn scan_integer(text: &str) -> Option<Scan<'_>> {
     scan_plain(text).or_else(|| scan_any(text))
 }
 

@@ -19,7 +19,8 @@ mod score;
 mod version;
 
 pub use id::{natural_cmp, sanitize_id};
-pub use integer::{Scan, integer_at_least, parse_integer, scan_integer};
+pub(crate) use integer::scan_integer;
+pub use integer::{integer_at_least, parse_integer};
 pub use interval::{
     IntervalError, MAX_INTERVAL_MS, ms_to_seconds, parse_interval_ms, parse_timeout_ms,
 };

@@ -174,7 +174,6 @@ impl Editor {
 
     /// Removes a transient attribute from the copy, and returns whether it was there. In a cluster, only the attribute
     /// manager can do that, so there is no request.
-    #[doc(hidden)]
     pub fn forget_transient(&mut self, node: &str, name: &str) -> bool {
         let source = self.settings().node(node).source(name);
         let transient =

@@ -118,7 +118,6 @@ impl<'d> Settings<'d> {
     }
 
     /// Whether a primitive or its template defines any `monitor`. A disabled one states that the user wants none.
-    #[doc(hidden)]
     pub fn defines_monitor(&self, resource: &str) -> bool {
         let mut all = self.resource(resource).into_iter().flat_map(|found| self.definitions(found));
         all.any(|op| identity(&op).0 == "monitor")

@@ -33,7 +33,6 @@ fn address(element: Element<'_>) -> Document {
 
 impl Editor {
     /// The requests as invocations of Pacemaker's `cibadmin` or ours.
-    #[doc(hidden)]
     pub fn command_lines(&self) -> Vec<Vec<String>> {
         let lines = self.requests.iter().filter_map(|request| {
             let verb = if request.operation == Operation::Delete { "--delete" } else { "--modify" };

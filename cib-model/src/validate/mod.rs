@@ -13,13 +13,13 @@ mod sections;
 mod value;
 
 pub use finding::{Finding, Problem};
-pub use patched::validate_patched;
+pub(crate) use patched::validate_patched;
 
 use crate::document::Document;
 use crate::schema_version::{Schema, SchemaSet};
 
 /// The schemas that `document` validates against, regardless of its `validate-with`.
-pub fn conforming(document: &Document) -> SchemaSet {
+pub(crate) fn conforming(document: &Document) -> SchemaSet {
     SchemaSet::ALL.without(run(document, SchemaSet::ALL, false).violated)
 }
 

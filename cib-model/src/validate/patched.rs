@@ -13,7 +13,7 @@ use crate::schema_version::{Schema, SchemaSet};
 
 /// Like [`validate`], for a document that was valid against `schema` before `patch` was applied. For most patches the
 /// cost is proportional to the size of the patch, not of the document.
-pub fn validate_patched(document: &Document, schema: Schema, patch: &Patch) -> Vec<Finding> {
+pub(crate) fn validate_patched(document: &Document, schema: Schema, patch: &Patch) -> Vec<Finding> {
     let mut checker = Checker::new(SchemaSet::only(schema), true);
     checker.itself(document.root(), &sections::CIB);
     for change in &patch.changes {

@@ -98,7 +98,6 @@ pub fn read_replacement(path: &Path, content: &[u8]) -> Result<ConfigurationMap,
 }
 
 /// As [`read_configuration`], but without `uidgid.d`, and without looking up users and groups.
-#[doc(hidden)]
 pub fn parse_file(path: &Path) -> Result<ConfigurationMap, LoadError> {
     let content =
         files::read(path).map_err(|source| LoadError::Read { path: path.to_owned(), source })?;

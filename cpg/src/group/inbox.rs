@@ -24,7 +24,7 @@ pub struct Overrun {
 
 /// A bounded queue of events for one connection.
 #[derive(Debug)]
-pub struct Inbox {
+pub(crate) struct Inbox {
     events: VecDeque<Event>,
     waiting: usize,
     limit: usize,

@@ -7,7 +7,8 @@ mod service;
 mod synchronisation;
 mod table;
 
-pub use inbox::{INBOX_BYTES, Inbox, Overrun};
+pub(crate) use inbox::Inbox;
+pub use inbox::{INBOX_BYTES, Overrun};
 pub(crate) use message::{GroupMessage, KeyStep};
 pub use service::{ClientId, Refusal};
 pub(crate) use service::{Groups, Submit};

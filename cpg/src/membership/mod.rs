@@ -16,7 +16,7 @@ pub(crate) use merge::MergeWatch;
 /// Why a node entered the gather phase, either leaving its ring or restarting the formation of one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
-pub enum Reason {
+pub(crate) enum Reason {
     ConsensusTimeout = 0,
     TokenLost = 2,
     ConsensusExpired = 3,

@@ -19,7 +19,7 @@ pub const MAX_OVERHEAD: usize = HEADER_LENGTH + TAG;
 /// Why a received datagram was dropped without being processed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs)]
-pub enum FrameError {
+pub(crate) enum FrameError {
     #[error("the datagram is too short for a frame")]
     Truncated,
     #[error("not an Understudy datagram (wrong magic number)")]
@@ -40,7 +40,7 @@ pub enum FrameError {
 
 /// The unencrypted header of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Frame {
+pub(crate) struct Frame {
     /// The sending node, from whose id the frame's key is derived.
     pub sender: NodeId,
     /// A random number that the sender takes at each start.

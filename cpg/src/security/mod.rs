@@ -9,7 +9,8 @@ mod frame;
 mod key;
 mod replay;
 
-pub use frame::{Frame, FrameError, HEADER_LENGTH, MAX_OVERHEAD};
+pub(crate) use frame::Frame;
+pub use frame::{HEADER_LENGTH, MAX_OVERHEAD};
 pub use key::{Cipher, Key, KeyError, KeyId, Keyring};
 pub(crate) use replay::ReplayWindow;
 

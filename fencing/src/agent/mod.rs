@@ -4,7 +4,8 @@ mod invocation;
 mod metadata;
 pub(crate) mod options;
 
-pub use invocation::{InvocationError, StdinScript, build_parameters};
+pub(crate) use invocation::StdinScript;
+pub use invocation::build_parameters;
 pub use metadata::{
     AgentAction, AgentParameter, MAX_METADATA, Metadata, MetadataError, normalised_xml,
 };
@@ -12,8 +13,7 @@ pub use metadata::{
 use std::fmt;
 
 /// The standard actions that leave a node running. Compare with [`is_harmless`].
-#[doc(hidden)]
-pub const HARMLESS_ACTIONS: [&str; 14] = [
+pub(crate) const HARMLESS_ACTIONS: [&str; 14] = [
     "enable",
     "help",
     "hostlist",

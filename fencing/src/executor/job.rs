@@ -16,11 +16,11 @@ use crate::outcome::{ExecutionStatus, Outcome, exit};
 
 /// The id of a fence request in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct JobId(pub(super) u64);
+pub(crate) struct JobId(pub(super) u64);
 
 /// A request to fence and the devices to try for it.
 #[derive(Debug, Clone)]
-pub struct Job {
+pub(crate) struct Job {
     /// The node that sent the request and receives the reply.
     pub owner: NodeName,
     /// The fence request.
@@ -33,7 +33,7 @@ pub struct Job {
 
 /// The result of a fence request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JobReport {
+pub(crate) struct JobReport {
     /// The node that receives the reply.
     pub owner: NodeName,
     /// The original request.

@@ -6,10 +6,10 @@ mod queue;
 mod registration;
 mod search;
 
-pub use job::{Job, JobReport};
-pub use queue::CommandId;
+pub(crate) use job::{Job, JobReport};
+pub(crate) use queue::CommandId;
 pub(crate) use search::Wanted;
-pub use search::{SearchId, SearchPurpose};
+pub(crate) use search::{SearchId, SearchPurpose};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -19,7 +19,7 @@ const TRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The id of an action queued on a fence device. Ids increase in order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CommandId(pub u64);
+pub(crate) struct CommandId(pub u64);
 
 /// One agent execution, queued, delayed or under way.
 #[derive(Debug, Clone)]

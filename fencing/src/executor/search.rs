@@ -20,11 +20,11 @@ const DEFAULT_QUERY_TIMEOUT: Seconds = Seconds(60);
 
 /// The id of one search for devices that can fence a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SearchId(pub u64);
+pub(crate) struct SearchId(pub u64);
 
 /// The recipient of the result of a device search.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SearchPurpose {
+pub(crate) enum SearchPurpose {
     /// The fencer that coordinates a fencing operation and has queried all fencers for devices.
     Peer {
         /// The name of the node that coordinates the fencing operation.

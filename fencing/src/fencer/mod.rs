@@ -140,7 +140,6 @@ impl Fencer {
     }
 
     /// The waits that have begun or ended since the last call, each with its target.
-    #[doc(hidden)]
     pub fn take_delays(&mut self) -> Vec<(NodeName, crate::delay::Delay)> {
         self.executor.delays.take()
     }

@@ -13,7 +13,6 @@ use crate::operation::Conduct;
 const NO_QUORUM: &str = "Cannot assume watchdog self-fencing: this node lacks exclusive quorum, so the target may hold quorum and keep feeding its watchdog";
 
 /// What is known of a node's host, whether or not its fencer runs.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Host {
@@ -72,7 +71,6 @@ impl Fencer {
     }
 
     /// Replaces what is known of the hosts. `others` is the reason why all other nodes are unguarded, if they are.
-    #[doc(hidden)]
     pub fn set_hosts(
         &mut self,
         now: Moment,
@@ -89,7 +87,6 @@ impl Fencer {
 
     /// Extends the wait for the watchdog of `target`, or of any node, until at least this time on the clock of
     /// [`Moment::elapsed`].
-    #[doc(hidden)]
     pub fn await_watchdog_until(&mut self, target: Option<NodeName>, time: Duration) {
         let known = self.evidence.earliest.entry(target).or_default();
         *known = time.max(*known);

@@ -1,9 +1,5 @@
 //! Every operation a fencer knows of, pending or ended. The history is kept in memory only.
 
-mod display;
-
-pub use display::{LaterSuccess, later_success, reduced};
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -132,7 +128,7 @@ impl Record {
 
 /// The changes that resulted from merging a peer's history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Merged {
+pub(crate) struct Merged {
     /// Whether the local history is different now.
     pub changed: bool,
     /// Operations that were pending locally and have completed on the peer.
@@ -268,7 +264,12 @@ impl History {
 
     /// Merges a peer's fencing history into this one. A completed entry replaces a pending entry for the same
     /// operation, never the reverse.
-    pub fn merge(&mut self, now: Moment, local: &NodeName, entries: &[HistoryEntry]) -> Merged {
+    pub(crate) fn merge(
+        &mut self,
+        now: Moment,
+        local: &NodeName,
+        entries: &[HistoryEntry],
+    ) -> Merged {
         let mut merged = Merged::default();
         for entry in entries {
             match self.records.get_mut(&entry.operation) {

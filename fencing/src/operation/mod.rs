@@ -6,7 +6,7 @@ mod choice;
 mod probes;
 mod progress;
 
-pub use progress::Next;
+pub(crate) use progress::Next;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ pub struct View<'a> {
 /// The phase of an operation. There is more than one only when a reboot with several devices is remapped to all off,
 /// then all on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Phase {
+pub(crate) enum Phase {
     /// The requested action is executed as it is, without remapping a reboot to `off` and `on`.
     Requested,
     /// The first phase of a remapped reboot: `off` is run on every device of the topology level.
@@ -87,7 +87,7 @@ struct Current {
 /// The state of one fencing operation on the fencer that coordinates it.
 #[doc(alias = "coordinator")]
 #[derive(Debug, Clone)]
-pub struct Conduct {
+pub(crate) struct Conduct {
     operation: OperationId,
     target: NodeName,
     action: Action,
@@ -116,7 +116,7 @@ pub struct Conduct {
 
 /// The parameters of a fencing operation, as requested by a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Task {
+pub(crate) struct Task {
     /// The name of the node to be fenced.
     pub target: NodeName,
     /// The action, as requested.
@@ -186,11 +186,6 @@ impl Conduct {
     /// The total timeout of the operation, known once the first device has been requested.
     pub fn total(&self) -> Option<Seconds> {
         self.total
-    }
-
-    /// Whether a device has been requested, or the operation is waiting for the target's watchdog.
-    pub fn is_executing(&self) -> bool {
-        self.executing
     }
 
     /// The node that last replied to a fence request of this operation, or the target if it self-fenced.

@@ -17,7 +17,7 @@ use crate::outcome::{ExecutionStatus, Outcome, exit};
 
 /// The next step for the fencer that coordinates a fencing operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Next {
+pub(crate) enum Next {
     /// Wait for a reply or a timer.
     Wait,
     /// Ask a peer to run a device.

@@ -16,7 +16,7 @@ const MAX_CAPTURE: usize = 1024 * 1024;
 pub const TOKENS_PER_CHILD: usize = 3;
 
 /// A running agent and its pipes.
-pub struct RunningAgent {
+pub(crate) struct RunningAgent {
     process: Process,
     first_token: usize,
     exit_convention: fn(End) -> End,
@@ -29,7 +29,7 @@ pub struct RunningAgent {
 
 /// The exit status and output of a fence agent process that has terminated.
 #[derive(Debug)]
-pub struct Ended {
+pub(crate) struct Ended {
     /// The exit status or signal; an error if the process was reaped elsewhere.
     pub end: io::Result<End>,
     /// Whether the agent was killed because it timed out.

@@ -13,6 +13,5 @@ pub use device::{
 };
 pub use feeder::{Feeder, FeederInput, FeederOutput};
 pub use plan::{FeedingPlan, least_wait};
-pub use policy::{
-    WatchdogMismatch, WatchdogOption, WatchdogPolicy, WatchdogRefusal, check_own_watchdog,
-};
+pub(crate) use policy::WatchdogRefusal;
+pub use policy::{WatchdogMismatch, WatchdogOption, WatchdogPolicy, check_own_watchdog};

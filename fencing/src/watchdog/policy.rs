@@ -92,7 +92,7 @@ pub fn check_own_watchdog(
 
 /// Why a watchdog device is not registered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WatchdogRefusal {
+pub(crate) enum WatchdogRefusal {
     /// Watchdog fencing is off.
     #[error("Ignoring watchdog fence device without fencing-watchdog-timeout set")]
     Off,
@@ -149,7 +149,7 @@ impl WatchdogPolicy {
 
     /// Checks that a fence device with the id `watchdog` or a watchdog agent may be registered. Any other device always
     /// passes.
-    pub fn check(&self, id: &DeviceId, agent: &AgentName) -> Result<(), WatchdogRefusal> {
+    pub(crate) fn check(&self, id: &DeviceId, agent: &AgentName) -> Result<(), WatchdogRefusal> {
         match (id.is_watchdog(), agent.is_watchdog()) {
             (false, false) => Ok(()),
             _ if self.timeout.is_none() => Err(WatchdogRefusal::Off),

@@ -18,7 +18,6 @@ pub struct Message {
 
 impl Message {
     /// Whether all members must have it before it is delivered. The others grant nothing, so total order suffices.
-    #[doc(hidden)]
     pub fn needs_safe_delivery(&self) -> bool {
         matches!(self.content, Content::Change(_))
     }

@@ -34,7 +34,6 @@ pub enum Remedy {
 
 impl Refusal {
     /// The other node that has caused the refusal.
-    #[doc(hidden)]
     pub fn cause(&self) -> Option<Holder> {
         match self {
             Refusal::Held { holder, .. } => Some(holder.clone()),
@@ -44,7 +43,6 @@ impl Refusal {
     }
 
     /// The remedy, given the presence of the cause. `is_overdue` means that waiting and probing have not helped.
-    #[doc(hidden)]
     pub fn remedy(&self, requires: Requires, presence: Presence, is_overdue: bool) -> Remedy {
         let (is_remote, role) = match self {
             Refusal::Held { holder, claim } => {

@@ -23,7 +23,6 @@ impl Stamp {
     /// The stamp of a grant as a number of the same order; `None` from ring 2^42 on, or after 2^23 changes in one ring.
     ///
     /// The members are left out, because only the last view of a ring grants claims.
-    #[doc(hidden)]
     pub fn number(self) -> Option<u64> {
         // The numbers of successive rings differ by at least 4, so the changes may carry into two of their bits.
         (self.ring < (1 << 42) - 4 && self.change < 1 << 23)

@@ -114,7 +114,6 @@ impl Launcher {
     }
 
     /// Like [`launch`](Self::launch), and sets the timer slack of the process, which its descendants inherit.
-    #[doc(hidden)]
     pub fn launch_with_slack(
         &mut self,
         command: &Command<'_>,

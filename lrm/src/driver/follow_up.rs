@@ -178,7 +178,6 @@ impl Driver {
     }
 
     /// Cancels the start of a resource, if it only waits for a health check or for systemd. The service is not touched.
-    #[doc(hidden)]
     pub fn cancel_wait(&mut self, resource: &str) {
         let has_failed = |it: &Sequel| matches!(it, Sequel::Report(RunEnd::Answered(outcome)) if !outcome.is_ok());
         let waiting = self

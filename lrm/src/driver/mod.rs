@@ -125,7 +125,7 @@ pub trait Fencer: Send {
 
 /// A stub fencer that fails every request as not connected.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct NoFencer;
+pub(crate) struct NoFencer;
 
 impl Fencer for NoFencer {
     fn begin(&mut self, _: FenceRequest) -> Option<Outcome> {
@@ -231,7 +231,6 @@ impl Driver {
 
     /// Makes the caller, instead of the driver, run the operations of all agents of this OCF provider; see
     /// [`Driver::poll_own_run`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_own_provider(mut self, provider: &str) -> Self {
         self.own_provider = Some(provider.to_owned());
@@ -239,20 +238,17 @@ impl Driver {
     }
 
     /// Names the fence agents that the fencer runs itself, so that no program is asked for their metadata.
-    #[doc(hidden)]
     pub fn set_own_fence_agents(&mut self, names: Vec<String>) {
         self.own_fence_agents = names;
     }
 
     /// The next operation that the caller must run itself, with secrets resolved. The caller enforces the timeout and
     /// reports the result with [`Driver::ended`].
-    #[doc(hidden)]
-    pub fn poll_own_run(&mut self) -> Option<Invocation> {
+    pub(crate) fn poll_own_run(&mut self) -> Option<Invocation> {
         self.own_runs.pop_front()
     }
 
     /// Kills and reaps the running agents, without results. Only dropping the driver may follow.
-    #[doc(hidden)]
     pub fn end_agents(&mut self) {
         self.processes.end_all();
     }
@@ -264,7 +260,6 @@ impl Driver {
     }
 
     /// The resource, action and process id of each agent, or child of one, that cannot be killed.
-    #[doc(hidden)]
     pub fn stuck_agents(&self) -> impl Iterator<Item = (&ResourceId, &Action, u32)> {
         self.survivors.all().chain(self.executor.stuck_agents())
     }
@@ -455,7 +450,6 @@ impl Driver {
     }
 
     /// Reports the end of a run, such as one from [`Driver::poll_own_run`].
-    #[doc(hidden)]
     pub fn ended(&mut self, run: RunId, end: RunEnd) {
         self.run_ended(run, end);
         self.drain();
@@ -727,7 +721,6 @@ impl Driver {
     fn turn_systemd(&mut self) {}
 
     #[cfg(not(feature = "dbus"))]
-    #[doc(hidden)]
     pub fn set_managed_units(&mut self, _: crate::systemd::ManagedUnits) {}
 }
 

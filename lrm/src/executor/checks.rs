@@ -35,7 +35,6 @@ impl Check {
 impl Executor {
     /// Starts a check that excludes the operations of `resource`; `None` if the executor is busy. The caller enforces
     /// the timeout, with [`Executor::cancel_check`].
-    #[doc(hidden)]
     pub fn start_check(
         &mut self,
         resource: Option<ResourceId>,
@@ -54,7 +53,6 @@ impl Executor {
     }
 
     /// Terminates a check, unless it has finished.
-    #[doc(hidden)]
     pub fn cancel_check(&mut self, now: Now, run: RunId) {
         if let Some(check) = self.checks.get_mut(&run).filter(|check| !check.is_cancelled) {
             check.is_cancelled = true;
@@ -68,7 +66,6 @@ impl Executor {
     }
 
     /// The next finished check, with its standard output or the reason why it has no result.
-    #[doc(hidden)]
     pub fn poll_check(&mut self) -> Option<(RunId, Result<String, String>)> {
         self.check_results.pop_front()
     }

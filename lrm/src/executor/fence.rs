@@ -46,7 +46,7 @@ fn whole_seconds(timeout: Duration) -> Duration {
 /// Converts the fencer's reply to an action on a fence device into the operation's result. A device that is not
 /// registered with the fencer counts as stopped.
 #[must_use]
-pub fn fence_outcome(action: &str, answer: Outcome) -> Outcome {
+pub(crate) fn fence_outcome(action: &str, answer: Outcome) -> Outcome {
     let Outcome { exit, status, reason } = answer;
     let failed = if exit == OcfExit::Ok { OcfExit::Ok } else { OcfExit::Error };
     let (exit, status) = match status {

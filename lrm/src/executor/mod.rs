@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use slab::Slab;
 use thiserror::Error;
 
-pub use fence::fence_outcome;
+pub(crate) use fence::fence_outcome;
 pub(crate) use monitors::Monitored;
 pub use output::{
     Alert, Event, EventKind, FenceAction, FenceRequest, Input, Invocation, Now, OperationResult,

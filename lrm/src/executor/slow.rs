@@ -11,13 +11,16 @@ use crate::operation::{Action, ResourceId};
 const MAX_WAITING: usize = 64;
 
 /// A run that used more than half of its timeout, and did not time out.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SlowRun {
+    /// The resource.
     pub resource: ResourceId,
+    /// The action that ran.
     pub action: Action,
+    /// How long it took.
     pub duration: Duration,
+    /// How long it was allowed to take.
     pub timeout: Duration,
 }
 
@@ -34,14 +37,12 @@ impl Executor {
     }
 
     /// Whether [`Executor::poll_slow_run`] would return a [`SlowRun`].
-    #[doc(hidden)]
     #[must_use]
     pub fn has_slow_runs(&self) -> bool {
         !self.slow_runs.is_empty()
     }
 
     /// Takes the oldest unreported agent run that used more than half of its timeout; `None` if there is none.
-    #[doc(hidden)]
     pub fn poll_slow_run(&mut self) -> Option<SlowRun> {
         self.slow_runs.pop_front()
     }

@@ -20,7 +20,6 @@ pub(super) struct Stuck {
 impl Executor {
     /// With self-healing, the operation of an agent that cannot be killed times out, and so does each later one that
     /// waits for it. Without it, they wait without a result, as in Pacemaker.
-    #[doc(hidden)]
     pub fn set_self_healing(&mut self, is_on: bool) {
         self.self_healing = is_on;
     }

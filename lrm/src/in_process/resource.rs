@@ -23,7 +23,6 @@ pub enum Activity {
 }
 
 impl Activity {
-    #[doc(hidden)]
     pub fn exit(self) -> OcfExit {
         match self {
             Activity::Stopped => OcfExit::NotRunning,

@@ -113,7 +113,6 @@ impl OcfExit {
 }
 
 /// Describes a result in Pacemaker 2.1's wording, for the `CRM_alert_desc` variable that alert agents match on.
-#[doc(hidden)]
 #[must_use]
 pub fn alert_text(status: Option<ExecStatus>, exit: i32) -> &'static str {
     match (status.unwrap_or(ExecStatus::Done), exit) {

@@ -30,7 +30,7 @@ pub enum ProcessEnd {
 
 /// The kind of agent process, as named in exit reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProcessKind {
+pub(crate) enum ProcessKind {
     /// A resource agent other than a fence agent.
     ResourceAgent,
     /// The agent of a fence device.
@@ -159,7 +159,7 @@ impl Outcome {
 
     /// The result of an agent that was killed after its timeout.
     #[must_use]
-    pub fn timed_out(kind: ProcessKind, timeout: Duration) -> Self {
+    pub(crate) fn timed_out(kind: ProcessKind, timeout: Duration) -> Self {
         Self::new(
             OcfExit::Error,
             ExecStatus::Timeout,
@@ -247,7 +247,7 @@ pub fn duration_text(duration: Duration) -> String {
 
 /// A signal as the C library describes it.
 #[must_use]
-pub fn signal_text(signal: i32) -> String {
+pub(crate) fn signal_text(signal: i32) -> String {
     const TEXTS: [&str; 31] = [
         "Hangup",
         "Interrupt",

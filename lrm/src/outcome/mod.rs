@@ -5,7 +5,7 @@ mod interpret;
 
 pub use codes::alert_text;
 pub use codes::{ExecStatus, NoSuchCode, OcfExit, exit_status_text};
+pub(crate) use interpret::ProcessKind;
 pub use interpret::{
-    Outcome, ProcessEnd, ProcessKind, StartError, StartErrorKind, duration_text, exit_reason,
-    ocf_exit_of, signal_text,
+    Outcome, ProcessEnd, StartError, StartErrorKind, duration_text, exit_reason, ocf_exit_of,
 };

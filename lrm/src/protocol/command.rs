@@ -102,7 +102,6 @@ pub enum Command {
     /// A liveness check. It is answered with a reply and a notification.
     Poke,
     /// Tell a remote node which units the cluster manages. Other executors take it for a [`Poke`](Self::Poke).
-    #[doc(hidden)]
     Units(ManagedUnits),
     /// Check that the cluster's `fencing-watchdog-timeout` is compatible with this node's watchdog. If it is not, the
     /// executor exits.

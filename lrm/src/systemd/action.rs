@@ -8,7 +8,7 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
 /// A method call to systemd.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Call {
+pub(crate) enum Call {
     /// Load a unit and return its D-Bus object path.
     LoadUnit(UnitName),
     /// Read a string property of the unit object at `path`.
@@ -30,7 +30,7 @@ pub enum Call {
 
 /// The next step of a systemd unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Send a call. All but [`Call::Reload`] are answered with [`UnitAction::reply`].
     Call(Call),
     /// Write the unit's override file, and answer with [`UnitAction::override_written`].
@@ -61,7 +61,7 @@ pub enum Reply {
 
 /// The progress of a unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Progress {
+pub(crate) enum Progress {
     /// Perform these steps in sequence, then wait for replies.
     Steps(Vec<Step>),
     /// The action has ended with this outcome.
@@ -115,7 +115,7 @@ const MOST_REMOVED: usize = 256;
 /// The state of one resource action on a systemd unit. Create it with [`begin`](Self::begin), then pass in the result
 /// of each step until it returns [`Progress::Over`].
 #[derive(Debug)]
-pub struct UnitAction {
+pub(crate) struct UnitAction {
     kind: Kind,
     action: String,
     agent: String,
@@ -257,13 +257,6 @@ impl UnitAction {
     /// Reports that the override file was removed; `existed` is whether there was one.
     pub fn override_removed(&mut self, existed: bool) -> Progress {
         self.queue(existed, Call::Stop(self.unit.clone()))
-    }
-
-    /// Reports that a systemd job finished. Call it on every pending [`UnitAction`]; it returns `None` for another
-    /// action's job. The outcome reflects only the job's result; use [`job_ended`](Self::job_ended) to verify that the
-    /// unit reached its target state.
-    pub fn job_removed(&mut self, path: &str, result: &str) -> Option<Outcome> {
-        self.is_over(path, result).then(|| self.job_outcome(result))
     }
 
     /// Reports that a systemd job finished. Call it on every pending [`UnitAction`]; only the action that started the
@@ -476,7 +469,6 @@ mod tests {
         assert_eq!(unit.job_ended("/j/other", "failed"), None);
         assert_eq!(unit.reply(Reply::Path("/j/1".into())), Progress::Steps(vec![]));
         assert_eq!(unit.job_ended("/j/2", "failed"), None);
-        assert_eq!(unit.job_removed("/j/1", "done"), Some(Outcome::OK));
         let look = property(PATH.into(), "ActiveState");
         assert_eq!(unit.job_ended("/j/1", "done"), Some(look));
         assert_eq!(unit.reply(Reply::Text("active".into())), Progress::Over(Outcome::OK));

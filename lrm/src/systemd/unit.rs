@@ -23,7 +23,6 @@ impl UnitName {
     }
 
     /// The mount unit of a directory, as `systemd-escape --path --suffix=mount` names it.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_mount(directory: &str) -> Self {
         let parts = Vec::from_iter(directory.split('/').filter(|part| !matches!(*part, "" | ".")));

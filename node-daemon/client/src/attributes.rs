@@ -115,22 +115,25 @@ impl Attributes {
 }
 
 /// What an [`Update`] changes.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Task {
+    /// The value.
     #[default]
     Value,
+    /// The delay before a value is written to the CIB.
     Dampening,
+    /// The value and the delay.
     Both,
     /// Change no value, but rewrite all transient attributes to the CIB.
     Rewrite,
 }
 
 /// An update of transient attributes.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct Update<'a> {
+    /// What to change.
     pub task: Task,
+    /// The name of the attribute.
     pub name: Option<&'a str>,
     /// A regular expression that selects the attributes to update, used instead of an attribute name.
     pub pattern: Option<&'a str>,
@@ -138,10 +141,15 @@ pub struct Update<'a> {
     pub value: Option<&'a str>,
     /// The node whose attribute is updated; `None` for the local node.
     pub node: Option<&'a str>,
+    /// Whether `node` is a remote node.
     pub remote: bool,
+    /// The id of the set in the CIB.
     pub set: Option<&'a str>,
+    /// Whether it is a utilization attribute.
     pub utilization: bool,
+    /// The delay, such as `5s`.
     pub dampening: Option<&'a str>,
+    /// Whether it stays out of the CIB.
     pub private: bool,
     /// Where the update must be applied before it is acknowledged: `local` or `cluster`.
     pub sync_point: Option<&'a str>,
@@ -181,7 +189,7 @@ pub fn request<'f>(fields: impl IntoIterator<Item = (&'f str, Option<&'f str>)>)
 }
 
 /// The node names and values in the answer to a query.
-pub fn values(answer: &Document) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn values(answer: &Document) -> impl Iterator<Item = (&str, &str)> {
     entries(answer).filter_map(|(node, value)| Some((node, value?)))
 }
 

@@ -119,7 +119,6 @@ impl Cib {
     }
 
     /// Asks the node to convert the CIB as it does for clients of Pacemaker 2.1.
-    #[doc(hidden)]
     pub fn use_dialect_2_1(&mut self) {
         self.as_2_1 = true;
     }
@@ -177,7 +176,6 @@ impl Cib {
     }
 
     /// Applies all edits or none.
-    #[doc(hidden)]
     pub fn apply(&mut self, edits: &[Edit]) -> Result<(), CibError> {
         match edits {
             [] => return Ok(()),

@@ -106,7 +106,6 @@ impl Cleanup {
     }
 
     /// The CIB without the failures that this request clears. Other history stays, in place of the probes' results.
-    #[doc(hidden)]
     pub fn preview(&self, status: &Status) -> Result<Document> {
         let (covers, mut cib) = (self.scope(status)?, status.cib().clone());
         let entries = histories(status.cib())

@@ -288,7 +288,6 @@ impl Cluster {
     }
 
     /// As `query_transient`, and with the nodes on which the attribute has no value.
-    #[doc(hidden)]
     pub fn transient_entries(
         &self,
         name: &str,

@@ -115,7 +115,7 @@ impl Controller {
 }
 
 /// Wraps a request in the XML envelope of the controller protocol.
-pub fn envelope(sender: &str, task: &str, count: u32, request: &Request<'_>) -> String {
+pub(crate) fn envelope(sender: &str, task: &str, count: u32, request: &Request<'_>) -> String {
     let mut message = Document::new("message");
     let root = message.root_id();
     let seconds = jiff::Timestamp::now().as_second();

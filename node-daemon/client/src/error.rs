@@ -51,12 +51,15 @@ pub enum ErrorKind {
 }
 
 /// The details from which the CLI tools derive Pacemaker's messages and exit codes.
-#[doc(hidden)]
 #[derive(Debug)]
 pub enum Cause {
+    /// The connection to a daemon has failed.
     Connection(ClientError),
+    /// A request to the CIB manager has failed.
     Cib(CibError),
+    /// A fencing operation has failed.
     Fencer(Ended),
+    /// A wait has timed out with these actions pending.
     NotIdle(Vec<Pending>),
 }
 
@@ -74,7 +77,7 @@ impl Error {
         self.kind
     }
 
-    #[doc(hidden)]
+    /// The underlying failure, if it is known.
     pub fn details(&self) -> Option<&Cause> {
         self.cause.as_deref()
     }

@@ -67,7 +67,6 @@ use std::time::Duration;
 pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The current local time, for evaluating date-based rules.
-#[doc(hidden)]
 pub fn now() -> cib_model::DateTime {
     let offset_at = |epoch| {
         let time = jiff::Timestamp::from_second(epoch).unwrap_or_default();

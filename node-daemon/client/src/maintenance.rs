@@ -18,7 +18,6 @@ fn places<'s>(status: &'s Status, id: &'s str) -> impl Iterator<Item = &'s Strin
 impl Cluster {
     /// Why the configuration must not become that of `after`, if it makes something managed. While a node is offline,
     /// this has the DC probe first, and objects once to a resource that has vanished: it may have been moved there.
-    #[doc(hidden)]
     pub fn objection_to_managing(
         &self,
         after: &Document,

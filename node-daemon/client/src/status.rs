@@ -205,7 +205,6 @@ impl Status {
     }
 
     /// The scheduler's status, of which this is an adapter.
-    #[doc(hidden)]
     pub fn typed(&self) -> &typed::Status {
         &self.view().typed
     }

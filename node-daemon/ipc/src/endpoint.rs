@@ -3,7 +3,7 @@
 use std::fmt;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// An IPC endpoint of one of the node's daemons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -52,11 +52,6 @@ impl Endpoint {
             Endpoint::Supervisor => "pacemakerd",
         }
     }
-
-    /// Whether this is one of the CIB manager's endpoints.
-    pub const fn is_cib(self) -> bool {
-        matches!(self, Endpoint::CibWrite | Endpoint::CibRead | Endpoint::CibShared)
-    }
 }
 
 impl fmt::Display for Endpoint {
@@ -101,14 +96,6 @@ impl Place {
             (Some(path), _) => path.into(),
             (None, Place::Directory(path)) if path.join("ring").is_dir() => path.clone(),
             (None, _) => DEFAULT_STATE.into(),
-        }
-    }
-
-    /// The parent directory in which the server creates a private subdirectory for each client connection.
-    pub fn connections(&self) -> &Path {
-        match self {
-            Place::Namespace => Path::new("/dev/shm"),
-            Place::Directory(directory) => directory,
         }
     }
 

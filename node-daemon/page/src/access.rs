@@ -123,7 +123,6 @@ impl Access {
     }
 
     /// Admits everybody to `/health/RESOURCE`, on any address, and nobody to anything else.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_health_only(self) -> Access {
         Access { is_health_only: true, ..self }

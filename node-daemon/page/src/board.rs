@@ -142,7 +142,6 @@ impl Board {
     }
 
     /// For a user who lacks `understudy`.
-    #[doc(hidden)]
     #[must_use]
     pub fn standalone(self) -> Board {
         Board { program: cluster_policy::health::STANDALONE, ..self }
@@ -158,7 +157,6 @@ impl Board {
     }
 
     /// Sets the function that assesses a live node. It gets the current CIB, if there is one.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_assessment(
         self,
@@ -168,7 +166,6 @@ impl Board {
     }
 
     /// Sets the function that reads the nodes' records of events.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_records(
         self,
@@ -193,7 +190,6 @@ impl Board {
     }
 
     /// Sets the function that recognises the secrets of a CIB with the metadata of its agents.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_secrets(
         self,
@@ -208,7 +204,6 @@ impl Board {
 
     /// Sets the function that answers `/health/RESOURCE`: whether this node runs a resource promoted, unpromoted, or in
     /// any role.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_health_check(
         self,
@@ -222,7 +217,6 @@ impl Board {
     }
 
     /// Sets the function that reads an attribute of this node for `/health/RESOURCE`.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_node_attributes(
         self,
@@ -236,7 +230,6 @@ impl Board {
     }
 
     /// Sets the file in which `drill` stores its last result.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_drill(self, file: std::path::PathBuf) -> Board {
         Board { drill: Some(file), ..self }
@@ -281,7 +274,6 @@ impl Board {
     }
 
     /// The same, with what forecasts need besides the CIB.
-    #[doc(hidden)]
     pub fn show_in(&self, environment: Environment, cib: Document, now: DateTime) {
         let number = self.lock().number + 1;
         // The cluster is looked at without the lock: others go on seeing the state before.

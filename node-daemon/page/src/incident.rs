@@ -72,7 +72,7 @@ impl Incident {
         }
     }
 
-    #[doc(hidden)]
+    /// Sets the votes and the watchdogs that forecasts assume.
     #[must_use]
     pub fn with_environment(self, environment: Environment) -> Incident {
         Incident { environment, ..self }

@@ -92,12 +92,6 @@ fn score(score: Score) -> f64 {
     }
 }
 
-/// Renders all metrics as OpenMetrics text. Cluster metrics are omitted while the cluster is unreachable, so that stale
-/// values are not mistaken for current ones.
-pub fn text(snapshot: &Snapshot, ring: Option<&Ring>) -> String {
-    render(snapshot, ring.map(|ring| (Some(ring), Duration::ZERO)), None)
-}
-
 /// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
 pub(crate) fn scrape(board: &Board) -> String {
     let started = Instant::now();

@@ -10,7 +10,7 @@ use cluster_infrastructure::Environment;
 use cluster_policy::target::Target;
 use cluster_policy::{Event, Impact, Prediction, Simulation, Verdict};
 use policy_engine::forecast::{Basis, Condition, Forecast};
-use policy_engine::simulate::{self, Bounds, Ending, Place};
+use policy_engine::simulate::{Bounds, Ending, Place};
 use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
 use serde::Serialize;
 use std::num::NonZero;
@@ -88,22 +88,6 @@ impl From<cluster_policy::Error> for WhatIfError {
     fn from(error: cluster_policy::Error) -> WhatIfError {
         WhatIfError::Simulation(error.to_string())
     }
-}
-
-/// Returns a copy of the CIB with the configuration changes applied, and the changes that are events to simulate, such
-/// as node failures.
-///
-/// # Errors
-/// When a change names an object that is not configured, or the resulting configuration is invalid.
-pub fn changed(
-    cib: &Document,
-    changes: &[Change],
-) -> Result<(Document, Vec<simulate::Event>), WhatIfError> {
-    let (mut changed, _) = changed_at(cib, None, changes, &mut Vec::new())?;
-    let events = changes.iter().filter(|change| change.event().is_some());
-    let events: Result<Vec<_>, _> =
-        events.filter_map(|change| change.apply(&mut changed).transpose()).collect();
-    Ok((changed, events?))
 }
 
 pub(crate) fn changed_from(
@@ -301,18 +285,6 @@ pub(crate) fn surveyor(
         bounds: BOUNDS,
         ..Survey::default()
     })
-}
-
-/// Simulates the failure of every node and of every pair of nodes, after applying these changes.
-///
-/// # Errors
-/// As [`changed`], or when there are more than [`MOST_FAILURES`] scenarios.
-pub fn survey(
-    cib: &Document,
-    now: DateTime,
-    changes: &[Change],
-) -> Result<Vec<Failure>, WhatIfError> {
-    survey_in(&Environment::default(), cib, now, changes)
 }
 
 pub(crate) fn survey_in(

@@ -55,7 +55,6 @@ impl<'c> Context<'c> {
     }
 
     /// Uses a cluster's real votes instead of those that the policy assumes.
-    #[doc(hidden)]
     #[must_use]
     pub fn votes(self, votes: Option<Votes>) -> Context<'c> {
         Context { votes, ..self }
@@ -71,7 +70,6 @@ impl<'c> Context<'c> {
     }
 
     /// Sets whether the nodes of a [cluster](Context::cluster) are asked for their agents, as they are by default.
-    #[doc(hidden)]
     #[must_use]
     pub fn check_installed(self, checks_installed: bool) -> Context<'c> {
         Context { checks_installed, ..self }
@@ -102,7 +100,6 @@ impl<'c> Context<'c> {
     }
 
     /// Recognises the secrets of a CIB, with the parameters that its agents mark as private.
-    #[doc(hidden)]
     pub fn secrets_in(&self, cib: &Document) -> Secrets {
         let mut secrets = Secrets::of(cib);
         for name in crate::catalog::used_by(cib) {

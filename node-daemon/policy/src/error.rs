@@ -72,7 +72,6 @@ pub enum Error {
 }
 
 /// For callers that report the errors of forecasts.
-#[doc(hidden)]
 impl From<Error> for policy_engine::forecast::Error {
     fn from(error: Error) -> Self {
         match error {

@@ -50,7 +50,7 @@ pub use effects::StopStage;
 pub use error::Error;
 pub use outcome::{Applied, Outcome};
 pub use plan::{Plan, Stranded, plan};
-pub use policy::{Policy, is_xml};
+pub use policy::Policy;
 #[doc(inline)]
 pub use policy_engine::forecast::{Affected, Change, ChangeKind, Condition, Event, Impact, Topic};
 pub use simulation::{Cause, Edit, Facts, Prediction, Simulation, Verdict};

@@ -116,7 +116,6 @@ impl Applied {
     }
 
     /// [`Applied::wait`], which also ends as by its timeout once `is_cancelled` returns true.
-    #[doc(hidden)]
     pub fn report(
         &self,
         store: &mut dyn Store,

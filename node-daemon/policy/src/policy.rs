@@ -37,7 +37,7 @@ impl std::fmt::Debug for Source {
 }
 
 /// Whether a file in UTF-8 or UTF-16 starts like XML, which no TOML does.
-pub fn is_xml(bytes: &[u8]) -> bool {
+pub(crate) fn is_xml(bytes: &[u8]) -> bool {
     let is_padding = |byte: &&u8| {
         matches!(byte, 0 | 0xbb | 0xbf | 0xef | 0xfe | 0xff) || byte.is_ascii_whitespace()
     };
@@ -147,7 +147,6 @@ impl Policy {
     }
 
     /// Adds the nodes that only `next` lists, and returns them. A node joins a cluster before a policy can name it.
-    #[doc(hidden)]
     pub fn add_nodes_of(&mut self, next: &Policy) -> Vec<String> {
         let Configuration { nodes, node, .. } = &mut self.configuration;
         let tables =
@@ -163,7 +162,6 @@ impl Policy {
     }
 
     /// [`Policy::at_rest`] as the target of `next` would store it, to plan that policy against.
-    #[doc(hidden)]
     pub fn before(mut self, next: &Policy, context: &Context<'_>) -> Result<Document, Error> {
         let version = next.target()?.pacemaker().map(str::to_owned);
         self.configuration.assume.get_or_insert_default().pacemaker = version.clone();
@@ -189,7 +187,6 @@ impl Policy {
     }
 
     /// The software that the policy assumes, or that its CIB names.
-    #[doc(hidden)]
     pub fn target(&self) -> Result<Target, Error> {
         Target::of_policy(&self.configuration, self.xml()).map_err(|error| self.locate(error))
     }
@@ -198,7 +195,6 @@ impl Policy {
     ///
     /// # Errors
     /// When it does not fit those nodes.
-    #[doc(hidden)]
     pub fn environment(&self, cib: &Document) -> Result<Environment, Error> {
         let Some(assume) = &self.configuration.assume else { return Ok(Environment::default()) };
         let votes = Votes::assumed(assume, cib).map_err(|error| self.locate(error))?;
@@ -252,7 +248,6 @@ impl Policy {
     }
 
     /// Checks that the policy makes a valid CIB, without reading its secrets.
-    #[doc(hidden)]
     pub fn check_offline(&self) -> Result<(), Error> {
         self.offline(&|_| Ok(None)).map(drop)
     }

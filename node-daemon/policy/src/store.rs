@@ -61,31 +61,26 @@ pub trait Store {
     }
 
     /// Cleans up the failures of a primitive on one node or on all.
-    #[doc(hidden)]
     fn clean_up(&mut self, _resource: &str, _node: Option<&str>) -> Result<(), String> {
         Err("this connection does not support it".to_owned())
     }
 
     /// Why the cluster could not safely manage what `after` takes out of maintenance.
-    #[doc(hidden)]
     fn objection_to_managing(&self, _after: &Document, _timeout: Duration) -> Option<String> {
         None
     }
 
     /// `None` if no node can be asked.
-    #[doc(hidden)]
     fn ring(&self) -> Option<Ring> {
         None
     }
 
     /// Whether nodes have agents; `None` if that cannot be found out.
-    #[doc(hidden)]
     fn installed(&self, _questions: Questions<'_>) -> Option<Answers> {
         None
     }
 
     /// What the DC of `cib` is doing, if it has another scheduler than ours and can be asked.
-    #[doc(hidden)]
     fn activity(&mut self, _cib: &Document) -> Option<Activity> {
         None
     }

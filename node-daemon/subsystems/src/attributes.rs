@@ -3,7 +3,6 @@
 
 mod restart;
 /// Asks the local attribute manager to set or delete a transient attribute of a node, without an answer.
-#[doc(hidden)]
 pub fn update(node: &str, name: &str, value: Option<&str>, out: &mut Outputs) {
     let mut message = cib_model::Document::new("attrd");
     let fields = [("task", "update"), ("attr_host", node), ("attr_name", name)];

@@ -85,11 +85,6 @@ impl<E: LocalExecutor> RemoteNode<E> {
         }
     }
 
-    /// The backend that runs agents.
-    pub fn local(&self) -> &E {
-        &self.local
-    }
-
     /// The next action to perform.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()

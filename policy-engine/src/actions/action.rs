@@ -11,7 +11,7 @@ use std::borrow::Cow;
 
 /// An ordering relation with another action, as stored in an action's `before` or `after` list.
 #[derive(Debug, Clone, Copy)]
-pub struct Relation {
+pub(crate) struct Relation {
     /// The other action in this ordering relation.
     pub other: ActionId,
     /// The ordering flags. Propagation may clear them in an action's `before` list, but never in its `after` list.
@@ -35,11 +35,11 @@ impl Relation {
 
 /// The orderings of an action with earlier or with later actions. Two are stored inline, because most actions of a
 /// large cluster are probes, which have one or two.
-pub type Relations = SmallVec<[Relation; 2]>;
+pub(crate) type Relations = SmallVec<[Relation; 2]>;
 
 /// The precondition for a start or promote action: quorum, fencing, or nothing. Other actions have no precondition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Needs {
+pub(crate) enum Needs {
     #[default]
     Nothing,
     /// The action requires the partition to have quorum.
@@ -49,7 +49,7 @@ pub enum Needs {
 }
 
 #[derive(Debug, Clone)]
-pub struct Action<'d> {
+pub(crate) struct Action<'d> {
     /// The action number in the transition graph, assigned from 1 in order of creation. Optional actions and the
     /// initial probes stored in [`Sweeps`](super::sweeps::Sweeps) also use up numbers.
     pub number: u32,
@@ -211,7 +211,7 @@ impl OfResource {
 
 /// All actions of a scheduler run in order of creation, with their orderings and lookup indexes.
 #[derive(Debug, Clone, Default)]
-pub struct Actions<'d> {
+pub(crate) struct Actions<'d> {
     /// All actions, indexed by action id.
     pub list: Vec<Action<'d>>,
     by_resource: Vec<OfResource>,

@@ -10,7 +10,7 @@ use crate::model::task::{Key, Task};
 use foldhash::HashMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Effective {
+pub(crate) struct Effective {
     pub optional: bool,
     pub runnable: bool,
     pub migratable: bool,
@@ -22,7 +22,7 @@ pub struct Effective {
 /// Many orderings query the same action before it changes. The cache saves 18 % of the instructions for a new cluster
 /// of 32 nodes and 1000 resources.
 #[derive(Debug, Default)]
-pub struct Known {
+pub(crate) struct Known {
     found: HashMap<ActionId, [Option<Found>; 2]>,
     parts: HashMap<ActionId, Parts>,
 }

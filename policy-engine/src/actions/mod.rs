@@ -44,7 +44,7 @@ use std::collections::BTreeMap;
 
 /// The action graph: all actions of a scheduler run, required or optional, and the orderings between them.
 #[derive(Debug)]
-pub struct Graph<'c, 'd> {
+pub(crate) struct Graph<'c, 'd> {
     pub cluster: &'c Cluster<'d>,
     pub placement: &'c Placement<'c, 'd>,
     pub actions: Actions<'d>,

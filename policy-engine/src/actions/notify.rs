@@ -13,7 +13,7 @@ use cib_model::settings::MetaAttribute;
 
 /// The pseudo-actions that begin and confirm the clone notifications before and after one operation, such as a start.
 #[derive(Debug, Clone, Copy)]
-pub struct NotifySet {
+pub(crate) struct NotifySet {
     /// The pseudo-action that begins the pre-operation notifications. `None` for a stop implied by fencing, which has
     /// only post-operation notifications.
     pub pre: Option<ActionId>,
@@ -46,7 +46,7 @@ impl NotifySet {
 
 /// A clone's notification pseudo-actions for each operation: start, stop, promote and demote.
 #[derive(Debug, Clone, Copy)]
-pub struct Notifications {
+pub(crate) struct Notifications {
     start: NotifySet,
     stop: NotifySet,
     promote: Option<NotifySet>,

@@ -12,7 +12,7 @@ use crate::model::task::Task;
 
 /// State of the connection to a remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
+pub(crate) enum State {
     /// No cluster node hosts the connection, or the remote node has been fenced and has not reconnected yet.
     Unknown,
     /// The connection is active on a cluster node that is online and not unclean.

@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 
 /// The table of initial probes, by node and resource.
 #[derive(Debug, Clone, Default)]
-pub struct Sweeps {
+pub(crate) struct Sweeps {
     /// The column of each resource, if it has one.
     columns: Vec<Option<u32>>,
     /// By column: actions that each of these probes precedes, oldest entry first.

@@ -9,7 +9,7 @@ use std::ops::Range;
 
 /// A change of an action's flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Became {
+pub(crate) enum Became {
     /// The action became required.
     Required,
     /// The action became optional.
@@ -24,7 +24,7 @@ pub enum Became {
 
 /// The cause of a change of an action's flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum By {
+pub(crate) enum By {
     /// An ordering with the given action, with these ordering flags.
     Relation(ActionId, Order),
     /// The given action of a member of the group, clone or bundle.
@@ -35,7 +35,7 @@ pub enum By {
 
 /// One change of an action's flags, with its cause.
 #[derive(Debug, Clone, Copy)]
-pub struct Change {
+pub(crate) struct Change {
     /// The action that changes.
     pub action: ActionId,
     /// The action's new state.
@@ -46,7 +46,7 @@ pub struct Change {
 
 /// The trace of changes to actions; empty unless explanations are enabled.
 #[derive(Debug, Default)]
-pub struct Trace {
+pub(crate) struct Trace {
     pub enabled: bool,
     /// The recorded changes of action flags.
     pub changes: Vec<Change>,

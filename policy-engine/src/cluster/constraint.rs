@@ -13,7 +13,7 @@ use std::cmp;
 
 /// A location constraint: one resource's scores on a list of nodes.
 #[derive(Debug, Clone)]
-pub struct Location<'d> {
+pub(crate) struct Location<'d> {
     /// The id of the constraint or its rule; for an implicit node health constraint, the name of the health strategy.
     pub id: Cow<'d, str>,
     pub resource: ResourceId,
@@ -28,7 +28,7 @@ pub struct Location<'d> {
 
 /// Placement of one resource relative to another.
 #[derive(Debug, Clone)]
-pub struct Colocation<'d> {
+pub(crate) struct Colocation<'d> {
     /// The id of the constraint or resource set; for an implicit colocation, a name such as `#group-members`.
     pub id: Cow<'d, str>,
     /// The dependent resource (`rsc`), which is placed relative to the primary.
@@ -82,7 +82,7 @@ impl Colocation<'_> {
 /// State of a ticket, which permits a site of a multi-site cluster to run the resources that depend
 /// on it.
 #[derive(Debug, Clone)]
-pub struct Ticket<'d> {
+pub(crate) struct Ticket<'d> {
     pub id: &'d str,
     pub granted: bool,
     /// Whether the ticket is in standby: its dependent resources are stopped although it is still granted.
@@ -95,7 +95,7 @@ pub struct Ticket<'d> {
 
 /// Whether a resource is the dependent or the primary in a colocation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Direction {
+pub(crate) enum Direction {
     WithThis,
     ThisWith,
 }
@@ -144,7 +144,7 @@ impl<'d> Cluster<'d> {
 
 /// An ordering from the configuration (`rsc_order`).
 #[derive(Debug, Clone)]
-pub struct Ordering<'d> {
+pub(crate) struct Ordering<'d> {
     pub id: &'d str,
     pub kind: Kind,
     pub symmetry: Symmetry,
@@ -153,7 +153,7 @@ pub struct Ordering<'d> {
 
 /// The resources or resource sets that an ordering constraint applies to.
 #[derive(Debug, Clone)]
-pub enum Ordered<'d> {
+pub(crate) enum Ordered<'d> {
     Pair {
         first: (ResourceId, Task),
         then: (ResourceId, Task),
@@ -166,7 +166,7 @@ pub enum Ordered<'d> {
 
 /// A `resource_set` of an ordering.
 #[derive(Debug, Clone)]
-pub struct OrderedSet<'d> {
+pub(crate) struct OrderedSet<'d> {
     pub id: &'d str,
     pub members: Vec<ResourceId>,
     pub task: Task,
@@ -184,7 +184,7 @@ pub struct OrderedSet<'d> {
 /// Whether an ordering is symmetrical, and in which direction it applies. A symmetrical ordering also orders the
 /// opposite actions (stop instead of start) in reverse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Symmetry {
+pub(crate) enum Symmetry {
     Asymmetric,
     Symmetric,
     Inverse,

@@ -13,7 +13,7 @@ use std::ops::Range;
 /// An action or ordering that history or constraints require regardless of placement. The resulting actions are
 /// numbered in the order in which these requirements were found.
 #[derive(Debug, Clone)]
-pub enum Demand<'d> {
+pub(crate) enum Demand<'d> {
     /// An operation that has to be done once, such as the stop after a failure.
     Operation {
         resource: ResourceId,
@@ -43,7 +43,7 @@ pub enum Demand<'d> {
 
 /// A request to fence a node.
 #[derive(Debug, Clone)]
-pub struct Fencing {
+pub(crate) struct Fencing {
     pub node: NodeId,
     pub reason: String,
     /// Whether `priority-fencing-delay` applies to this fencing request.
@@ -53,7 +53,7 @@ pub struct Fencing {
 
 /// A request to clear the fail counts of a resource on a node.
 #[derive(Debug, Clone)]
-pub struct Clearing {
+pub(crate) struct Clearing {
     pub resource: ResourceId,
     pub site: Site,
     pub reason: &'static str,
@@ -80,7 +80,7 @@ impl Clearing {
 
 /// The node on which a requested operation runs, and the node's state at the time of the request.
 #[derive(Debug, Clone, Copy)]
-pub struct Site {
+pub(crate) struct Site {
     pub node: NodeId,
     pub reach: Reach,
     /// Whether the resource was managed when the operation was requested.
@@ -89,7 +89,7 @@ pub struct Site {
 
 /// Whether a node can execute operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub(crate) enum Reach {
     Up,
     /// A guest node whose host is lost and cannot be fenced.
     Stranded,

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// The effect of a filter on status listings.
 #[derive(Debug, Clone, Default)]
-pub struct Filtered {
+pub(crate) struct Filtered {
     /// Members of listed groups, clones or bundles that the filter hides.
     pub unlisted: BTreeSet<ResourceId>,
     /// Resources that the filter names, which are listed even if they are inactive.
@@ -17,7 +17,7 @@ pub struct Filtered {
 
 /// The part of a cluster that a filter selects.
 #[derive(Debug)]
-pub struct Excerpt<'d> {
+pub(crate) struct Excerpt<'d> {
     pub nodes: Vec<NodeId>,
     /// The top-level resources that the filter selects.
     pub resources: Vec<ResourceId>,

@@ -53,7 +53,7 @@ fn lost_hosts<'d>(at: &impl Situation<'d>, guest: NodeId) -> impl Iterator<Item 
 
 /// The recovery required when a node is lost or failed.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Recovery {
+pub(crate) struct Recovery {
     /// The node is unclean, and is to be fenced.
     pub unclean: bool,
     /// Whether the Pacemaker Remote node must be recovered: a remote node by fencing, a guest node by restarting its VM

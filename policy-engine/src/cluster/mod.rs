@@ -52,7 +52,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A failed operation, as listed under "Failed Resource Actions".
 #[derive(Debug, Clone, Copy)]
-pub struct FailedOperation<'d> {
+pub(crate) struct FailedOperation<'d> {
     /// The `lrm_rsc_op` element that records the failed operation.
     pub element: Element<'d>,
     /// The node on which the operation failed.
@@ -63,7 +63,7 @@ pub struct FailedOperation<'d> {
 
 /// Options from the caller that affect how the cluster is read.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Switches {
+pub(crate) struct Switches {
     /// Whether private parameters may be masked in the input CIB. If so, a digest that differs only in private
     /// parameters counts as unchanged.
     pub sanitized: bool,
@@ -108,7 +108,7 @@ pub fn is_native(document: &Document) -> bool {
 
 /// The cluster's configuration and current state, as read from the CIB.
 #[derive(Debug)]
-pub struct Cluster<'d> {
+pub(crate) struct Cluster<'d> {
     /// The CIB that was given to the scheduler.
     pub document: &'d Document,
     /// Elements that the CIB only implies: connections of guest nodes, and the parts of bundles.
@@ -188,7 +188,7 @@ pub struct Cluster<'d> {
 
 /// Instance counts for the summary header.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Counts {
+pub(crate) struct Counts {
     /// The number of primitive instances, excluding inactive orphans.
     pub instances: u32,
     /// Instances that `target-role` keeps from starting (or from promotion).
@@ -200,7 +200,7 @@ pub struct Counts {
 /// A parameter digest check of a history entry, deferred until placement has determined the addresses of bundle
 /// connections.
 #[derive(Debug, Clone, Copy)]
-pub struct DeferredCheck<'d> {
+pub(crate) struct DeferredCheck<'d> {
     pub resource: ResourceId,
     /// The node whose history has the entry.
     pub node: NodeId,
@@ -212,7 +212,7 @@ pub struct DeferredCheck<'d> {
 
 /// The primitives within a resource. The list is stored inline, because most resources are a single primitive or
 /// contain only a few.
-pub type Leaves = SmallVec<[ResourceId; 6]>;
+pub(crate) type Leaves = SmallVec<[ResourceId; 6]>;
 
 impl<'d> Cluster<'d> {
     /// A model without nodes and resources.

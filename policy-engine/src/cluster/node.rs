@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// Whether a node is a full cluster node or a Pacemaker Remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NodeKind {
+pub(crate) enum NodeKind {
     /// A full cluster node, which runs the whole cluster stack.
     Cluster,
     /// A Pacemaker Remote node. Its connection resource determines whether it is a remote, guest or bundle node.
@@ -17,7 +17,7 @@ pub enum NodeKind {
 
 /// A node and its state.
 #[derive(Debug, Clone)]
-pub struct Node<'d> {
+pub(crate) struct Node<'d> {
     /// `id` in the configuration; for Pacemaker Remote nodes the connection's name.
     pub id: Cow<'d, str>,
     /// The node's name (`uname`).
@@ -73,8 +73,6 @@ pub struct Node<'d> {
     pub priority: i32,
     /// Feature set the node's state reports, for listings.
     pub feature_set: Option<&'d str>,
-    /// Worst value among the health attributes, for listings: −1 red, 0 yellow, 1 green.
-    pub health: i32,
 }
 
 impl<'d> Node<'d> {
@@ -109,7 +107,6 @@ impl<'d> Node<'d> {
             active: Vec::new(),
             priority: 0,
             feature_set: None,
-            health: 1,
         }
     }
 
@@ -134,7 +131,7 @@ impl<'d> Node<'d> {
 /// A node's availability (online, unclean and so on) at one scheduler stage. The fields have the same meaning as in
 /// [`Node`].
 #[derive(Debug, Clone, Copy)]
-pub struct Presence {
+pub(crate) struct Presence {
     pub online: bool,
     pub unclean: bool,
     pub shutdown: bool,

@@ -9,7 +9,7 @@ use crate::model::ids::NodeId;
 /// A case-insensitive index of nodes by id and by name. If several nodes share an id or name, the first in the
 /// cluster's node order is used.
 #[derive(Debug, Clone, Default)]
-pub struct NodeIndex {
+pub(crate) struct NodeIndex {
     ids: HashMap<Box<str>, NodeId>,
     names: HashMap<Box<str>, NodeId>,
 }

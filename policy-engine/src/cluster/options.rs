@@ -4,7 +4,7 @@ use cib_model::Score;
 
 /// What happens without quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum NoQuorumPolicy {
+pub(crate) enum NoQuorumPolicy {
     /// Continue managing resources as if there were quorum.
     Ignore,
     /// Leave active resources running, but start no others.
@@ -20,7 +20,7 @@ pub enum NoQuorumPolicy {
 
 /// The `placement-strategy` option: how node capacity affects resource placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum PlacementStrategy {
+pub(crate) enum PlacementStrategy {
     /// Capacity is ignored.
     #[default]
     Default,
@@ -34,7 +34,7 @@ pub enum PlacementStrategy {
 
 /// The `node-health-strategy` option: how node health attributes affect resource placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum HealthStrategy {
+pub(crate) enum HealthStrategy {
     /// Node health is ignored.
     #[default]
     None,
@@ -50,7 +50,7 @@ pub enum HealthStrategy {
 
 /// The cluster options in effect, with their defaults where they are not set.
 #[derive(Debug, Clone, Default)]
-pub struct Options {
+pub(crate) struct Options {
     /// The policy in effect: `fence` counts as `stop` where fencing is disabled or the cluster
     /// never had quorum.
     pub no_quorum_policy: NoQuorumPolicy,

@@ -17,7 +17,7 @@ pub const PRIMARY_SCORE: &str = "1000";
 
 /// The attribute of one resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Published {
+pub(crate) struct Published {
     pub name: String,
     /// On a healthy node where the resource runs.
     pub value: String,
@@ -25,7 +25,7 @@ pub struct Published {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// `ocf:pacemaker:attribute`, with its value after a stop.
     Attribute(String),
     /// `ocf:pacemaker:ping`. A stop deletes the attribute after `dampen`, unless a start is quicker.
@@ -126,7 +126,7 @@ pub fn is_read(cib: &Document, name: &str) -> bool {
 
 /// A transient attribute in the status.
 #[derive(Debug, Clone, Copy)]
-pub struct Transient<'d> {
+pub(crate) struct Transient<'d> {
     pub node: &'d str,
     pub name: &'d str,
     pub value: &'d str,

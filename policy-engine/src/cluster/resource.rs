@@ -12,7 +12,7 @@ use std::borrow::Cow;
 
 /// The type of a resource (primitive, group, clone or bundle), with its type-specific settings.
 #[derive(Debug, Clone)]
-pub enum Variant {
+pub(crate) enum Variant {
     /// A single resource with an agent.
     Primitive,
     /// Resources that start in order and run on one node.
@@ -25,7 +25,7 @@ pub enum Variant {
 
 /// The deprecated group options `ordered` and `collocated`. Both are normally true.
 #[derive(Debug, Clone, Copy)]
-pub struct GroupVariant {
+pub(crate) struct GroupVariant {
     /// Whether the group's members start in sequence.
     pub ordered: bool,
     /// Whether the group's members must run on the same node.
@@ -34,7 +34,7 @@ pub struct GroupVariant {
 
 /// Parameters of a clone.
 #[derive(Debug, Clone)]
-pub struct CloneVariant {
+pub(crate) struct CloneVariant {
     /// `clone-max`: number of instances in the whole cluster.
     pub clone_max: u32,
     /// `clone-node-max`: number of instances on one node.
@@ -45,9 +45,6 @@ pub struct CloneVariant {
     pub promoted_node_max: u32,
     /// Instances start one after another.
     pub ordered: bool,
-    /// Colocations and orderings with other clones apply to instances on the same node instead of
-    /// to the whole clone.
-    pub interleave: bool,
     /// The definition of the cloned `primitive` or `group`, from which instances are created.
     pub child: DefinitionId,
     /// Number of the next instance to be created.
@@ -56,7 +53,7 @@ pub struct CloneVariant {
 
 /// One replica of a bundle.
 #[derive(Debug, Clone)]
-pub struct Replica {
+pub(crate) struct Replica {
     /// The replica's index within the bundle, starting at 0.
     pub offset: u32,
     /// The primitive that starts and stops the container.
@@ -82,7 +79,7 @@ impl Replica {
 
 /// The tool that runs the containers of a bundle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ContainerAgent {
+pub(crate) enum ContainerAgent {
     /// Docker. Container resources have ids such as `web-docker-0`.
     Docker,
     /// Podman. Container resources have ids such as `web-podman-0`.
@@ -101,7 +98,7 @@ impl ContainerAgent {
 
 /// Parameters of a bundle and its parts.
 #[derive(Debug, Clone)]
-pub struct BundleVariant {
+pub(crate) struct BundleVariant {
     /// The tool that runs the containers.
     pub agent: ContainerAgent,
     /// The container image name, for status output.
@@ -110,8 +107,6 @@ pub struct BundleVariant {
     pub replicas_max: u32,
     /// The maximum number of replicas on one host.
     pub replicas_per_host: u32,
-    /// The maximum number of promoted replicas.
-    pub promoted_max: u32,
     /// The bundle's replicas, each with its container and related resources.
     pub replicas: Vec<Replica>,
     /// The implicit clone of the bundled primitive, if the bundle contains one.
@@ -120,7 +115,7 @@ pub struct BundleVariant {
 
 /// `multiple-active`: what is done with a resource that runs on too many nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum MultipleActive {
+pub(crate) enum MultipleActive {
     /// Leave all instances running, and block further actions.
     Block,
     /// Stop the resource on all nodes and leave it stopped.
@@ -134,7 +129,7 @@ pub enum MultipleActive {
 
 /// What a start or promotion needs (meta-attribute `requires`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Requires {
+pub(crate) struct Requires {
     /// Whether the resource may start only in a partition with quorum.
     pub quorum: bool,
     /// Whether the resource may start only after lost nodes have been fenced.
@@ -145,7 +140,7 @@ pub struct Requires {
 
 /// The boolean properties of a resource, from its configuration and operation history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Flags {
+pub(crate) struct Flags {
     /// Whether the cluster manages the resource.
     pub managed: bool,
     /// Whether all actions are blocked until an administrator intervenes, for example after a failed stop with
@@ -199,7 +194,7 @@ impl Flags {
 
 /// A resource's dependency on a ticket, from an `rsc_ticket` constraint.
 #[derive(Debug, Clone, Copy)]
-pub struct TicketDependency<'d> {
+pub(crate) struct TicketDependency<'d> {
     /// Id of the constraint, if it has one.
     pub constraint: Option<&'d str>,
     pub ticket: TicketId,
@@ -209,14 +204,14 @@ pub struct TicketDependency<'d> {
 
 /// The source and target nodes of a live migration.
 #[derive(Debug, Clone, Copy)]
-pub struct Migration {
+pub(crate) struct Migration {
     pub source: NodeId,
     pub target: NodeId,
 }
 
 /// An operation that history records as begun but not finished.
 #[derive(Debug, Clone, Copy)]
-pub struct PendingAction<'d> {
+pub(crate) struct PendingAction<'d> {
     /// The name of the task as it was recorded.
     pub task: &'d str,
     /// The operation's interval in milliseconds; 0 if it is not recurring.
@@ -225,7 +220,7 @@ pub struct PendingAction<'d> {
 }
 
 #[derive(Debug, Clone)]
-pub struct Resource<'d> {
+pub(crate) struct Resource<'d> {
     /// The full resource id: the configured id, followed by `:N` for a clone instance or a member of one.
     pub id: Box<str>,
     /// The id without instance number.
@@ -379,7 +374,7 @@ impl<'d> Resource<'d> {
 
 /// A set of nodes, one bit each.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeSet(fixedbitset::FixedBitSet);
+pub(crate) struct NodeSet(fixedbitset::FixedBitSet);
 
 impl NodeSet {
     pub fn insert(&mut self, node: NodeId) {
@@ -403,7 +398,7 @@ impl NodeSet {
 
 /// An operation (`op` element) as configured.
 #[derive(Debug, Clone, Copy)]
-pub struct OperationDefinition<'d> {
+pub(crate) struct OperationDefinition<'d> {
     pub element: Element<'d>,
     pub name: &'d str,
     /// `interval` in ms; 0 when absent or invalid.
@@ -414,7 +409,7 @@ pub struct OperationDefinition<'d> {
 
 /// The description of a resource as configured; instances of a clone share one.
 #[derive(Debug, Clone)]
-pub struct Definition<'d> {
+pub(crate) struct Definition<'d> {
     /// The resource's element (for a removed resource its `lrm_resource`).
     pub element: Element<'d>,
     /// The `template` element that the resource is based on, if any.

@@ -27,7 +27,7 @@ pub fn is_volatile(constraint: Element<'_>, fixed: &BTreeSet<&str>) -> bool {
 }
 
 /// The location constraints of each resource, without the volatile ones and those left from a manual move or ban.
-pub struct Restrictions<'c, 'd> {
+pub(crate) struct Restrictions<'c, 'd> {
     cluster: &'c Cluster<'d>,
     locations: BTreeMap<ResourceId, Vec<&'c Location<'d>>>,
 }

@@ -15,7 +15,7 @@ use cib_model::settings::MetaAttribute;
 
 /// Selects whether node attributes are read from a guest node's current host or its newly assigned host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum HostKind {
+pub(crate) enum HostKind {
     /// The node on which the guest's VM or container is currently active; the first if there are several.
     Current,
     /// The node that the guest's VM or container is assigned to.
@@ -24,7 +24,7 @@ pub enum HostKind {
 
 /// A view of node and resource state at one scheduler stage. Logic that several stages share is written against this
 /// trait.
-pub trait Situation<'d> {
+pub(crate) trait Situation<'d> {
     /// The cluster as read from the CIB, before any scheduling decisions.
     fn cluster(&self) -> &Cluster<'d>;
     fn presence(&self, node: NodeId) -> Presence;

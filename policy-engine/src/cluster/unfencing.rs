@@ -8,7 +8,7 @@ use cib_model::settings::MetaAttribute;
 
 /// Digests of all devices that unfence a node, each as `ID:AGENT:DIGEST,`.
 #[derive(Debug, Clone, Default)]
-pub struct DeviceDigests {
+pub(crate) struct DeviceDigests {
     pub all: String,
     /// The device digests computed without private (secret) parameters.
     pub secure: String,

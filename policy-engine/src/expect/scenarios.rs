@@ -14,7 +14,7 @@ use std::fmt;
 const MOST: usize = 100_000;
 
 #[derive(Debug, Clone)]
-pub enum Scenario {
+pub(crate) enum Scenario {
     /// Nodes lose power.
     Loss(Vec<Fault>),
     /// Nodes are cut off from the others.

@@ -229,7 +229,6 @@ impl Forecast {
     }
 
     /// Joins this forecast with one that starts from its final state.
-    #[doc(hidden)]
     #[must_use]
     pub fn followed_by(self, mut next: Forecast) -> Forecast {
         let offset = self.transitions();

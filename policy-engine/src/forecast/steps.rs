@@ -91,8 +91,8 @@ pub fn unsettled(
     })
 }
 
-#[doc(hidden)]
 impl Forecast {
+    /// Sets the options for the steps that follow.
     #[must_use]
     pub fn with_options(mut self, options: Options) -> Forecast {
         self.state.options = options;
@@ -145,6 +145,7 @@ impl Forecast {
         Ok(all.resting_on(&self.basis))
     }
 
+    /// Adds the assumptions of the forecast that this one continues.
     #[must_use]
     pub fn resting_on(mut self, earlier: &Basis) -> Forecast {
         self.basis.inherit(earlier);
@@ -153,6 +154,7 @@ impl Forecast {
         self
     }
 
+    /// Whether the cluster has quorum in the end.
     pub fn has_quorum(&self) -> bool {
         has_quorum(self.cib())
     }
@@ -162,6 +164,7 @@ impl Forecast {
         (Arc::clone(&self.state.cib), self.state.now, &self.basis)
     }
 
+    /// How the transitions were executed.
     pub fn execution(&self) -> &Execution {
         &self.execution
     }
@@ -172,6 +175,7 @@ impl Forecast {
         Replication::read(self.cib()).losses(&self.before, &self.after)
     }
 
+    /// What has become of each service.
     pub fn assess(&self) -> Assessment {
         let generated = generate(self.cib());
         let cluster = read(self.cib(), &generated, self.state.now).with_constraints();

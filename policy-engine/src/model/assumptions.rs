@@ -45,7 +45,6 @@ impl Assumed {
 
 impl Assumptions {
     /// Lets `infrastructure` decide quorum and fencing, which are otherwise estimated.
-    #[doc(hidden)]
     #[must_use]
     pub fn infrastructure(self, infrastructure: Arc<dyn Infrastructure>) -> Self {
         Assumptions { infrastructure: Some(Shared(infrastructure)), ..self }

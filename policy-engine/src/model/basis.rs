@@ -35,13 +35,11 @@ pub struct Condition {
 
 impl Condition {
     /// A fact that the input lacks.
-    #[doc(hidden)]
     pub fn missing(topic: Topic, text: impl Into<String>, remedy: impl Into<String>) -> Condition {
         Condition { topic, text: text.into(), remedy: Some(remedy.into()), subject: None }
     }
 
     /// Lets the user state the missing fact, by suppressing `unconfirmed` for `subject`.
-    #[doc(hidden)]
     #[must_use]
     pub fn about(self, subject: &str) -> Condition {
         let offer =
@@ -72,13 +70,11 @@ impl Condition {
     }
 
     /// A clause that can follow "if".
-    #[doc(hidden)]
     pub fn joined<'c>(conditions: impl IntoIterator<Item = &'c Condition>) -> String {
         Vec::from_iter(conditions.into_iter().map(|condition| &*condition.text)).join(" and ")
     }
 
     /// The same, followed by the remedies.
-    #[doc(hidden)]
     pub fn with_remedies<'c>(conditions: impl IntoIterator<Item = &'c Condition> + Copy) -> String {
         let mut parts = vec![Condition::joined(conditions)];
         parts.extend(conditions.into_iter().filter_map(|condition| condition.remedy.clone()));

@@ -1,7 +1,7 @@
 //! Durations in messages and listings.
 
 /// A duration as `1d2h3m4.005s`, `250ms` or `0s`.
-pub fn duration_text(ms: u64) -> String {
+pub(crate) fn duration_text(ms: u64) -> String {
     if ms == 0 {
         return "0s".to_owned();
     }

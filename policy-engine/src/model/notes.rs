@@ -32,7 +32,7 @@ pub struct Message {
 
 /// The log messages of one scheduler stage, and the time at which its result must be recalculated.
 #[derive(Debug, Clone, Default)]
-pub struct Notes {
+pub(crate) struct Notes {
     pub messages: Vec<Message>,
     /// The option or resource, and the text, of each message that is about an invalid value.
     pub invalid_values: Vec<(String, String)>,

@@ -2,7 +2,7 @@
 
 /// How a failure is handled, from the mildest to the most severe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum OnFail {
+pub(crate) enum OnFail {
     /// Treat the failure as a success.
     #[default]
     Ignore,

@@ -5,7 +5,7 @@ use std::fmt;
 
 /// State of a resource on its node. Comparisons use this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub enum Role {
+pub(crate) enum Role {
     /// Not known, or not decided.
     #[default]
     Unknown,

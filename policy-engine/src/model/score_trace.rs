@@ -5,7 +5,7 @@ use cib_model::Score;
 
 /// Why a score changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cause {
+pub(crate) enum Cause {
     /// The initial score, taken from the node's base score in a symmetric cluster.
     Symmetric,
     /// A location constraint, including the implicit ones for node health.
@@ -52,7 +52,7 @@ pub enum Cause {
 
 /// One change of a resource's score on one node.
 #[derive(Debug, Clone, Copy)]
-pub struct Step {
+pub(crate) struct Step {
     /// The resource whose score changed.
     pub resource: ResourceId,
     /// The node whose score changes.
@@ -67,7 +67,7 @@ pub struct Step {
 
 /// A log of all node score changes; empty unless explanations are enabled.
 #[derive(Debug, Clone, Default)]
-pub struct ScoreTrace {
+pub(crate) struct ScoreTrace {
     pub enabled: bool,
     /// The score changes, in the order in which they happened.
     pub steps: Vec<Step>,

@@ -6,7 +6,7 @@ use cib_model::Score;
 /// The `resource-discovery` mode of a resource on a node. A constraint can only change it to a variant that is declared
 /// later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum ProbeMode {
+pub(crate) enum ProbeMode {
     /// Always probe the resource on the node.
     #[default]
     Always,
@@ -18,7 +18,7 @@ pub enum ProbeMode {
 
 /// A resource's score and discovery mode on one of its allowed nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The resource's score on the node. Addition saturates at ±INFINITY.
     pub score: Score,
     /// Discovery mode of this resource on this node.
@@ -30,7 +30,7 @@ pub struct Entry {
 
 /// A resource's allowed nodes with their scores, stored as a vector indexed by [`NodeId`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeTable {
+pub(crate) struct NodeTable {
     entries: Vec<Option<Entry>>,
 }
 
@@ -79,11 +79,6 @@ impl NodeTable {
         (before.map(|e| e.score), entry.score)
     }
 
-    /// Removes all nodes from the resource's allowed nodes.
-    pub fn clear(&mut self) {
-        self.entries.clear();
-    }
-
     /// Iterates over the allowed nodes and their score entries, in order of node id rather than node name.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Entry)> {
         self.entries
@@ -109,11 +104,6 @@ impl NodeTable {
     /// are not allowed.
     pub fn by_id(&self) -> impl Iterator<Item = Option<&Entry>> {
         self.entries.iter().map(Option::as_ref)
-    }
-
-    /// The number of allowed nodes.
-    pub fn len(&self) -> usize {
-        self.iter().count()
     }
 
     /// Whether the resource has no allowed nodes.

@@ -6,12 +6,12 @@ use std::fmt;
 
 /// The id of an interned task name or operation key that is not predefined: an index into [`Names`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct NameId(pub u32);
+pub(crate) struct NameId(pub u32);
 
 /// The operation that an action performs. Groups, clones and bundles have pairs of tasks: one (such as `start`) begins
 /// the operation on all members, and the other (such as `running`) marks its completion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Task {
+pub(crate) enum Task {
     Start,
     /// Marks that all members of a group, clone or bundle have started.
     Running,
@@ -158,7 +158,7 @@ impl Task {
 
 /// Clone instances are notified before and after an operation; each round ends with a confirmation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum NotifyPhase {
+pub(crate) enum NotifyPhase {
     /// Notifications before the operation.
     Pre,
     /// All notifications before the operation are done.
@@ -183,7 +183,7 @@ impl NotifyPhase {
 
 /// An action's operation key, such as `RESOURCE_TASK_INTERVAL`, stored without the resource id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Key {
+pub(crate) enum Key {
     /// The key of a resource operation, written as `RESOURCE_TASK_INTERVAL`.
     Op {
         /// The task named in the operation key. For a cancellation, this is the task being cancelled.
@@ -244,7 +244,7 @@ impl fmt::Display for NotifyPhase {
 
 /// Task names and keys that are not among the known [`Task`]s.
 #[derive(Debug, Clone, Default)]
-pub struct Names {
+pub(crate) struct Names {
     names: Vec<String>,
     index: HashMap<String, NameId>,
 }

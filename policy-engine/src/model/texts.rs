@@ -7,7 +7,7 @@ type Text<'d> = Cow<'d, str>;
 
 /// A small map of names to string values, sorted by name. It holds the meta-attributes of a resource or operation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Texts<'d>(Vec<(Text<'d>, Text<'d>)>);
+pub(crate) struct Texts<'d>(Vec<(Text<'d>, Text<'d>)>);
 
 impl<'d> Texts<'d> {
     fn place(&self, name: &str) -> Result<usize, usize> {

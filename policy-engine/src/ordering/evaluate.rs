@@ -14,7 +14,7 @@ use crate::model::task::Task;
 
 /// Records whether applying an ordering changed its `first` action, its `then` action, or both.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Changed {
+pub(crate) struct Changed {
     pub first: bool,
     pub then: bool,
 }

@@ -18,7 +18,8 @@ mod select;
 mod trigger;
 
 pub use interleave::is_interleaved;
-pub use select::{Pick, deduplicate};
+pub(crate) use select::Pick;
+pub use select::deduplicate;
 pub use trigger::{belongs, is_trigger};
 
 use crate::actions::{Graph, adopt_for_summary};
@@ -26,12 +27,12 @@ use crate::actions::{Graph, adopt_for_summary};
 /// An action graph to which all orderings have been applied. It is sufficient for reporting scores and the transition
 /// summary.
 #[derive(Debug)]
-pub struct Settled<'c, 'd>(Graph<'c, 'd>);
+pub(crate) struct Settled<'c, 'd>(Graph<'c, 'd>);
 
 /// The final action graph, with orderings applied and clone notifications added, and the actions selected for the
 /// transition.
 #[derive(Debug)]
-pub struct Selected<'c, 'd> {
+pub(crate) struct Selected<'c, 'd> {
     graph: Graph<'c, 'd>,
     picks: Vec<Pick>,
 }

@@ -15,7 +15,7 @@ use std::ops::Range;
 
 /// One or more steps of the transition.
 #[derive(Debug, Clone)]
-pub enum Pick {
+pub(crate) enum Pick {
     Action(ActionId),
     /// A resource's initial probes on a range of nodes, given as rows of the compact probe table.
     Probes(ResourceId, Range<usize>),

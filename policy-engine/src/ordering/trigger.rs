@@ -31,7 +31,7 @@ pub fn belongs(graph: &Graph<'_, '_>, a: &Action<'_>) -> bool {
 
 /// Whether an earlier action becomes an input (trigger) of a later action in the transition graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     Trigger,
     Ignored,
     /// The earlier action is not an input, and the ordering is permanently disabled.

@@ -10,7 +10,7 @@ use crate::placement::Placement;
 
 /// The conditions that a clone or bundle instance must meet to be paired with a colocated resource.
 #[derive(Debug, Clone, Copy)]
-pub struct Match<'a> {
+pub(crate) struct Match<'a> {
     /// The role that the instance must have after the transition; `Unknown` for any role.
     pub role: Role,
     /// Each node's value of the colocation's `node-attribute`, encoded as an integer. `None` means that the instance

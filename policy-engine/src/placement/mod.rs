@@ -34,7 +34,7 @@ mod examples;
 
 pub use colocation::with_this;
 pub use preference::node_preference;
-pub use utilization::Load;
+pub(crate) use utilization::Load;
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Colocation;
@@ -54,7 +54,7 @@ use trace::Trace;
 
 /// The node and the role of each resource. Later stages read it as a [`Situation`].
 #[derive(Debug)]
-pub struct Placement<'c, 'd> {
+pub(crate) struct Placement<'c, 'd> {
     pub cluster: &'c Cluster<'d>,
     /// Top-level resources in the order in which they are placed.
     order: Vec<ResourceId>,

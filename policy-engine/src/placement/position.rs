@@ -54,7 +54,7 @@ pub(super) struct Position<'c> {
 /// The node assigned to a resource, with the resource's score there at the time of assignment. Colocations with clones
 /// use that score later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Assignment {
+pub(crate) struct Assignment {
     pub node: NodeId,
     /// The resource's score on the node at the time of assignment.
     pub score: Score,

@@ -13,7 +13,7 @@ pub(super) fn table(placement: &mut Placement<'_, '_>, r: ResourceId, stage: Ass
     if placement.resource(r).flags.removed {
         return;
     }
-    placement.trace.reported(r, stage);
+    placement.trace.reported(r);
     if !placement.cluster.switches.scores {
         return;
     }

@@ -1,25 +1,22 @@
 //! Records the reasons for node and role assignments, for explanations.
 
 use crate::model::ids::{ColocationId, LocationId, NodeId, ResourceId};
-use crate::model::score_line::AssignStage;
 use crate::model::score_trace::ScoreTrace;
 use cib_model::Score;
 use foldhash::HashMap;
 
 /// Records that a resource's allocation scores were written to the score report.
 #[derive(Debug, Clone, Copy)]
-pub struct Report {
+pub(crate) struct Report {
     /// The resource whose allocation scores were reported.
     pub resource: ResourceId,
-    /// The kind of resource that was being assigned when the scores were reported.
-    pub stage: AssignStage,
     /// The number of score changes recorded up to this point.
     pub at: usize,
 }
 
 /// A utilization attribute of which a node has too little left.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shortage {
+pub(crate) struct Shortage {
     /// Name of the attribute, such as `cpu`.
     pub name: String,
     /// The amount required by the resource and all resources that must run on the same node.
@@ -30,7 +27,7 @@ pub struct Shortage {
 
 /// A candidate node's score, load and capacity at the time when a resource's node was chosen.
 #[derive(Debug, Clone, Copy)]
-pub struct Candidate {
+pub(crate) struct Candidate {
     /// The node that could be chosen.
     pub node: NodeId,
     /// The resource's score on this node.
@@ -44,7 +41,7 @@ pub struct Candidate {
 
 /// How a primitive's node was chosen, or why none was.
 #[derive(Debug, Clone)]
-pub enum Choice {
+pub(crate) enum Choice {
     /// The node was chosen by comparing the primitive's allowed nodes by score.
     ByScore {
         /// Nodes in order of preference.
@@ -68,7 +65,7 @@ pub enum Choice {
 
 /// One node assignment decision for a resource.
 #[derive(Debug, Clone)]
-pub struct Placed {
+pub(crate) struct Placed {
     /// The resource that was placed.
     pub resource: ResourceId,
     /// How the resource's node was chosen, or why none was.
@@ -79,7 +76,7 @@ pub struct Placed {
 
 /// Why an instance's priority for promotion changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RankCause {
+pub(crate) enum RankCause {
     /// The promotion score that the agent set on the node; −1 if it set none.
     Attribute,
     /// The instance's target role requires it to be stopped or unpromoted.
@@ -101,7 +98,7 @@ pub enum RankCause {
 
 /// One change of a clone instance's promotion priority.
 #[derive(Debug, Clone, Copy)]
-pub struct RankStep {
+pub(crate) struct RankStep {
     /// The clone instance.
     pub instance: ResourceId,
     /// The promotion priority after the change.
@@ -112,7 +109,7 @@ pub struct RankStep {
 
 /// Why an instance is not promoted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// The instance's promotion priority is negative.
     Priority,
     /// `promoted-max` is reached.
@@ -129,7 +126,7 @@ pub enum Refusal {
 
 /// The decision whether to promote one clone instance.
 #[derive(Debug, Clone, Copy)]
-pub struct RoleChoice {
+pub(crate) struct RoleChoice {
     /// The clone instance.
     pub instance: ResourceId,
     /// The instance's node; `None` if it is unassigned.
@@ -144,7 +141,7 @@ pub struct RoleChoice {
 
 /// The trace of placement decisions; empty and without cost unless explanations are enabled.
 #[derive(Debug, Clone, Default)]
-pub struct Trace {
+pub(crate) struct Trace {
     /// All node score changes, starting with those made while the CIB was read.
     pub scores: ScoreTrace,
     /// The points at which a resource's allocation scores were written to the score report.
@@ -170,10 +167,10 @@ impl Trace {
     }
 
     /// Notes that a table was reported.
-    pub(super) fn reported(&mut self, resource: ResourceId, stage: AssignStage) {
+    pub(super) fn reported(&mut self, resource: ResourceId) {
         if self.enabled() {
             let at = self.scores.steps.len();
-            self.reports.push(Report { resource, stage, at });
+            self.reports.push(Report { resource, at });
         }
     }
 

@@ -29,7 +29,7 @@ fn amount(text: &str) -> i32 {
 
 /// The number of primitives assigned to a node, and its remaining capacity.
 #[derive(Debug, Clone)]
-pub struct Load<'d> {
+pub(crate) struct Load<'d> {
     /// Number of primitives.
     pub(super) count: u32,
     /// What is left of each utilization attribute.

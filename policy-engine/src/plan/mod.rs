@@ -117,7 +117,6 @@ pub fn replay(document: &Document, now: DateTime, options: &Options) -> Plan {
 }
 
 /// Like [`plan`], with hints for the executor, and without the faults that only serve to match Pacemaker's output.
-#[doc(hidden)]
 pub fn plan_live(document: &Document, now: DateTime, options: &Options) -> Plan {
     schedule(document, now, options, true)
 }

@@ -221,7 +221,6 @@ impl Failure {
 }
 
 /// The id of the resource whose operation failed.
-#[doc(hidden)]
 pub fn failed_resource(failure: &Failure) -> &str {
     // The key is `RESOURCE_OPERATION_INTERVAL`, and both names may contain underscores.
     let key = failure.op_key.as_str();
@@ -276,7 +275,6 @@ pub fn monitor_some(
 }
 
 /// The results of [`monitor`] and [`Status::of`], from one reading of the CIB.
-#[doc(hidden)]
 pub fn monitor_with_status(document: &Document, now: DateTime) -> (Monitored, Status) {
     let status = |cluster: Cluster<'_>| Status::of_cluster(cluster, true);
     monitor_and(document, now, &Display::monitor(), Filter::default(), status)

@@ -4,7 +4,7 @@ use super::text::Entry;
 use crate::model::score_line::ScoreLine;
 
 /// Formats score and utilization lines as report entries, in their original order.
-pub fn items(lines: &[ScoreLine]) -> Vec<Entry> {
+pub(crate) fn items(lines: &[ScoreLine]) -> Vec<Entry> {
     lines.iter().map(|line| Entry::item(text(line))).collect()
 }
 

@@ -19,7 +19,7 @@ pub struct Filter<'f> {
 
 /// The nodes and resources of a cluster that a filter selects.
 #[derive(Debug, Clone, Default)]
-pub struct Selection {
+pub(crate) struct Selection {
     nodes: Option<BTreeSet<NodeId>>,
     resources: Option<BTreeSet<ResourceId>>,
     /// Resources that the filter names, without what is in them or around them.
@@ -28,7 +28,6 @@ pub struct Selection {
 
 impl Selection {
     /// Finds the selected nodes and resources.
-    #[doc(hidden)]
     pub fn of(cluster: &Cluster<'_>, filter: Filter<'_>) -> Selection {
         let named = filter.resource.map(|name| matching_or_tagged(cluster, name));
         Selection {
@@ -39,20 +38,17 @@ impl Selection {
     }
 
     /// Is the node selected?
-    #[doc(hidden)]
     pub fn has_node(&self, node: NodeId) -> bool {
         self.nodes.as_ref().is_none_or(|nodes| nodes.contains(&node))
     }
 
     /// Is the resource, or a part of it, selected?
-    #[doc(hidden)]
     pub fn has_resource(&self, resource: ResourceId) -> bool {
         self.resources.as_ref().is_none_or(|resources| resources.contains(&resource))
     }
 
     /// Whether the filter selects the resource's operation history. Clone instances and bundle replicas share one id in
     /// the history.
-    #[doc(hidden)]
     pub fn has_history(&self, cluster: &Cluster<'_>, r: ResourceId) -> bool {
         let top = cluster.outermost(r);
         let several =
@@ -61,7 +57,6 @@ impl Selection {
     }
 
     /// The nodes and resources of `cluster` that a filtered status listing shows.
-    #[doc(hidden)]
     pub fn narrow<'d>(&self, cluster: &Cluster<'d>) -> Excerpt<'d> {
         let fails = |r: ResourceId| self.resources.is_none() || self.named.contains(&r);
         // Masked probes stay: they say why a resource is stopped, and are not listed as failures.

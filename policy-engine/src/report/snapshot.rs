@@ -157,8 +157,7 @@ pub struct PrimitiveStatus {
 
 impl Snapshot {
     /// Takes a snapshot of a cluster. With `pending`, pending operations are included.
-    #[doc(hidden)]
-    pub fn of(cluster: &Cluster<'_>, pending: bool) -> Snapshot {
+    pub(crate) fn of(cluster: &Cluster<'_>, pending: bool) -> Snapshot {
         Snapshot {
             nodes: cluster.node_order.iter().map(|n| node(cluster, *n)).collect(),
             resources: cluster
@@ -172,7 +171,6 @@ impl Snapshot {
 }
 
 /// Every primitive in a resource.
-#[doc(hidden)]
 pub fn leaves(status: &ResourceStatus) -> Vec<&PrimitiveStatus> {
     match status {
         ResourceStatus::Primitive(primitive) => vec![primitive],

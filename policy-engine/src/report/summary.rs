@@ -115,8 +115,7 @@ impl Summary {
     }
 
     /// Builds the transition summary from an action graph to which all orderings have been applied.
-    #[doc(hidden)]
-    pub fn of(graph: &Graph<'_, '_>) -> Summary {
+    pub(crate) fn of(graph: &Graph<'_, '_>) -> Summary {
         let mut summary = Summary { nodes: node_lines(graph), resources: Vec::new() };
         for top in graph.order() {
             walk(graph, *top, &mut summary.resources);

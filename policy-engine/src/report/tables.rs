@@ -1,6 +1,6 @@
 //! Texts for exit codes, execution states, dates and durations.
 
-pub use crate::model::duration::duration_text;
+pub(crate) use crate::model::duration::duration_text;
 
 use cib_model::DateTime;
 

@@ -100,7 +100,7 @@ fn indent(level: usize, out: &mut String) {
 }
 
 /// `[ a b c ]`, or `[ ]` when there is none.
-pub fn bracketed<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn bracketed<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     let mut out = String::from("[");
     for word in words {
         out.push(' ');

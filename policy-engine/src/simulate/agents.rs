@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Default)]
-pub struct Agents {
+pub(crate) struct Agents {
     /// The CIB before its configuration was replaced. A resource stops with the parameters of its start.
     pub replaced: Option<Arc<Document>>,
     /// The resources that have started in this simulation, by `node_state`.

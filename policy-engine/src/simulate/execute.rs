@@ -10,7 +10,7 @@ use crate::transition::executor::{Driver, Outcome, Progress, TransitionExecutor}
 use crate::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Transition};
 
 #[derive(Debug)]
-pub struct Executed {
+pub(crate) struct Executed {
     /// Executed actions, in order.
     pub steps: Vec<Step>,
     /// Lines for the standard error stream.

@@ -55,7 +55,7 @@ impl Injections {
 
 /// The result of injecting events: the changes made to the CIB, and the events that were skipped.
 #[derive(Debug, Default)]
-pub struct Injected {
+pub(crate) struct Injected {
     /// Changes made, for the report.
     pub done: Vec<Modification>,
     /// Lines for the standard error stream about events that were skipped.

@@ -10,7 +10,7 @@ use cib_model::elements::{NodeState, Presence};
 use cib_model::scalar::is_true;
 use std::sync::Arc;
 
-pub struct Membership {
+pub(crate) struct Membership {
     pub model: Arc<dyn Model>,
     /// An event has set quorum, so it is not recalculated.
     pub has_fixed_quorum: bool,

@@ -23,7 +23,7 @@ pub use crate::report::modification::{Modification, NodeChange, TicketChange};
 pub use crate::report::step::Step;
 pub(crate) use execute::execute;
 pub use inject::Injections;
-pub use opspec::{OperationKey, OperationSpec, OperationSpecError};
+pub(crate) use opspec::OperationSpec;
 pub use places::{Overload, Place, Places};
 pub use report::{Artifacts, End, Request, RunData, SimulationReport, replay, run};
 pub(crate) use rounds::{Run, Turn, read};

@@ -2,7 +2,7 @@
 
 /// The parts of an operation key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OperationKey<'t> {
+pub(crate) struct OperationKey<'t> {
     /// Id of the resource.
     pub resource: &'t str,
     /// The operation name, which may contain underscores, as in `migrate_to`.
@@ -39,7 +39,7 @@ impl<'t> OperationKey<'t> {
 
 /// An operation result to inject, parsed from `RESOURCE_TASK_INTERVALMS@NODE=RC`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OperationSpec {
+pub(crate) struct OperationSpec {
     /// The whole text as given.
     pub text: String,
     /// Resource name as given.
@@ -57,7 +57,7 @@ pub struct OperationSpec {
 /// Error for text that does not have the form `RESOURCE_TASK_INTERVALMS@NODE=RC`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid operation spec: {text}.  Only found {fields} fields")]
-pub struct OperationSpecError {
+pub(crate) struct OperationSpecError {
     /// The text as given.
     pub text: String,
     /// How many of the three fields (operation key, node and exit code) could be parsed.

@@ -28,7 +28,7 @@ pub fn read<'d>(document: &'d Document, generated: &'d Document, now: DateTime) 
 }
 
 /// One scheduler run within a simulation, as passed to an observer callback.
-pub struct Turn<'t, 'd> {
+pub(crate) struct Turn<'t, 'd> {
     pub graph: &'t Graph<'t, 'd>,
     /// The placement of resources at the start of this scheduler run.
     pub places: &'t Places,
@@ -41,7 +41,7 @@ pub struct Turn<'t, 'd> {
 }
 
 /// A simulation in progress.
-pub struct Run {
+pub(crate) struct Run {
     pub working: Working,
     pub membership: Membership,
     pub agents: Agents,

@@ -201,7 +201,6 @@ impl Surveyor {
     }
 
     /// Makes every outcome rest on the steps that led to the surveyed state.
-    #[doc(hidden)]
     #[must_use]
     pub fn after(mut self, earlier: &Basis) -> Surveyor {
         self.common.inherit(earlier);

@@ -40,7 +40,6 @@ impl Attributes {
     }
 
     /// Adds or replaces a value.
-    #[doc(hidden)]
     pub fn set(&mut self, name: &'static str, value: &str) {
         Arc::make_mut(&mut self.own).set(name, value);
     }

@@ -35,7 +35,6 @@ pub trait Driver {
     }
 
     /// Whether a deferred action may be allowed later, although this transition has none in flight.
-    #[doc(hidden)]
     fn is_waiting(&self) -> bool {
         false
     }

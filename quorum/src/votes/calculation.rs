@@ -203,7 +203,7 @@ fn continues(rules: &Rules<'_>, roll: &Roll, memory: &Memory) -> bool {
 
 /// The state that a member reports when a new ring is formed.
 #[derive(Clone, Debug)]
-pub struct Claim<'a> {
+pub(crate) struct Claim<'a> {
     /// The id of the member that reports.
     pub node: NodeId,
     /// The member's previous ring; `None` if it has just started.
@@ -224,7 +224,11 @@ pub struct Claim<'a> {
 /// `device_casts` is whether the local quorum device votes for this ring. Returns the quorum state and the members'
 /// merged history of quorate memberships.
 #[must_use]
-pub fn merge(rules: &Rules<'_>, claims: &[Claim<'_>], device_casts: bool) -> (Verdict, Memory) {
+pub(crate) fn merge(
+    rules: &Rules<'_>,
+    claims: &[Claim<'_>],
+    device_casts: bool,
+) -> (Verdict, Memory) {
     let memory = Memory::merged(claims.iter().map(|c| c.memory));
     let mut led_by: Option<u32> = None;
     for fragment in fragments(claims) {

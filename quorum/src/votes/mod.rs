@@ -20,7 +20,8 @@ mod table;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-pub use calculation::{Claim, Mandate, Roll, Rules, Verdict, judge, majority, merge};
+pub(crate) use calculation::{Claim, merge};
+pub use calculation::{Mandate, Roll, Rules, Verdict, judge, majority};
 pub use request::{DeviceRequest, Refusal, Request};
 pub use synchronisation::{View, ViewError};
 pub use table::{NodeRecord, NodeState, NodeTable};

@@ -30,7 +30,6 @@ impl PeerState {
 }
 
 /// The contact with another member of the last installed ring.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Contact {

@@ -36,7 +36,6 @@ impl ConfigurationMap {
     }
 
     /// Replaces the keys under `prefix` by these, with their lines and the value 1.
-    #[doc(hidden)]
     pub fn replace_flags(&mut self, prefix: &str, keys: Vec<(String, usize)>) {
         self.entries.retain(|key, _| !key.starts_with(prefix));
         let flag = |(key, line)| (key, Entry { value: Value::U8(1), line });

@@ -45,21 +45,18 @@ pub(super) struct Departures {
 
 impl Replica {
     /// Sets the wall clock, before [`Replica::install`] and [`Replica::confirm`].
-    #[doc(hidden)]
     pub fn set_time(&mut self, now: Duration) {
         self.departures.now = now;
     }
 
     /// Sets the wall-clock time at which this node last entered a view before this replica was created; zero if never.
     /// Without it, nothing that other members learnt before quorum counts.
-    #[doc(hidden)]
     pub fn set_forgotten(&mut self, last_view: Duration) {
         self.departures.forgotten = Some(last_view);
     }
 
     /// Follows [`Replica::fenced`] if an administrator has confirmed that the node is off, and so are the absent nodes
     /// that were confirmed before it.
-    #[doc(hidden)]
     pub fn confirm(&mut self, ticket: &Ticket) {
         if let Holder::Node(node) = ticket.holder {
             let (tenure, since) = (ticket.tenure, self.departures.now);
@@ -70,7 +67,6 @@ impl Replica {
     }
 
     /// The nodes whose confirmation from before quorum does not count, once that is decided.
-    #[doc(hidden)]
     pub fn discarded_confirmations(&self) -> Vec<NodeId> {
         let is_decided = self.is_idle()
             && self.has_quorum()

@@ -263,7 +263,6 @@ impl Replica {
 
     /// Reports that an administrator has purged an absent node from the CIB. Returns false if the node is still
     /// configured and may run resources, in which case nothing changes.
-    #[doc(hidden)]
     pub fn purge(&mut self, node: NodeId) -> bool {
         let is_idle = self.table.is_idle(node)
             && (self.is_current && self.has_quorum() || self.table.state(node).has_ended());

@@ -27,7 +27,6 @@ pub(super) struct Remotes {
 
 impl Replica {
     /// Reports that this node is about to connect to a remote node; `machine` is as in [`Replica::set_machine`].
-    #[doc(hidden)]
     pub fn connect(&mut self, name: String, machine: Option<String>) {
         self.remotes.connected.remove(&Holder::Remote(name.clone()));
         self.pending.push_back(Change::Guest { name, machine });

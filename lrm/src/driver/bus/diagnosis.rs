@@ -129,7 +129,6 @@ impl Unit {
 
 /// How long systemd allows for the `start` and the `stop` of a unit; `None` stands for no limit. A start that waits for
 /// no command is left out, and so is a unit that cannot be read. Blocks, so it is for CLI tools.
-#[doc(hidden)]
 #[must_use]
 pub fn unit_timeouts(config: &SystemdConfig, kind: &str) -> Vec<(&'static str, Option<Duration>)> {
     let unit =

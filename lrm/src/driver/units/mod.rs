@@ -125,7 +125,6 @@ fn is_anonymous(request: &Request) -> bool {
 
 impl Driver {
     /// Makes this executor responsible for the start gate of the host's units.
-    #[doc(hidden)]
     pub fn set_managed_units(&mut self, managed: ManagedUnits) {
         let has_work = managed != ManagedUnits::default() || !gate::read_list().is_empty();
         let units = &mut self.host_units;

@@ -1,9 +1,9 @@
 //! Node attributes, cluster options and defaults in the CIB.
 
-use cib_model::operation::{CallOptions, Context, Operation, process};
+use cib_model::operation::{CallOptions, Operation};
 use cib_model::{Document, Element};
 
-use super::{Edit, pair, request};
+use super::{Edit, pair};
 use crate::cib::Call;
 use crate::fencer::element;
 
@@ -105,13 +105,6 @@ impl Selector {
         let set = predicate(&[("id", &self.set)]);
         let pair = predicate(&[("id", &self.id), ("name", &self.name)]);
         format!("//cib/{owner}//{}{set}//nvpair{pair}", self.set_kind())
-    }
-
-    /// The selected settings of a CIB.
-    pub fn find(&self, cib: &Document) -> Vec<Setting> {
-        let outcome =
-            process(cib, &request(Operation::Query, query(&self.xpath())), &Context::default());
-        outcome.output.iter().flat_map(Setting::in_answer).collect()
     }
 
     /// Returns the edits that set the `found` settings to `value`. If none was found and the selector has a name, the

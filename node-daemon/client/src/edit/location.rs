@@ -57,18 +57,15 @@ impl Constraint {
     }
 
     /// A ban from all nodes, which must be made [`temporary`](Constraint::temporary).
-    #[doc(hidden)]
     pub fn ban_everywhere(resource: &str) -> Constraint {
         Constraint::ban(resource, "")
     }
 
     /// Like [`until`](Constraint::until), with an id that differs from those of the administrator's moves and bans.
-    #[doc(hidden)]
     pub fn temporary(self, end: SystemTime) -> Constraint {
         Constraint { is_temporary: true, ..self.until(end) }
     }
 
-    #[doc(hidden)]
     pub fn id(&self) -> String {
         match self.is_ban {
             true if self.is_temporary && self.node.is_empty() => {
@@ -83,7 +80,6 @@ impl Constraint {
         }
     }
 
-    #[doc(hidden)]
     pub fn edits(&self, cib: &Document) -> Vec<Edit> {
         let replaces = |old: &Existing<'_>| match (self.is_ban, old.is_ban) {
             (false, false) => true,
@@ -99,7 +95,6 @@ impl Constraint {
     }
 
     /// The edit that adds the constraint, and removes no other.
-    #[doc(hidden)]
     pub fn creation(&self) -> Edit {
         let mut constraints = Document::new("constraints");
         constraints.copy_subtree(constraints.root_id(), self.element().root());
@@ -107,7 +102,6 @@ impl Constraint {
     }
 
     /// Whether the CIB has exactly this constraint, and not a later one with its id.
-    #[doc(hidden)]
     pub fn is_in(&self, cib: &Document) -> bool {
         fn facts(constraint: Element<'_>) -> impl Iterator<Item = (&str, &str)> {
             let all = constraint.descendants().flat_map(Element::attributes);

@@ -170,7 +170,7 @@ impl Settings<'_> {
 }
 
 /// Puts a meta-attribute in force for a resource and all its parts.
-pub fn set_meta(
+pub(crate) fn set_meta(
     cib: &Document,
     resource: &str,
     name: &str,

@@ -15,7 +15,7 @@ use cluster_messages::{
 use cluster_types::Timers;
 use quorum::election::{Candidate, Election, FeatureSetError};
 
-use crate::context::{Context, Meter, Peers, Phase};
+use crate::context::{Context, Meter};
 use crate::joiner::Offer;
 use crate::leader::{Leader, Next};
 use crate::options::Options;
@@ -136,13 +136,6 @@ impl Controller {
         self
     }
 
-    /// Sets the UTC offset for alert timestamps and date-based rules, in seconds east of UTC.
-    #[must_use]
-    pub fn with_utc_offset(mut self, seconds: i32) -> Controller {
-        self.cx.zone = cib_model::date::Zone::Fixed(seconds);
-        self
-    }
-
     /// Sets a time zone whose offset may change.
     #[must_use]
     pub fn with_zone(mut self, zone: cib_model::date::Zone) -> Self {
@@ -174,7 +167,6 @@ impl Controller {
 
     /// Makes the agents and parameters of active resources survive a restart of the controller. `save` stores or
     /// removes the named record, and must not block. `records` are those that are stored.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_definitions(
         mut self,
@@ -187,7 +179,6 @@ impl Controller {
 
     /// Makes the knowledge of which health checks have passed survive a stop of the whole cluster. `save` replaces the
     /// stored text, and must not block.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_health_checks(
         mut self,
@@ -221,21 +212,6 @@ impl Controller {
             Role::Leader(leader) => leader.is_settled(&self.cx),
             _ => false,
         }
-    }
-
-    /// Whether every active node has completed the join protocol.
-    pub fn all_in(&self) -> bool {
-        self.state() >= State::PolicyEngine
-            && self
-                .cx
-                .peers
-                .iter()
-                .all(|(_, peer)| !peer.is_active() || peer.phase == Phase::Confirmed)
-    }
-
-    /// The controller's peer cache.
-    pub fn peers(&self) -> &Peers {
-        &self.cx.peers
     }
 
     fn take_role(&mut self, role: Role) {

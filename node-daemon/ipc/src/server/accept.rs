@@ -122,7 +122,6 @@ fn remove_stale(path: &std::path::Path) -> io::Result<()> {
 static KEEPS_LIMIT: AtomicBool = AtomicBool::new(false);
 
 /// Keeps the servers of this process from raising its limit of open files. They then accept fewer connections.
-#[doc(hidden)]
 pub fn keep_descriptor_limit() {
     KEEPS_LIMIT.store(true, Ordering::Relaxed);
 }

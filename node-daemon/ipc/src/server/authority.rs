@@ -51,7 +51,6 @@ impl Authority {
     }
 
     /// The access rights of a privileged client, which need no lookup.
-    #[doc(hidden)]
     pub fn privileged_access(&self, client: Credentials) -> Option<Access> {
         let user = match Uid::from_raw(client.uid) {
             uid if uid.is_root() => "root",
@@ -63,7 +62,6 @@ impl Authority {
     }
 
     /// The access rights of an unprivileged client. `has_group` is whether its process has [`Authority::group`].
-    #[doc(hidden)]
     pub fn access_with(
         &self,
         client: Credentials,
@@ -77,13 +75,6 @@ impl Authority {
             user,
             privileged: false,
         })
-    }
-
-    /// Whether [`Authority::access`] would let this client connect. It avoids name lookups where it can.
-    #[doc(hidden)]
-    #[expect(clippy::disallowed_methods, reason = "it is banned itself")]
-    pub fn allows(&self, client: Credentials) -> bool {
-        self.is_privileged(client.uid) || self.access(client).is_some()
     }
 
     pub(super) fn is_privileged(&self, uid: u32) -> bool {

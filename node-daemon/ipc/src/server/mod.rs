@@ -161,14 +161,12 @@ impl Transport {
 
     /// For a caller that has to look users up: [`Transport::turn_for`] also lets through the processes that have this
     /// group, and a few connections of any other user.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_candidates(self, group: Option<Gid>) -> Transport {
         Transport { candidates: group, ..self }
     }
 
     /// Whether a client's process has the group of [`Transport::with_candidates`].
-    #[doc(hidden)]
     pub fn has_group(&self, id: ConnectionId) -> bool {
         let found = self.connections.get(&id).zip(self.candidates);
         found.is_some_and(|(client, group)| connection::has_group(&client.setup, group.as_raw()))

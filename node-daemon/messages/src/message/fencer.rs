@@ -214,7 +214,6 @@ pub struct FencingResult {
 
 impl FencingResult {
     /// The negative error number that Pacemaker's clients and alert agents get for this result.
-    #[doc(hidden)]
     pub fn error_number(&self) -> i32 {
         match (self.ok, self.status, self.exit) {
             (true, ..) => 0,

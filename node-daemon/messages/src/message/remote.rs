@@ -65,7 +65,6 @@ pub enum RemoteNews {
 
 impl ExecutorRequest {
     /// The message that has the local executor carry this request out at `place`.
-    #[doc(hidden)]
     pub fn at(self, place: ExecutorPlace) -> Body {
         match place {
             ExecutorPlace::Here => self.into(),

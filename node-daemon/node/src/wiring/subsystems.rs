@@ -202,7 +202,7 @@ pub(crate) fn run_with(
             environment.extend(fencing::process::fencer_environment());
             let processes = ProcessDriver::new(&node.fence_agents, secrets.clone(), FIRST_TOKEN);
             let processes = processes.with_environment(environment);
-            let programs = RealAgents::new(processes, inside.registry(), FIRST_TOKEN)?;
+            let programs = RealAgents::new(processes, inside.registry())?;
             let devices = agents.map(|agents| agents.fence_devices).unwrap_or_default();
             let agents = AllAgents::new(name, programs, devices, secrets, inside.registry())?;
             let fencer = FencerSubsystem::new(me, name, agents, seed).map_err(io::Error::other)?;

@@ -31,7 +31,6 @@ impl Attributes {
     /// Makes this node's transient attributes survive a restart of the attribute manager. `save` is called with a
     /// snapshot whenever they change, and must not block. `previous` is the last snapshot saved since the node's
     /// messaging subsystem started.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_snapshots(
         mut self,

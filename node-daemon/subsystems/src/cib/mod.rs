@@ -1,7 +1,6 @@
 //! The CIB manager of a node: [`cib_model::manager`], connected to a mailbox and to a [`Store`].
 
 pub(crate) mod agents;
-#[doc(hidden)]
 pub mod apply;
 mod audit;
 mod backlog;
@@ -97,14 +96,7 @@ impl CibManager {
         self.manager.document()
     }
 
-    /// Sets the function that looks up a user's groups, for ACLs. By default users have no groups.
-    pub fn with_groups(mut self, groups_of: GroupsOf) -> CibManager {
-        self.manager.host_mut().groups_of = groups_of;
-        self
-    }
-
     /// Uses the groups of this host, without blocking.
-    #[doc(hidden)]
     pub fn with_system_groups(self) -> CibManager {
         CibManager { lookups: Some(lookups::Lookups::default()), ..self }
     }
@@ -125,11 +117,6 @@ impl CibManager {
     pub fn with_packing_above(mut self, nodes: usize) -> CibManager {
         self.manager.pack_above(nodes);
         self
-    }
-
-    /// The number of replicated changes that this manager has applied.
-    pub fn applied(&self) -> u64 {
-        self.manager.applied()
     }
 
     fn disk(&self) -> Input<Address> {

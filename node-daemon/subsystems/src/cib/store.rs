@@ -129,7 +129,6 @@ impl CibFiles {
     ///
     /// # Errors
     /// When the directory cannot be read.
-    #[doc(hidden)]
     pub fn versions(directory: &Path) -> io::Result<(Vec<Document>, Vec<LoadError>)> {
         directory.read_dir()?;
         let files = CibFiles::in_directory(SystemDirectory(directory.to_owned()));
@@ -361,7 +360,6 @@ impl<D: Directory> CibFiles<D> {
 
     /// Reads the stored record of CIB changes that this node acknowledged without a majority of the nodes, if there is
     /// one.
-    #[doc(hidden)]
     pub fn read_local_changes(&self) -> Option<Document> {
         let error =
             match self.directory.read(LOCAL_CHANGES).map(|text| Document::parse_bytes(&text)) {
@@ -382,7 +380,6 @@ impl<D: Directory> CibFiles<D> {
     ///
     /// # Errors
     /// When the result may not be durable. The operation can be retried.
-    #[doc(hidden)]
     pub fn write_local_changes(&self, operation: &LocalChanges) -> io::Result<()> {
         let replace = |name: &str, text: &str| {
             self.write("cib.local.new", text)?;

@@ -151,7 +151,6 @@ impl BackgroundStore {
     }
 
     /// Sets the function that the writer thread calls with each CIB before it writes it. Only the first call counts.
-    #[doc(hidden)]
     pub fn observe(&self, observer: impl Fn(&Document) + Send + Sync + 'static) {
         self.shared.observer.get_or_init(|| Box::new(observer));
     }

@@ -110,11 +110,6 @@ impl Server {
         self.transport.note(event);
     }
 
-    /// How many clients are connected.
-    pub fn connections(&self) -> usize {
-        self.transport.connections()
-    }
-
     /// Takes note of how much is held for a client. If it is too much for all together, the one for which the
     /// most is held has to go; unprivileged clients go before any other.
     fn account(&mut self, id: ConnectionId) {

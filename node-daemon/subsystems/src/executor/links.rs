@@ -110,7 +110,6 @@ pub trait Links {
     fn order(&mut self, now: Now, node: &str, order: LinkOrder);
 
     /// Has a connected node check its watchdog against `fencing-watchdog-timeout`. Its daemon exits if it has none.
-    #[doc(hidden)]
     fn check_watchdog(&mut self, _now: Now, _node: &str, _timeout: &str) {}
 
     /// The next event, with the name of its remote node.

@@ -48,13 +48,11 @@ pub trait LocalExecutor {
     ) -> Result<(), CancelError>;
 
     /// Cancels the start of a resource, if it only waits for a health check or a unit.
-    #[doc(hidden)]
     fn cancel_wait(&mut self, now: Now, resource: &str) {
         let _ = (now, resource);
     }
 
     /// Takes the units of the configured resources, to keep systemd from starting them without a claim.
-    #[doc(hidden)]
     fn set_managed_units(&mut self, units: ManagedUnits) {
         let _ = units;
     }
@@ -71,7 +69,6 @@ pub trait LocalExecutor {
     ) -> Result<(), ExecuteError>;
 
     /// Whether the agent's file is known to be the same as at the last request for its metadata.
-    #[doc(hidden)]
     fn is_unchanged(&self, agent: &AgentSpec) -> bool {
         let _ = agent;
         false
@@ -106,19 +103,16 @@ pub trait LocalExecutor {
     fn poll_fence(&mut self) -> Option<FenceRequest>;
 
     /// The next report of an agent execution that came close to its timeout.
-    #[doc(hidden)]
     fn poll_slow_run(&mut self) -> Option<SlowRun> {
         None
     }
 
     /// The links that are down and that a floating address may need, each with its networks.
-    #[doc(hidden)]
     fn dead_links(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
 
     /// The resources with an agent that cannot be killed, each with its action and process.
-    #[doc(hidden)]
     fn stuck_agents(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
@@ -210,13 +204,11 @@ impl RealExecutor {
     }
 
     /// Leaves the operations of `ocf:rust` agents to the caller, who takes them from [`RealExecutor::driver_mut`].
-    #[doc(hidden)]
     #[must_use]
     pub fn with_rust_resources(self) -> RealExecutor {
         RealExecutor { driver: self.driver.with_own_provider(lrm::in_process::PROVIDER), ..self }
     }
 
-    #[doc(hidden)]
     pub fn driver_mut(&mut self) -> &mut Driver {
         &mut self.driver
     }

@@ -110,7 +110,6 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
     }
 
     /// Lets drills run their checks with this binary.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_checks(mut self, program: std::path::PathBuf) -> ExecutorSubsystem<E> {
         self.checks.program = Some(program);

@@ -7,8 +7,8 @@ use cluster_messages::Now;
 use fencing::executor::AgentRun;
 use fencing::name::AgentName;
 use fencing::process::{Finished, ProcessDriver};
+use mio::Registry;
 use mio::event::Event;
-use mio::{Registry, Token};
 
 /// Runs fence agents.
 pub trait FenceAgents {
@@ -32,7 +32,6 @@ pub trait FenceAgents {
 pub struct RealAgents {
     processes: ProcessDriver,
     registry: Registry,
-    first_token: usize,
 }
 
 impl std::fmt::Debug for RealAgents {
@@ -42,22 +41,12 @@ impl std::fmt::Debug for RealAgents {
 }
 
 impl RealAgents {
-    /// Creates a driver that registers its descriptors with the caller's `mio` loop, using tokens from `first_token`
-    /// upwards.
+    /// Creates a driver that registers its descriptors with the caller's `mio` loop.
     ///
     /// # Errors
     /// When the registry cannot be cloned.
-    pub fn new(
-        processes: ProcessDriver,
-        registry: &Registry,
-        first_token: usize,
-    ) -> io::Result<RealAgents> {
-        Ok(RealAgents { processes, registry: registry.try_clone()?, first_token })
-    }
-
-    /// Whether a `mio` token belongs to a fence agent.
-    pub fn owns(&self, token: Token) -> bool {
-        token.0 >= self.first_token
+    pub fn new(processes: ProcessDriver, registry: &Registry) -> io::Result<RealAgents> {
+        Ok(RealAgents { processes, registry: registry.try_clone()? })
     }
 
     /// Handles a readiness event of a fence agent.

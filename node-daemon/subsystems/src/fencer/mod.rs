@@ -2,7 +2,6 @@
 
 mod agents;
 mod boot_mark;
-#[doc(hidden)]
 pub mod configuration;
 mod events;
 mod lease;
@@ -193,13 +192,6 @@ impl<A: FenceAgents> FencerSubsystem<A> {
     #[must_use]
     pub fn with_shared_quorum(self, is_shared: bool) -> Self {
         Self { quorum_is_shared: is_shared, ..self }
-    }
-
-    /// Sets the UTC offset for date-based rules, in seconds east of UTC.
-    #[must_use]
-    pub fn with_utc_offset(mut self, seconds: i32) -> Self {
-        self.zone = cib_model::date::Zone::Fixed(seconds);
-        self
     }
 
     /// Sets a time zone whose offset may change.

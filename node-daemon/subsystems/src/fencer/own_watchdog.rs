@@ -74,7 +74,6 @@ pub(super) struct OwnWatchdog {
 impl<A: FenceAgents> FencerSubsystem<A> {
     /// Lets the fencer direct the supervisor's watchdog thread. `is_fed_by_sbd`: sbd may feed the watchdog of a node
     /// that has failed.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_supervisor(mut self, is_fed_by_sbd: bool) -> Self {
         (self.watchdog.has_supervisor, self.watchdog.is_fed_by_sbd) = (true, is_fed_by_sbd);
@@ -82,7 +81,6 @@ impl<A: FenceAgents> FencerSubsystem<A> {
     }
 
     /// Sets the timeout that this node reports for the watchdog that the host's settings name.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_guaranteed_timeout(mut self, timeout: Option<Duration>) -> Self {
         self.watchdog.guaranteed = timeout;
@@ -90,7 +88,6 @@ impl<A: FenceAgents> FencerSubsystem<A> {
     }
 
     /// Lets a node without quorum keep running while `is_active` returns false. That function must not block.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_activity(mut self, is_active: impl Fn() -> bool + Send + 'static) -> Self {
         self.watchdog.activity = Some(Box::new(is_active));

@@ -418,11 +418,6 @@ impl Messaging {
         let known = self.configured.iter().find(|node| node.name == name);
         known.map_or_else(|| name.parse().ok().and_then(NodeId::new), |node| Some(node.id))
     }
-
-    /// All nodes of the cluster's configuration.
-    pub fn configured(&self) -> &[NodeName] {
-        &self.configured
-    }
 }
 
 impl cluster_ipc::control::report::Source for Messaging {

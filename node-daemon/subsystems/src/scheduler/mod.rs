@@ -6,7 +6,6 @@ mod decisions;
 pub mod inputs;
 mod parting;
 
-#[doc(hidden)]
 pub use policy_engine::transition::read as graph;
 
 use std::time::Duration;
@@ -66,7 +65,6 @@ impl Scheduler {
 
     /// Sets a function that finds unsupported features in the scheduler's input CIB. Each feature is logged once as a
     /// warning.
-    #[doc(hidden)]
     #[must_use]
     pub fn warning_of(mut self, unsupported: fn(&cib_model::Document) -> Vec<String>) -> Scheduler {
         self.unsupported = unsupported;
@@ -99,16 +97,6 @@ fn series_limit(settings: &Settings<'_>, series: Series) -> i64 {
         Series::Input => ClusterOption::PeInputSeriesMax,
     });
     limit.unwrap_or_default().value().into()
-}
-
-/// Calculates the transition with this number for a CIB at a given time, and the series in which to save the input.
-/// There is no transition if the CIB cannot be upgraded to the latest schema.
-pub fn calculate(
-    cib: cib_model::Document,
-    now: DateTime,
-    number: u32,
-) -> (Result<Transition, String>, Series) {
-    schedule(cib, now, number, &mut Decisions::default(), Vec::new())
 }
 
 fn schedule(

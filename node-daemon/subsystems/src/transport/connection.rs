@@ -46,14 +46,6 @@ impl Connection {
         Envelope::decode(self.incoming.wait_for_frame()?).map_err(io::Error::other)
     }
 
-    /// Sets the timeout of [`Connection::receive`].
-    ///
-    /// # Errors
-    /// When the socket option cannot be set.
-    pub fn set_patience(&self, patience: std::time::Duration) -> io::Result<()> {
-        self.incoming.stream().set_read_timeout(Some(patience))
-    }
-
     /// Splits the connection into its receiving and sending halves, for a subsystem that polls the socket itself.
     ///
     /// # Errors

@@ -79,11 +79,6 @@ impl Channel {
         Ok(Channel { stream, local: local.to_canonical(), peer: peer.to_canonical() })
     }
 
-    /// This host's address on the connection.
-    pub fn local_address(&self) -> IpAddr {
-        self.local
-    }
-
     /// The other host's address on the connection.
     pub fn peer_address(&self) -> IpAddr {
         self.peer

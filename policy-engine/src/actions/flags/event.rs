@@ -7,7 +7,7 @@ use crate::model::ids::{ActionId, ResourceId};
 
 /// A scheduling event that may change an action's flags, such as `optional` or `runnable`.
 #[derive(Debug, Clone, Copy)]
-pub enum Event {
+pub(crate) enum Event {
     // While actions are made.
     /// The action was requested, possibly again. `unmanaged`: the action has a node and its resource is unmanaged.
     Requested { optional: bool, unmanaged: bool, admission: Admission },
@@ -75,7 +75,7 @@ pub enum Event {
 
 /// An ordering between two actions, from the point of view of the action that is being updated.
 #[derive(Debug, Clone, Copy)]
-pub struct Link {
+pub(crate) struct Link {
     pub other: ActionId,
     pub kind: Order,
     /// Whether the ordering's `first` action is optional and runnable, taking into account the members of a group,

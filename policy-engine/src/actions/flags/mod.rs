@@ -14,15 +14,15 @@ mod pseudo;
 mod reason;
 mod runnable;
 
-pub use event::{Event, Link};
-pub use runnable::Admission;
+pub(crate) use event::{Event, Link};
+pub(crate) use runnable::Admission;
 
 use crate::actions::Graph;
 use crate::model::ids::ActionId;
 
 /// The flags of an action, such as whether it is optional, runnable or a pseudo-action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Flags {
+pub(crate) struct Flags {
     optional: bool,
     runnable: bool,
     pseudo: bool,

@@ -84,7 +84,7 @@ fn follows_blocked_stop(graph: &Graph<'_, '_>, link: Link) -> bool {
 
 /// Whether node state and quorum allow an action. Re-evaluated on every request.
 #[derive(Debug, Clone, Copy)]
-pub enum Admission {
+pub(crate) enum Admission {
     AsBefore,
     /// The action has no node, or its node is down or still joining the cluster.
     NoNode,

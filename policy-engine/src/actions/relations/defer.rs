@@ -8,7 +8,7 @@ use crate::model::task::{Key, Task};
 
 /// One side of a deferred ordering: either an operation key of a resource, or an existing action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub(crate) enum End {
     /// Action(s) of the resource with this key.
     Key(ResourceId, Key),
     /// One action that exists already.
@@ -24,7 +24,7 @@ impl End {
 
 /// An ordering between actions that may not exist yet. It is applied after all actions have been created.
 #[derive(Debug, Clone, Copy)]
-pub struct Deferred {
+pub(crate) struct Deferred {
     pub first: End,
     pub then: End,
     pub flags: Order,

@@ -5,4 +5,4 @@ pub(super) mod configured;
 mod defer;
 pub(super) mod implicit;
 
-pub use defer::{Deferred, End};
+pub(crate) use defer::{Deferred, End};

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 /// A difference between what history records of a resource on a node and its configuration.
 #[derive(Debug, Clone, Copy)]
-pub struct Redefinition<'d> {
+pub(crate) struct Redefinition<'d> {
     pub resource: ResourceId,
     pub node: NodeId,
     /// The `lrm_resource` or `lrm_rsc_op` element that differs from the current configuration.
@@ -27,7 +27,7 @@ pub struct Redefinition<'d> {
 
 /// The action that a [`Redefinition`] requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Remedy {
+pub(crate) enum Remedy {
     /// The resource's history must be deleted, because the resource was removed from the configuration or its agent
     /// changed.
     CleanUp,

@@ -16,7 +16,7 @@ use std::rc::Rc;
 
 /// Result of comparing a recorded operation with its present definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     /// The recorded digest matches the configured parameters.
     Match,
     /// The history entry has no digest to compare.
@@ -29,7 +29,7 @@ pub enum Verdict {
 
 /// Digests of one operation of a resource on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Digests {
+pub(crate) struct Digests {
     /// The digest of all parameters.
     pub all: Rc<str>,
     /// The digest of the parameters whose change requires a restart; only for agents that support reload.
@@ -200,7 +200,7 @@ impl<'d> Cache<'d> {
 /// Digests of a fence device's parameters. A change of these means that the node has to be unfenced
 /// again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnfencingDigests {
+pub(crate) struct UnfencingDigests {
     /// The digest of all parameters.
     pub all: String,
     /// The digest of the parameters that are not secret.
@@ -209,7 +209,7 @@ pub struct UnfencingDigests {
 
 /// An operation's parameter digests for display, each with the parameters that it covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Shown {
+pub(crate) struct Shown {
     /// The digest of all parameters.
     pub all: (String, Vec<(String, String)>),
     /// The digest of the parameters that are not secret.

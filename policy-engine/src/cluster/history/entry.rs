@@ -61,7 +61,7 @@ pub mod rc {
 /// A parsed operation history entry (`lrm_rsc_op`). Invalid numbers are treated as absent. Rarely used attributes are
 /// read on demand.
 #[derive(Debug, Clone, Copy)]
-pub struct Entry<'d> {
+pub(crate) struct Entry<'d> {
     /// The source `lrm_rsc_op` element.
     pub element: Element<'d>,
     /// The history entry's `id` attribute; empty if absent.
@@ -81,7 +81,7 @@ pub struct Entry<'d> {
 }
 
 /// The history entries of one resource on one node. Usually there is only one, for a probe.
-pub type Entries<'d> = SmallVec<[Entry<'d>; 2]>;
+pub(crate) type Entries<'d> = SmallVec<[Entry<'d>; 2]>;
 
 /// Attributes returned as written.
 macro_rules! texts {

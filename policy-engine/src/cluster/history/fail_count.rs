@@ -13,7 +13,7 @@ use std::ops::Bound;
 
 /// Failures of a resource on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FailCount {
+pub(crate) struct FailCount {
     /// The fail count; INFINITY if the resource must not be tried on the node again.
     pub count: Score,
     /// The time of the last failure in seconds since the epoch; 0 if there was none.

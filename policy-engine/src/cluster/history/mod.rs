@@ -35,7 +35,7 @@ use foldhash::HashSet;
 
 /// State collected while reading the operation history, for use by later steps of reading the cluster.
 #[derive(Debug, Default)]
-pub struct Memory<'d> {
+pub(crate) struct Memory<'d> {
     /// Digests that were computed once and are needed again.
     digests: digest::Cache<'d>,
     /// Resources of which a stop was demanded.

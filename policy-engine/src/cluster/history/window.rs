@@ -8,7 +8,7 @@ use crate::model::ids::{NodeId, ResourceId};
 /// The indexes of a resource's last start and last stop in its history entries, sorted oldest first. `None` sorts
 /// before every entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Window {
+pub(crate) struct Window {
     /// The index of the last start, or of the first history entry that shows the resource as active.
     pub start: Option<usize>,
     /// The index of the last successful stop in the resource's history entries.

@@ -24,7 +24,7 @@ struct Named {
 }
 
 /// Lookup indexes over the CIB document and the resources created from it.
-pub struct Lookups<'d> {
+pub(crate) struct Lookups<'d> {
     /// Resolves `id-ref` in the document.
     pub references: References<'d>,
     /// Wrapper in the generated document by number of the element it belongs to.

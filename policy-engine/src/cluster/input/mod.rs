@@ -25,7 +25,7 @@ mod tickets;
 pub(super) mod fixture;
 
 pub use generate::generate;
-pub use lookups::Lookups;
+pub(crate) use lookups::Lookups;
 
 use crate::cluster::Cluster;
 use crate::model::notes::Level;

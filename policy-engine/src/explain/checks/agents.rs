@@ -142,7 +142,7 @@ impl Agent {
         self.parameters.iter().find(|it| it.name == name)
     }
 
-    #[doc(hidden)]
+    /// The parameters that the agent marks as private.
     pub fn private_parameters(&self) -> impl Iterator<Item = &str> {
         self.parameters.iter().filter(|it| it.private).map(|it| it.name.as_str())
     }

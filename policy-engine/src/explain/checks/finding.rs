@@ -22,7 +22,7 @@ pub struct Finding {
     pub message: String,
     /// What to do about it, in one sentence.
     pub remedy: &'static str,
-    #[doc(hidden)]
+    /// How it affects the health of a running cluster.
     #[serde(skip)]
     pub urgency: Urgency,
     /// The scheduler's messages about the same mistake.
@@ -45,11 +45,14 @@ pub enum Severity {
 
 /// The severity of a finding in `status`, where a warning alerts someone and so must be more than a matter of style.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Urgency {
+    /// The cluster is healthy.
     Note,
+    /// Redundancy or protection is reduced.
     Warning,
+    /// The health cannot be determined.
     Unknown,
+    /// A service is down, or cannot be recovered.
     Critical,
 }
 
@@ -82,7 +85,6 @@ macro_rules! codes {
             }
 
             /// The usual severities, and the meaning.
-            #[doc(hidden)]
             pub fn entry(self) -> (Severity, Urgency, &'static str) {
                 match self {
                     $(Code::$variant => (Severity::$severity, Urgency::$urgency, $doc.trim_start()),)*
@@ -374,7 +376,6 @@ codes! {
 
 impl Code {
     /// [`Code::remedy`] for a user who has only Pacemaker's tools and `understudy-policy`.
-    #[doc(hidden)]
     pub fn remedy_without_daemon(self) -> &'static str {
         match self {
             Code::UnknownParameter => {
@@ -430,7 +431,7 @@ impl Serialize for Code {
 }
 
 impl Finding {
-    #[doc(hidden)]
+    /// A finding with the severity and remedy of its code.
     pub fn new(code: Code, subject: &str, message: String) -> Finding {
         let ((severity, urgency, _), subject) = (code.entry(), subject.to_owned());
         Finding {
@@ -445,14 +446,13 @@ impl Finding {
         }
     }
 
-    #[doc(hidden)]
+    /// The finding that fencing is enabled without a device.
     pub fn no_fencing() -> Finding {
         let text = "fencing is enabled without a device, so resources do not start and lost nodes are not recovered";
         Finding::new(Code::NoFencing, "fencing", text.to_owned())
     }
 
     /// Whether this finding stands for a message of the scheduler.
-    #[doc(hidden)]
     pub fn explains(&self, message: &str) -> bool {
         self.message == message
             || self.replaces.iter().any(|replaced| replaced == message)

@@ -39,7 +39,6 @@ pub fn lint(
 }
 
 /// As [`lint`], including suppressed findings. `ring` has the nodes' own addresses, as far as they are known.
-#[doc(hidden)]
 pub fn lint_all(
     cib: &Document,
     now: DateTime,
@@ -58,7 +57,6 @@ fn as_it_is(name: &str, value: Option<&str>) -> Option<String> {
 }
 
 /// As [`lint_all`], but it suggests only settings that the cluster's software has.
-#[doc(hidden)]
 pub fn lint_for(
     spelling: Spelling<'_>,
     cib: &Document,

@@ -8,9 +8,10 @@ use std::str::FromStr;
 
 /// Accepts the findings with one code and subject. It is parsed from `CODE:SUBJECT`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Suppression {
+    /// The kind of finding.
     pub code: Code,
+    /// The resource, node or setting that it is about.
     pub subject: String,
 }
 
@@ -76,6 +77,7 @@ impl Suppression {
         }
     }
 
+    /// Whether it suppresses this finding.
     pub fn covers(&self, finding: &Finding) -> bool {
         match (finding.code, self.code, &*self.subject) {
             // The subject that `status` shows.

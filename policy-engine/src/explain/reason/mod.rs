@@ -25,7 +25,7 @@ const NAMES: usize = 4;
 
 /// A resource's resulting state (such as running on a node) and the main reason for it.
 #[derive(Debug, Clone)]
-pub struct Decided {
+pub(crate) struct Decided {
     subject: String,
     /// A predicate, such as `runs on anna`.
     state: String,
@@ -44,7 +44,7 @@ impl Decided {
 }
 
 /// Finds the main reason for each resource's node and role in the traces of one scheduler run.
-pub struct Decider<'t, 'd> {
+pub(crate) struct Decider<'t, 'd> {
     graph: &'t Graph<'t, 'd>,
     pub(super) chains: Chains<'t>,
     pub(super) roles: Roles<'t>,

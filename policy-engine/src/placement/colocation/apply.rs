@@ -12,7 +12,7 @@ use crate::placement::{Placement, Wish, any_available, place};
 use cib_model::Score;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Effect {
+pub(crate) enum Effect {
     None,
     /// The colocation affects the node on which the dependent runs.
     Location,

@@ -14,7 +14,7 @@ use std::rc::Rc;
 /// For each colocation node attribute, an integer per node that represents the node's value. Nodes with equal values
 /// (ignoring case) get the same integer.
 #[derive(Debug, Default)]
-pub struct AttributeClasses {
+pub(crate) struct AttributeClasses {
     by_name: Vec<(String, Rc<[u32]>)>,
 }
 

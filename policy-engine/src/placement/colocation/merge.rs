@@ -14,7 +14,7 @@ use crate::placement::{Placement, with_stack};
 use cib_model::Score;
 
 #[derive(Debug, Clone, Copy)]
-pub struct Mode {
+pub(crate) struct Mode {
     /// Whether to ignore a dependent, and its own dependents, if their preferences would leave the primary with no
     /// usable node.
     pub rollback: bool,

@@ -26,7 +26,7 @@ pub fn section(cluster: &Cluster<'_>, display: &Display) -> Option<Entry> {
 }
 
 /// Whether status listings show the node attribute `name`. Attributes that the cluster uses internally are hidden.
-pub fn is_shown(name: &str) -> bool {
+pub(crate) fn is_shown(name: &str) -> bool {
     !HIDDEN.iter().any(|h| name.starts_with(h))
 }
 
@@ -51,8 +51,7 @@ fn of_node(cluster: &Cluster<'_>, node: NodeId) -> Vec<Entry> {
 }
 
 /// The value that a `ping` resource active on the node writes if all hosts answer.
-#[doc(hidden)]
-pub fn expected(cluster: &Cluster<'_>, node: NodeId, attribute: &str) -> Option<i64> {
+pub(crate) fn expected(cluster: &Cluster<'_>, node: NodeId, attribute: &str) -> Option<i64> {
     for r in cluster.node(node).active.clone() {
         let res = cluster.resource(r);
         if !matches!(res.agent, "ping" | "pingd") {

@@ -9,8 +9,7 @@ use crate::model::ids::ResourceId;
 use crate::report::text::Entry;
 
 /// The component resources of a bundle (IP addresses, containers and so on), replica by replica.
-#[doc(hidden)]
-pub fn parts(cluster: &Cluster<'_>, b: ResourceId) -> Vec<ResourceId> {
+pub(crate) fn parts(cluster: &Cluster<'_>, b: ResourceId) -> Vec<ResourceId> {
     let Some(bundle) = cluster.resource(b).as_bundle() else {
         return Vec::new();
     };

@@ -20,8 +20,7 @@ pub fn section(cluster: &Cluster<'_>, display: &Display) -> Option<Entry> {
 
 /// The failures to be listed: those on online nodes, except probes whose failure only means "not
 /// running".
-#[doc(hidden)]
-pub fn shown<'a, 'd>(
+pub(crate) fn shown<'a, 'd>(
     cluster: &'a Cluster<'d>,
 ) -> impl Iterator<Item = &'a FailedOperation<'d>> + use<'a, 'd> {
     cluster

@@ -37,8 +37,7 @@ pub fn section(cluster: &Cluster<'_>, display: &Display, selection: &Selection) 
 }
 
 /// All recorded operations, as data.
-#[doc(hidden)]
-pub fn recorded(cluster: &Cluster<'_>, selection: &Selection) -> Vec<NodeHistory> {
+pub(crate) fn recorded(cluster: &Cluster<'_>, selection: &Selection) -> Vec<NodeHistory> {
     let mut out = Vec::new();
     for state in node_states(cluster.document) {
         let node = cluster.find_node(state.attribute("id"), state.attribute("uname"));

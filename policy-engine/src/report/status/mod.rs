@@ -13,14 +13,15 @@ mod probe;
 mod resources;
 mod tickets;
 
-pub use attributes::{expected as expected_connectivity, is_shown as is_shown_attribute};
-pub use bundle::parts as bundle_parts;
-pub use failures::shown as shown_failures;
-pub use history::recorded as recorded_operations;
-pub use nodes::health as node_health;
-pub use primitive::{agent_text, displayable_role, line as primitive_line, pending_word};
+pub(crate) use attributes::{expected as expected_connectivity, is_shown as is_shown_attribute};
+pub(crate) use bundle::parts as bundle_parts;
+pub(crate) use failures::shown as shown_failures;
+pub(crate) use history::recorded as recorded_operations;
+pub(crate) use nodes::health as node_health;
+pub(crate) use primitive::line as primitive_line;
+pub(crate) use primitive::{agent_text, displayable_role, pending_word};
 pub use probe::is_masked as is_masked_probe;
-pub use resources::{active_all, active_any, description, disabled};
+pub(crate) use resources::{active_any, description, disabled};
 
 use super::selection::Selection;
 use super::text::Entry;
@@ -104,14 +105,16 @@ impl Display {
 }
 
 /// The sections of a status listing, separated by empty lines.
-#[doc(hidden)]
-pub fn listing(cluster: &Cluster<'_>, display: &Display) -> Vec<Entry> {
+pub(crate) fn listing(cluster: &Cluster<'_>, display: &Display) -> Vec<Entry> {
     selected(cluster, display, &Selection::default())
 }
 
 /// Like [`listing`], but for a cluster that was filtered to the nodes and resources in `selection`.
-#[doc(hidden)]
-pub fn selected(cluster: &Cluster<'_>, display: &Display, selection: &Selection) -> Vec<Entry> {
+pub(crate) fn selected(
+    cluster: &Cluster<'_>,
+    display: &Display,
+    selection: &Selection,
+) -> Vec<Entry> {
     let sections = [
         Some(nodes::section(cluster, display, selection)),
         Some(resources::section(cluster, display)),

@@ -30,8 +30,7 @@ pub fn section(cluster: &Cluster<'_>, display: &Display, selection: &Selection) 
 }
 
 /// Health of a node for display: −1 red, 0 yellow, 1 green.
-#[doc(hidden)]
-pub fn health(cluster: &Cluster<'_>, id: NodeId) -> i32 {
+pub(crate) fn health(cluster: &Cluster<'_>, id: NodeId) -> i32 {
     if cluster.options.health_strategy == HealthStrategy::None {
         return 1;
     }

@@ -9,16 +9,14 @@ use crate::report::tables;
 use cib_model::settings::MetaAttribute;
 
 /// The role that is shown. In a promotable clone, Started means Unpromoted.
-#[doc(hidden)]
-pub fn displayable_role(cluster: &Cluster<'_>, r: ResourceId) -> Role {
+pub(crate) fn displayable_role(cluster: &Cluster<'_>, r: ResourceId) -> Role {
     let role = cluster.resource(r).current_role;
     let promotable = cluster.resource(cluster.top(r)).flags.promotable;
     if role == Role::Started && promotable { Role::Unpromoted } else { role }
 }
 
 /// Formats the status line of a primitive, using its own id and node.
-#[doc(hidden)]
-pub fn line(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
+pub(crate) fn line(cluster: &Cluster<'_>, r: ResourceId, display: &Display) -> String {
     let res = cluster.resource(r);
     let mut node = cluster.current_node(r);
     if node.is_none() {
@@ -85,8 +83,7 @@ pub fn line_as(
 }
 
 /// The resource's agent, formatted as `class:provider:type`.
-#[doc(hidden)]
-pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
+pub(crate) fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
     let res = cluster.resource(r);
     let known =
         |text: &'_ str| if text.is_empty() { "unknown".to_owned() } else { text.to_owned() };
@@ -98,8 +95,7 @@ pub fn agent_text(cluster: &Cluster<'_>, r: ResourceId) -> String {
 }
 
 /// The label for a pending operation, such as `Starting`.
-#[doc(hidden)]
-pub fn pending_word(cluster: &Cluster<'_>, r: ResourceId) -> Option<&'static str> {
+pub(crate) fn pending_word(cluster: &Cluster<'_>, r: ResourceId) -> Option<&'static str> {
     match cluster.resource(r).pending?.task {
         "start" => Some("Starting"),
         "stop" => Some("Stopping"),

@@ -77,8 +77,7 @@ fn primitive_active(cluster: &Cluster<'_>, r: ResourceId) -> bool {
 }
 
 /// Is every part of the resource active? Nodes that are offline and clean do not count.
-#[doc(hidden)]
-pub fn active_all(cluster: &Cluster<'_>, r: ResourceId) -> bool {
+pub(crate) fn active_all(cluster: &Cluster<'_>, r: ResourceId) -> bool {
     let res = cluster.resource(r);
     match &res.variant {
         Variant::Primitive => primitive_active(cluster, r),
@@ -88,8 +87,7 @@ pub fn active_all(cluster: &Cluster<'_>, r: ResourceId) -> bool {
 }
 
 /// Is any part of the resource active? Nodes that are offline and clean do not count.
-#[doc(hidden)]
-pub fn active_any(cluster: &Cluster<'_>, r: ResourceId) -> bool {
+pub(crate) fn active_any(cluster: &Cluster<'_>, r: ResourceId) -> bool {
     let res = cluster.resource(r);
     match &res.variant {
         Variant::Primitive => primitive_active(cluster, r),
@@ -99,8 +97,7 @@ pub fn active_any(cluster: &Cluster<'_>, r: ResourceId) -> bool {
 }
 
 /// Does `target-role` keep the resource stopped, or unpromoted although it could be promoted?
-#[doc(hidden)]
-pub fn disabled(cluster: &Cluster<'_>, r: ResourceId) -> bool {
+pub(crate) fn disabled(cluster: &Cluster<'_>, r: ResourceId) -> bool {
     match target_role(cluster, r) {
         Some(Role::Stopped) => true,
         Some(Role::Unpromoted) => cluster.resource(cluster.top(r)).flags.promotable,
@@ -114,8 +111,7 @@ pub fn target_role(cluster: &Cluster<'_>, r: ResourceId) -> Option<Role> {
 }
 
 /// Attribute `description` of the resource's element.
-#[doc(hidden)]
-pub fn description<'a>(cluster: &'a Cluster<'_>, r: ResourceId) -> Option<&'a str> {
+pub(crate) fn description<'a>(cluster: &'a Cluster<'_>, r: ResourceId) -> Option<&'a str> {
     let definition = &cluster.definitions[cluster.resource(r).definition.index()];
     definition.element.attribute("description")
 }

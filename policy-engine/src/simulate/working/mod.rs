@@ -2,7 +2,7 @@
 
 mod results;
 
-pub use results::Recorded;
+pub(crate) use results::Recorded;
 
 use crate::cluster::history::entry::Entry;
 use crate::cluster::published::PRESUMED;
@@ -48,7 +48,7 @@ pub enum WorkingError {
 
 /// A resource's agent, needed to create its `lrm_resource` history element.
 #[derive(Debug, Clone, Copy)]
-pub struct Agent<'t> {
+pub(crate) struct Agent<'t> {
     /// Standard, such as `ocf`.
     pub class: &'t str,
     pub provider: Option<&'t str>,
@@ -57,7 +57,7 @@ pub struct Agent<'t> {
 
 /// The CIB that a simulation changes.
 #[derive(Debug, Clone)]
-pub struct Working {
+pub(crate) struct Working {
     /// Copied at the first change if it is still used elsewhere.
     document: Arc<Document>,
     /// Nodes that are not configured are added to the configuration when they are needed.

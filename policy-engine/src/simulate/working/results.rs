@@ -15,7 +15,7 @@ const SIMULATED_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 
 /// The result of an operation, for the history.
 #[derive(Debug, Clone)]
-pub struct Recorded<'t> {
+pub(crate) struct Recorded<'t> {
     /// Name of the resource in keys and ids.
     pub resource: &'t str,
     /// Name of the task.

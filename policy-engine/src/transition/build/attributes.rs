@@ -133,7 +133,7 @@ impl Shared {
 }
 
 /// Builds the attributes of transition graph actions, storing those that several actions share only once.
-pub struct CommonAttributes<'d> {
+pub(crate) struct CommonAttributes<'d> {
     /// By resource; the last entry is for actions without resource.
     kinds: Vec<Vec<(Kind, Arc<Common>)>>,
     /// Attributes that several resources have in common.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// A cache of the transition graph elements built so far, so that an element that several actions contain is built only
 /// once.
-pub struct Elements<'d> {
+pub(crate) struct Elements<'d> {
     /// By action.
     heads: Vec<Option<Arc<ActionRef>>>,
     /// By resource.

@@ -13,7 +13,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Adds initial probes in compact form to a transition that is being built.
-pub struct Sweeper {
+pub(crate) struct Sweeper {
     /// The number of transition steps (synapses) that the initial probes added so far will expand to.
     pub steps: usize,
 }

@@ -274,7 +274,6 @@ impl Client {
     }
 
     /// Call it before [`Input::Secured`] if the arbiter has announced that it honours a vote from an earlier connection.
-    #[doc(hidden)]
     pub fn allow_resumption(&mut self) {
         self.can_resume = true;
     }

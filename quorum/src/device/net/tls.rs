@@ -123,7 +123,6 @@ impl Credentials {
     }
 
     /// Whether [`Credentials::of`] would read an NSS database, which can take a minute on a busy host.
-    #[doc(hidden)]
     pub fn need_conversion(settings: &NetSettings) -> bool {
         let path = &*settings.tls_file;
         let directory = if path == Path::new(TLS_FILE) { Path::new(NSS_DIRECTORY) } else { path };

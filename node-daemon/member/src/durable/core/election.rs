@@ -34,7 +34,7 @@ impl Lease {
 
 /// The kind of a singleton task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Task {
+pub(crate) enum Task {
     /// It is not polled again once its lease has ended, although its owner may be late to drop it.
     Future,
     /// It works until it returns.

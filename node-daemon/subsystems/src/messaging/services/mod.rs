@@ -43,12 +43,10 @@ pub mod map;
 
 pub mod configuration;
 
-#[doc(hidden)]
 pub mod groups;
 
 pub mod quorum;
 
-#[doc(hidden)]
 pub mod votes;
 
 mod code;

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 /// The resource, template or tag that an id in a constraint refers to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Reference<'d> {
+pub(crate) enum Reference<'d> {
     Resource(ResourceId),
     /// The ids of the resources that use a template, or of the members of a tag.
     Members(Vec<Cow<'d, str>>),
@@ -17,7 +17,7 @@ pub enum Reference<'d> {
 
 /// A `resource_set`, configured or made from a simple constraint that names a template or tag.
 #[derive(Debug, Clone)]
-pub struct ResourceSet<'d> {
+pub(crate) struct ResourceSet<'d> {
     /// The `resource_set` element; `None` if the set was generated from a constraint that names a template or tag.
     pub element: Option<elements::ResourceSet<'d>>,
     pub id: Option<&'d str>,

@@ -37,7 +37,6 @@ pub(super) fn unpack<'d>(
         image: description.image.to_owned(),
         replicas_max: description.replicas,
         replicas_per_host: description.replicas_per_host,
-        promoted_max: description.promoted_max,
         replicas: Vec::new(),
         inner: None,
     }));

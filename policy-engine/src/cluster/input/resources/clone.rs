@@ -77,7 +77,6 @@ fn read(clone: &Resource<'_>, nodes: u32) -> CloneVariant {
             1,
         ),
         ordered: is_true(clone.meta(MetaAttribute::Ordered)),
-        interleave: is_true(clone.meta(MetaAttribute::Interleave)),
         child: clone.definition,
         next_instance: 0,
     }
