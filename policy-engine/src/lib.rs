@@ -59,12 +59,13 @@ pub mod units;
 #[doc(hidden)]
 pub mod unmanaged;
 
+pub use cluster::is_native;
 pub use fence_devices::fence_devices;
 #[doc(hidden)]
 pub use model::nearest::nearest;
 pub use model::notes::{Level, Message};
 pub use model::score_line::{AssignStage, ScoreLine};
-pub use plan::{Options, Plan, plan, plan_live, replay};
+pub use plan::{Options, Plan, plan};
 pub use related::{Conflicts, conflicts, followers, related_resources};
 pub use start_rules::allows_activity_without_quorum;
 pub use start_rules::{StartRule, StartRules, start_rules};

@@ -1,12 +1,15 @@
 //! The limits and requirements that the configuration places on starting or promoting a resource, independent of any
 //! transition.
 
+use std::collections::BTreeMap;
+
+use cib_model::settings::{NodeAttribute, Settings};
+use cib_model::{DateTime, Document, schema};
+use cib_text::without_number;
+
 use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::resource::Resource;
 use crate::cluster::{Cluster, input};
-use cib_model::settings::{NodeAttribute, Settings};
-use cib_model::{DateTime, Document, schema};
-use std::collections::BTreeMap;
 
 /// The limits and requirements for starting or promoting one resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +40,7 @@ impl StartRules {
     /// The rule for a resource or clone instance, in a partition that has quorum or not. A resource that is not
     /// configured gets the strictest rule.
     pub fn of(&self, resource: &str, is_quorate: bool) -> StartRule {
-        let base = resource.split(':').next().unwrap_or_default();
+        let base = without_number(resource);
         let strictest = StartRule {
             max_active: Some(1),
             max_promoted: 1,

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_text::without_number;
+
 use super::error::suggestion;
 use super::ownership::{Key, Owners, digest, entries};
 use super::resource::is_resource;
@@ -127,7 +129,7 @@ pub(super) fn rename(
         {
             let name = element.attribute("name").unwrap_or_default();
             match (name.strip_prefix("master-"), element.parent()) {
-                (Some(id), _) if id.split(':').next() == Some(old) => {
+                (Some(id), _) if without_number(id) == old => {
                     edits.push((element.id(), "name", format!("master-{new}{}", &id[old.len()..])));
                 }
                 // The original stays, because its name may contain the id by chance.

@@ -153,10 +153,7 @@ impl<'d> Settings<'d> {
 
     /// The element of a resource, by its id or the name of an instance such as `web:1`.
     pub fn resource(&self, resource: &str) -> Option<Element<'d>> {
-        let id = match resource.rsplit_once(':') {
-            Some((id, number)) if number.parse::<u32>().is_ok() => id,
-            _ => resource,
-        };
+        let id = cib_text::without_number(resource);
         self.resources().find(|element| element.xml_id() == Some(id))
     }
 

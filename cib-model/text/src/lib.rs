@@ -25,3 +25,11 @@ pub mod health_check;
 pub mod pacemaker;
 #[doc(hidden)]
 pub mod secret;
+
+/// The primitive of a clone instance: `db` for `db:1`. Any other id is returned as it is.
+pub fn without_number(id: &str) -> &str {
+    match id.rsplit_once(':') {
+        Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
+        _ => id,
+    }
+}

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{Document, Element};
+use cib_text::without_number;
 
 use crate::controller::{Controller, Request};
 use crate::fencer::element;
 use crate::history::{FailureAttribute, History, failure_attributes, failure_pairs, histories};
 use crate::wait::Waiter;
-use crate::without_number;
 use crate::{Cluster, Error, ErrorKind, Node, Result, Status, TIMEOUT, edit};
 
 /// A request to clear resource failures, for [`Cluster::cleanup`].

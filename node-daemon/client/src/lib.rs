@@ -58,7 +58,6 @@ pub use {
     cluster_policy::progress::{Account, Pending, in_flight, poll, scheduled, summary},
     error::Cause,
     policy_engine::report::snapshot::leaves,
-    policy_engine::status::without_number,
 };
 
 use std::time::Duration;

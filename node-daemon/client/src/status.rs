@@ -6,10 +6,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use cib_model::{CibVersion, DateTime, Document, schema};
+use cib_text::without_number;
 use policy_engine::report::monitor::{self, Monitored, failed_resource};
 use policy_engine::report::snapshot::{PrimitiveStatus, leaves};
 use policy_engine::report::tables::{execution_text, result_text};
-use policy_engine::status::{self as typed, Action, Instance, NodeKind, State, without_number};
+use policy_engine::status as typed;
+use policy_engine::status::{Action, Instance, NodeKind, State};
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 use crate::{Error, ErrorKind, Result};

@@ -8,10 +8,10 @@ use cib_model::Document;
 use cib_model::records::CheckResult::{self, Failing, Passed};
 use cib_model::records::HealthCheck;
 use cib_model::self_healing::health_check_digest;
+use cib_text::without_number;
 use cluster_messages::{Operation, OperationEnd};
 use lrm::history::NEVER_PASSED;
 use lrm::outcome::{ExecStatus, OcfExit};
-use policy_engine::status::without_number;
 
 const HEADER: &str = "understudy health checks 1\n";
 

@@ -80,8 +80,7 @@ pub(crate) fn reach(device: &Device, target: &NodeName, tested: Option<&Reach>) 
     let about = |subject: &str, text: String, remedy: String| {
         Reach::If(Condition::missing(Topic::Fencing, text, remedy).about(subject))
     };
-    let provided =
-        |text, remedy| about(policy_engine::status::without_number(id.as_str()), text, remedy);
+    let provided = |text, remedy| about(cib_text::without_number(id.as_str()), text, remedy);
     match (agent.as_str(), tested, hosts) {
         ("fence_kdump", ..) => Reach::Fails(format!("{id} confirms only a kernel crash")),
         (_, Some(tested), _) => tested.clone(),

@@ -67,7 +67,8 @@ fn plan(live: &Cib, policy: &Policy, cib: &Document) -> Result<Plan, Error> {
 /// Refuses what `understudy apply` refuses without `--force`.
 fn check(plan: &Plan) -> Result<(), Error> {
     let unstoppable = plan.unstoppable.iter().map(|id| format!("{id} cannot be stopped first"));
-    let objections = Vec::from_iter(plan.verification.errors().chain(unstoppable));
+    let losses = plan.forecast.iter().flat_map(|it| it.replication_losses()).map(|(_, loss)| loss);
+    let objections = Vec::from_iter(plan.verification.errors().chain(unstoppable).chain(losses));
     if objections.is_empty() { Ok(()) } else { Err(Error::Policy(objections.join("; "))) }
 }
 

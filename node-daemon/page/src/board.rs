@@ -8,7 +8,7 @@ use cib_model::{DateTime, Document};
 use cluster_incident::exchange::Records;
 use cluster_infrastructure::Environment;
 use cluster_policy::health::Assessment;
-use policy_engine::{Options, Plan, replay};
+use policy_engine::{Options, Plan};
 use serde::Serialize;
 
 use crate::incident::Incident;
@@ -61,9 +61,12 @@ impl Seen {
     /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.
     pub fn explained(&self) -> &Plan {
         self.explained.get_or_init(|| {
-            let options =
-                Options { explain: true, sanitized: is_masked(&self.cib), ..Options::default() };
-            replay(&self.cib, self.now, &options)
+            let options = Options {
+                explain: true,
+                sanitized: is_masked(&self.cib),
+                ..Options::of(&self.cib)
+            };
+            policy_engine::plan(&self.cib, self.now, &options)
         })
     }
 }

@@ -6,6 +6,7 @@ use std::fmt::Write;
 use std::time::{Duration, Instant};
 
 use cib_model::{DateTime, Document, Score};
+use cib_text::without_number;
 use policy_engine::report::monitor::{Details, Facts, monitor};
 use policy_engine::report::snapshot::{NodeStatus, PrimitiveStatus, ResourceStatus};
 use policy_engine::report::status::Display;
@@ -199,7 +200,7 @@ fn add_resource(out: &mut Family, resource: &ResourceStatus, group: &str, clone:
     match resource {
         ResourceStatus::Primitive(primitive) => add_primitive(out, primitive, group, clone),
         ResourceStatus::Group { facts, members } => {
-            let id = facts.id.split(':').next().unwrap_or_default();
+            let id = without_number(&facts.id);
             members.iter().for_each(|member| add_resource(out, member, id, clone));
         }
         ResourceStatus::Clone { facts, instances, .. } => {

@@ -4,9 +4,9 @@ use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::is_masked;
 use crate::whatif::{WhatIfError, changed_from, predict};
+use policy_engine::Options;
 use policy_engine::simulate::Step;
 use policy_engine::transition::{ActionKind, ClusterTask, FenceTask, GraphAction, Synapse};
-use policy_engine::{Options, replay};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,8 +28,11 @@ pub(crate) struct Action {
 pub(crate) fn of(seen: &Seen, changes: &[Change]) -> Result<Vec<Steps>, WhatIfError> {
     let mut all = Vec::new();
     if changes.is_empty() {
-        let options = Options { sanitized: is_masked(&seen.cib), ..Options::default() };
-        all.push(steps(replay(&seen.cib, seen.now, &options).transition.synapses(), &|_| true));
+        let options = Options { sanitized: is_masked(&seen.cib), ..Options::of(&seen.cib) };
+        all.push(steps(
+            policy_engine::plan(&seen.cib, seen.now, &options).transition.synapses(),
+            &|_| true,
+        ));
     } else {
         let prediction = predict(changed_from(seen, changes)?, seen.now, &seen.environment)?;
         for (graph, round) in

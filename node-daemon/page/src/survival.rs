@@ -2,19 +2,22 @@
 //!
 //! It advances only while a client asks for it, in slices, on one thread of low priority, and within a budget.
 
+use cib_text::without_number;
+use policy_engine::forecast::{Affected, Basis, Impact};
+use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
+
 use crate::board::Seen;
 use crate::change::Change;
 use crate::picture::Picture;
 use crate::whatif::{self, WhatIfError};
-use policy_engine::forecast::{Affected, Basis, Impact};
-use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
 #[cfg(target_os = "linux")]
 use rustix::time::{ClockId, clock_gettime};
-use serde::Serialize;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use serde::Serialize;
 
 /// The time that one request may start scenarios in.
 const SLICE: Duration = Duration::from_millis(500);
@@ -205,7 +208,7 @@ impl Survey {
 /// Names a lost bundle instead of all its parts.
 fn fold_bundles(lost: &mut Vec<String>, picture: &Picture) {
     // The instances of an anonymous clone are listed without their number.
-    let names = |part: &String, id: &String| part == id || part.split(':').next() == Some(id);
+    let names = |part: &String, id: &String| part == id || without_number(part) == id;
     for (bundle, replicas) in &picture.replicas {
         let before = lost.len();
         lost.retain(|id| !replicas.iter().flatten().any(|part| names(part, id)));

@@ -8,6 +8,7 @@ use cib_model::configuration::stage::{self, Stage};
 use cib_model::scalar::parse_boolean;
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
+use cib_text::without_number;
 use policy_engine::forecast::{Change, ChangeKind, Forecast, predict, settle};
 use policy_engine::status::{Instance, Status};
 use serde::Serialize;
@@ -59,9 +60,7 @@ pub(crate) fn active(
 fn restarted_primaries(before: &Document, after: &Document, direct: &Forecast) -> BTreeSet<String> {
     let [demoted, restarted] = [ChangeKind::Demote, ChangeKind::Restart].map(|kind| {
         let changes = direct.changes.iter().filter(|it| it.kind == kind);
-        BTreeSet::from_iter(
-            changes.filter_map(|it| Some(it.resource.split(':').next()?.to_owned())),
-        )
+        BTreeSet::from_iter(changes.map(|it| without_number(&it.resource).to_owned()))
     });
     let unfinished = Stage::read(before).map(|it| it.resources).unwrap_or_default();
     &(&(&demoted & &restarted) | &unfinished) & &stage::reconfigured(before, after)
@@ -123,7 +122,7 @@ impl Effects {
         let sets = policy_engine::related_resources(before, now);
         let is_related = |id: &str| retired.iter().any(|other| sets.get(other) == sets.get(id));
         for change in &mut first.changes {
-            let id = change.resource.split(':').next().unwrap_or_default();
+            let id = without_number(&change.resource);
             if retired.contains(id) {
                 change.reason = Some(match (renames.get(id), configured.get(id)) {
                     (Some(new), _) => format!("it is renamed to {new}"),

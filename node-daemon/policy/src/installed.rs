@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use policy_engine::Options;
 use policy_engine::explain::Placement;
 use policy_engine::forecast::Forecast;
@@ -51,7 +52,7 @@ fn agents(cib: &Document) -> BTreeMap<&str, String> {
 /// The primitives that start on a node, in order.
 fn starts<'f>(forecast: &'f Forecast, node: &'f str) -> impl Iterator<Item = &'f str> {
     let all = forecast.operations.iter().filter(move |it| it.action == "start" && it.node == node);
-    all.filter_map(|it| it.resource.split(':').next())
+    all.map(|it| without_number(&it.resource))
 }
 
 /// Whether location constraints allow a primitive on a node.

@@ -163,7 +163,7 @@ impl Target {
 
     fn of_dc(cib: &Document) -> Option<Target> {
         let version = recorded(cib, ClusterOption::DcVersion.name())?;
-        if version.contains("understudy") {
+        if policy_engine::is_native(cib) {
             return Some(Target::default());
         }
         let (version, newest) = Target::new(release(version)?).pacemaker?;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use cib_model::configuration::Secrets;
 use cib_model::configuration::trial::{Baseline, Revert, RunningCounts, Trial};
-use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element};
 use policy_engine::forecast::ChangeKind;
 use policy_engine::healing;
@@ -13,7 +12,6 @@ use policy_engine::healing::{failure_attributes, failures};
 use policy_engine::status::{InstanceKind, Resource, Status};
 use policy_engine::trial::running_counts;
 
-use crate::assume::recorded;
 use crate::policy::for_scheduler;
 use crate::store::{commit, epoch};
 use crate::{Applied, Error, Plan, Store};
@@ -48,8 +46,7 @@ impl Plan {
         proposed: &Document,
         deadline: i64,
     ) -> Result<Trial, Error> {
-        let version = recorded(current, ClusterOption::DcVersion.name());
-        if !version.is_some_and(|version| version.contains("-understudy-")) {
+        if !policy_engine::is_native(current) {
             return Err(Error::NoTrial("only a DC that runs Understudy reverts it"));
         }
         if !cib_model::scalar::is_true(current.root().attribute("have-quorum")) {
@@ -59,7 +56,7 @@ impl Plan {
         if self
             .after_maintenance
             .iter()
-            .any(|change| edited.contains(&policy_engine::status::without_number(&change.resource)))
+            .any(|change| edited.contains(&cib_text::without_number(&change.resource)))
         {
             return Err(Error::NoTrial("part of it takes effect only after maintenance"));
         }

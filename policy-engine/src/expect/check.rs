@@ -1,10 +1,15 @@
 //! Runs the scenarios and evaluates the expectations in each.
 
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use cib_model::DateTime;
+use cib_text::without_number;
+
 use super::condition::{Condition, Evidence, Played};
 use super::scenarios::{self, Scenario};
 use super::{Checked, Claim, Expectation, Failures, Status};
 use crate::cluster::Cluster;
-use crate::cluster::history::matching::without_number;
 use crate::cluster::input::generate;
 use crate::explain::tie_for_promotion;
 use crate::forecast::{Error, Forecast, times};
@@ -13,9 +18,6 @@ use crate::model::basis::{self, LOST_NODE_IS_OFF, OPERATIONS_SUCCEED};
 use crate::related;
 use crate::simulate::{attributes, read};
 use crate::survey::services::Services;
-use cib_model::DateTime;
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks expectations against the final state of a forecast. Returns one result per expectation, in order.
 ///

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Score;
 use cib_model::records::{NoFailback, Records};
+use cib_text::without_number;
 
 use super::view::View;
 use super::{Decision, Failure, Step, holds, per_node};
 use crate::cluster::situation::Situation;
-use crate::status::without_number;
 use crate::transition::ActionResource;
 
 /// Primitives with nodes.

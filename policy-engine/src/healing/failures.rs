@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{Document, Element, ElementId};
+use cib_text::without_number;
 
 use crate::cluster::history::entry::{rc, status};
 
@@ -105,7 +106,7 @@ pub fn failures(cib: &Document) -> impl Iterator<Item = Failure<'_>> {
             id: format!("{node}/{resource}/{call}/{}", key.trim()),
             node,
             resource,
-            primitive: resource.split(':').next()?,
+            primitive: without_number(resource),
             counts,
             is_hard: counts && (rc::INVALID..=rc::NOT_CONFIGURED).contains(&exit),
             interval: Duration::from_millis(

@@ -9,14 +9,14 @@ use cib_model::Element;
 use cib_model::records::{FailedStop, Names, Record, Records, StuckAgent};
 use cib_model::self_healing::UNIT_LIMIT;
 use cib_model::settings::MetaAttribute;
+use cib_text::without_number;
 
 use super::cleanup::{ban, remove};
 use super::view::{Change, Verb, View};
 use super::{Failure, INCIDENT, LONG_PAUSE, Review, Step};
 use crate::cluster::dependencies::Primitives;
-use crate::cluster::history::matching::without_number;
 use crate::model::role::Role;
-use crate::plan::{Options, plan_live};
+use crate::plan::{Options, plan};
 use crate::transition::Transition;
 
 /// For how many seconds a stuck agent counts as evidence that storage hangs. The next node may need a whole start to find out.
@@ -54,7 +54,7 @@ fn unblocked(view: &View<'_>, steps: &[Step]) -> Transition {
         cib.set_attribute(failure.element, "operation", "asyncmon");
     }
     super::apply(steps, &mut cib);
-    plan_live(&cib, view.now.date, &Options::default()).transition
+    plan(&cib, view.now.date, &Options::live()).transition
 }
 
 fn is_replica(view: &View<'_>, id: &str, node: &str) -> bool {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cib_model::Document;
 use cib_model::configuration::trial;
 use cib_model::settings::{MetaAttribute, Settings};
+use cib_text::without_number;
 
 use super::{Failure, FailureAttribute, Moment, Occasion, Step, failure_attributes, failures};
 use crate::cluster::dependencies::Dependencies;
@@ -13,9 +14,8 @@ use crate::cluster::node::Node;
 use crate::cluster::resource::Resource;
 use crate::cluster::{Cluster, Switches, input};
 use crate::model::role::Role;
-use crate::plan::{Options, plan_live};
+use crate::plan::{Options, plan};
 use crate::related;
-use crate::status::without_number;
 use crate::transition::GraphAction;
 
 /// An action that changes what runs where.
@@ -259,7 +259,7 @@ impl<'c> View<'c> {
     pub fn changes_after(&self, steps: &[Step]) -> BTreeSet<Change> {
         let mut cib = self.cib.clone();
         super::apply(steps, &mut cib);
-        let transition = plan_live(&cib, self.now.date, &Options::default()).transition;
+        let transition = plan(&cib, self.now.date, &Options::live()).transition;
         transition.synapses().iter().filter_map(|synapse| Change::of(&synapse.action)).collect()
     }
 }

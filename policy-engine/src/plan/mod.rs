@@ -1,6 +1,6 @@
 //! The result of a scheduler run.
 
-use crate::cluster::{Cluster, Switches};
+use crate::cluster::{Cluster, Switches, is_native};
 use crate::explain::{ExplainError, Explanation, Record};
 use crate::model::notes::{Level, Message, Notes};
 use crate::model::score_line::ScoreLine;
@@ -9,9 +9,12 @@ use crate::transition::Transition;
 use crate::{actions, ordering, placement, transition};
 use cib_model::{DateTime, Document};
 
-/// Options for [`plan()`]: which outputs to produce besides the transition.
+/// Options for [`plan()`]: whose decisions to make, and which outputs to produce besides the transition.
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
+    /// Decide as Understudy's DC does, which may then [delay](Summary::possible_delays) some of the actions. Otherwise
+    /// the result is that of Pacemaker's scheduler, including a few of its faults.
+    pub live: bool,
     /// The transition number. A controller increments it for each run; a one-off run uses 1.
     pub transition_id: u32,
     /// Collect allocation and promotion scores.
@@ -30,6 +33,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Options {
         Options {
+            live: false,
             transition_id: 1,
             scores: false,
             utilization: false,
@@ -37,6 +41,18 @@ impl Default for Options {
             sanitized: false,
             explain: false,
         }
+    }
+}
+
+impl Options {
+    /// The options of a running cluster. A daemon of your own should use these.
+    pub fn live() -> Options {
+        Options { live: true, ..Options::default() }
+    }
+
+    /// The options that repeat the decisions of this CIB's own DC, which runs Understudy or Pacemaker.
+    pub fn of(cib: &Document) -> Options {
+        Options { live: is_native(cib), ..Options::default() }
     }
 }
 
@@ -105,23 +121,6 @@ impl Plan {
 /// ```
 #[doc(alias = "schedule")]
 pub fn plan(document: &Document, now: DateTime, options: &Options) -> Plan {
-    schedule(document, now, options, false)
-}
-
-/// Like [`plan`], but decides as the CIB's own DC does.
-///
-/// [`plan`] keeps a few faults of Pacemaker's scheduler, so that both give the same result. This function leaves them
-/// out if Understudy has written the CIB. The DC may then [delay](Summary::possible_delays) some of the actions.
-pub fn replay(document: &Document, now: DateTime, options: &Options) -> Plan {
-    schedule(document, now, options, crate::cluster::is_native(document))
-}
-
-/// Like [`plan`], with hints for the executor, and without the faults that only serve to match Pacemaker's output.
-pub fn plan_live(document: &Document, now: DateTime, options: &Options) -> Plan {
-    schedule(document, now, options, true)
-}
-
-fn schedule(document: &Document, now: DateTime, options: &Options, live: bool) -> Plan {
     let generated = crate::cluster::input::generate(document);
     let switches = Switches {
         sanitized: options.sanitized,
@@ -129,7 +128,7 @@ fn schedule(document: &Document, now: DateTime, options: &Options, live: bool) -
         utilization: options.utilization,
         trace: options.explain,
         all_actions: options.explain || options.dot,
-        live,
+        live: options.live,
         replay: false,
     };
     let cluster = Cluster::read(document, &generated, now, switches).for_planning();

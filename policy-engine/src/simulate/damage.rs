@@ -1,18 +1,20 @@
 //! Follows the instances whose real state differs from the simulated status.
 
+use std::collections::BTreeSet;
+
+use cib_model::agents::AgentKind;
+use cib_model::settings::{ClusterOption, Settings};
+use cib_text::without_number;
+
 use super::faults::NOT_RUNNING;
 use super::{Event, OperationSpec, Places, Step};
 use crate::cluster::Cluster;
-use crate::cluster::history::matching::without_number;
 use crate::cluster::situation::Situation;
 use crate::model::basis::Basis;
 use crate::model::ids::ResourceId;
 use crate::model::impact::{Damage, LeftRunning};
 use crate::model::infrastructure::Isolation;
 use crate::model::role::Role;
-use cib_model::agents::AgentKind;
-use cib_model::settings::{ClusterOption, Settings};
-use std::collections::BTreeSet;
 
 /// The name under which `places` lists a resource of the operation history.
 pub fn listed<'n>(places: &Places, name: &'n str) -> &'n str {

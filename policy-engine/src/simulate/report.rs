@@ -187,7 +187,7 @@ pub fn run(document: impl Into<Arc<Document>>, request: &Request) -> SimulationR
     run_in(Working::new, document.into(), request)
 }
 
-/// Like [`run`], but schedules as the CIB's own DC does; see [`replay`](crate::replay()). For a CIB of Understudy, the
+/// Like [`run`], but schedules as the CIB's own DC does; see [`Options::of`](crate::Options::of). For a CIB of Understudy, the
 /// transition summary is followed by the actions that the DC may delay.
 pub fn replay(document: impl Into<Arc<Document>>, request: &Request) -> SimulationReport {
     let document = document.into();

@@ -1,13 +1,14 @@
 //! Simulates the status updates that a live controller makes besides recording operation results. Without these
 //! updates, every transition of a simulation would schedule the same clean-up, cancellation or shutdown again.
 
+use cib_model::{Element, ElementId};
+use cib_text::without_number;
+
 use super::working::Working;
 use crate::cluster::Cluster;
 use crate::cluster::history::entry::Entry;
 use crate::cluster::history::fail_count::names;
-use crate::cluster::history::matching::without_number;
 use crate::transition::{ActionResource, GraphAction};
-use cib_model::{Element, ElementId};
 
 /// Records the effects of an action that has succeeded.
 pub fn record(working: &mut Working, cluster: &Cluster<'_>, action: &GraphAction) {

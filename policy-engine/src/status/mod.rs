@@ -19,9 +19,6 @@ mod read;
 
 pub use cib_model::elements::Role;
 
-#[doc(hidden)]
-pub use crate::cluster::history::matching::without_number;
-
 use cib_model::Score;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use cib_model::settings::{Editor, Scope};
 use cib_model::{DateTime, Document};
 use policy_engine::forecast::{Assumptions, Event, Forecast, settle};
 use policy_engine::healing::{Decision, Memory, Moment, Occasion, Step, apply, backoff, review};
-use policy_engine::{Options, plan_live, simulate};
+use policy_engine::{Options, plan, simulate};
 
 const EPOCH: i64 = 1_790_000_000;
 
@@ -307,8 +307,7 @@ fn a_hold_of_release_0_4_cancels_only_the_preference_for_its_node() {
     let moved = after_crashes(running(&["app"]), 3);
     let (mut cib, home) = (moved.cib().clone(), moved.after.nodes_of("app")[0]);
     set(&mut cib, "n1", "fail-count-app#monitor_5000", None);
-    let moves =
-        |cib: &Document| !plan_live(cib, date(0), &Options::default()).summary.resources.is_empty();
+    let moves = |cib: &Document| !plan(cib, date(0), &Options::live()).summary.resources.is_empty();
     assert!(moves(&cib));
     let hold =
         NoFailback { resource: "g".into(), node: "n1".into(), home: home.into(), lead: None };

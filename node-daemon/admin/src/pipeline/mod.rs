@@ -13,9 +13,10 @@ use std::time::{Duration, Instant};
 
 use cib_model::operation::{CallOptions, Operation};
 use cib_model::{Document, schema};
+use cib_text::without_number;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
-use cluster_client::{Account, Cluster, Pending, Place, Status, now, without_number};
+use cluster_client::{Account, Cluster, Pending, Place, Status, now};
 use cluster_infrastructure::Environment;
 use cluster_policy::{Prediction, Simulation};
 use policy_engine::forecast::{self, Forecast};

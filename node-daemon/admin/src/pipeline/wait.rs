@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use cib_model::Document;
 use cib_model::settings::Settings;
-use cluster_client::{Change, Pending, Status, in_flight, now, scheduled, summary, without_number};
+use cib_text::without_number;
+use cluster_client::{Change, Pending, Status, in_flight, now, scheduled, summary};
 use policy_engine::forecast::{Forecast, pending_dampening};
 use policy_engine::status::{Instance, NodeState};
 

@@ -2,8 +2,8 @@
 
 use cib_model::elements::TransitionKey;
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use lrm::outcome::OcfExit;
-use policy_engine::status::without_number;
 
 /// One `lrm_resource`.
 #[derive(Clone, Copy)]

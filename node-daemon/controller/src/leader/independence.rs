@@ -8,8 +8,8 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_text::without_number;
 use cluster_messages::SharedDocument;
-use policy_engine::status::without_number;
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 
 use super::passes::redefined::{self, Active, subject};

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cib_text::without_number;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 
@@ -81,7 +82,7 @@ impl Failover {
         let heads = transition.synapses().iter().map(|step| &step.action.head);
         let pseudo = heads.filter(|head| head.kind == ActionKind::Pseudo);
         let ids =
-            pseudo.filter_map(|it| it.operation_key.strip_suffix("_stop_0")?.split(':').next());
+            pseudo.filter_map(|it| it.operation_key.strip_suffix("_stop_0").map(without_number));
         self.ranks.displaced.extend(ids.map(str::to_owned));
     }
 

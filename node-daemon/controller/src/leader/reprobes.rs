@@ -153,7 +153,7 @@ impl Reprobes {
     /// Reduces the transition for the input of [`Reprobes::prepare`] to the probes that are due.
     pub fn select(&mut self, transition: Transition, Due(due): &Due) -> Transition {
         let is_due = BTreeSet::from_iter(
-            due.keys().map(|(node, id)| (&**node, policy_engine::status::without_number(id))),
+            due.keys().map(|(node, id)| (&**node, cib_text::without_number(id))),
         );
         let actions = transition.synapses().iter().map(|step| &step.action);
         let probes = actions.filter(|it| {

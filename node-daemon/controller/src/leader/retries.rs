@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{DateTime, Document, Element};
+use cib_text::without_number;
 use policy_engine::healing::{self, per_node};
-use policy_engine::status::without_number;
 use policy_engine::transition::GraphAction;
 use policy_engine::{Conflicts, conflicts};
 

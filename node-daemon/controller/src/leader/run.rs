@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
+use cib_text::without_number;
 use cluster_messages::is_connection;
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_types::Timers;
@@ -218,7 +219,7 @@ pub(super) fn task(action: &GraphAction) -> Task {
 
 /// The name that all instances of a resource share.
 pub(super) fn base(action: &GraphAction) -> Option<&str> {
-    action.resource.as_ref().map(|resource| resource.id.split(':').next().unwrap_or_default())
+    action.resource.as_ref().map(|resource| without_number(&resource.id))
 }
 
 /// The name of the node that an action is for.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use cluster_messages::SharedDocument;
 use policy_engine::transition::Transition;
 
@@ -39,10 +40,6 @@ fn prune(state: Element<'_>, is_recovered: impl Fn(&str) -> bool) -> Document {
     });
     Vec::from_iter(obsolete.map(Element::id)).into_iter().for_each(|id| state.remove(id));
     state
-}
-
-fn without_number(id: &str) -> &str {
-    id.split_once(':').map_or(id, |(base, _)| base)
 }
 
 /// The resources that get a post-stop notification.

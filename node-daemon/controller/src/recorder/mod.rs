@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::patch::{Change, Content};
+use cib_text::without_number;
 use cluster_incident::event::{
     Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
     agent_text,
@@ -383,7 +384,7 @@ pub(crate) fn decided(
         .filter(|action| action.head.kind == ActionKind::Pseudo)
         .map(|action| &action.head.operation_key);
     let ids: BTreeSet<&str> =
-        keys.filter_map(|key| key.rsplitn(3, '_').nth(2)?.split(':').next()).collect();
+        keys.filter_map(|key| key.rsplitn(3, '_').nth(2).map(without_number)).collect();
     for collective in ids.into_iter().filter_map(|id| cx.recorder.collectives.get(id)) {
         cx.out.record(Event::Collective(collective.clone()));
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
     Definition, ExecutorEvent, ExecutorPlace, ExecutorRequest, Operation, ToExecutor,
@@ -27,7 +28,7 @@ pub(super) struct Abandoned {
 
 /// Whether a resource, clone instance or part of a bundle is in the `resources` section.
 pub(crate) fn is_configured(section: Option<Element<'_>>, id: &str) -> bool {
-    let base = id.split(':').next();
+    let base = Some(without_number(id));
     section.into_iter().flat_map(Element::descendants).any(|it| {
         it.xml_id() == base
             || it.name() == "bundle" && it.xml_id().is_some_and(|name| id.starts_with(name))

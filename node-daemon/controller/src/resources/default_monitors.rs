@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::settings::{MetaAttribute, Settings};
+use cib_text::without_number;
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
     Acceptance, ExecutorPlace, ExecutorRequest, Operation, OperationEnd, ToExecutor,
 };
 use lrm::outcome::OcfExit;
-use policy_engine::status::without_number;
 use policy_engine::unmanaged::Unmanaged;
 
 use super::Resources;

@@ -1,5 +1,7 @@
 //! Resolves the name that `why` was given.
 
+use cib_text::without_number;
+
 use super::timeline::Timeline;
 use crate::event::{Collective, Event};
 
@@ -25,7 +27,7 @@ impl<'s> Subject<'s> {
 
     pub fn has_resource(&self, resource: &str) -> bool {
         // Instances of a globally unique clone are `NAME:NUMBER`.
-        let id = resource.split_once(':').map_or(resource, |(id, _)| id);
+        let id = without_number(resource);
         ["", resource, id].contains(&self.name)
             || self.collective.is_some_and(|it| {
                 it.primitives.iter().any(|member| member == id)

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use cib_model::{DateTime, Document};
+use cib_text::without_number;
 use policy_engine::forecast::infrastructure::{Condition, Topic};
 use policy_engine::report::monitor::{failed_resource, monitor};
 use policy_engine::report::status::Display;
-use policy_engine::status::{State, Status, without_number};
+use policy_engine::status::{State, Status};
 
 use crate::Reach;
 

@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use cib_model::configuration::Secrets;
 use cib_model::{DateTime, Document};
+use cib_text::without_number;
 use cluster_incident::secrets::{MASK, mask_sentence};
 use policy_engine::forecast::{Change, Operation, replay};
 use policy_engine::report::monitor::{Monitored, monitor_with_status};
 use policy_engine::report::summary::{NodeLine, NodeTask};
-use policy_engine::status::{Status, without_number};
+use policy_engine::status::Status;
 use policy_engine::transition::FenceTask;
 use serde::Serialize;
 
@@ -165,8 +166,11 @@ impl Transition {
         let is_open =
             self.deviations.as_ref().is_none_or(|all| all.iter().any(|it| it.kind == "not_run"));
         if is_open && !self.decisions.is_empty() {
-            let options = policy_engine::Options { sanitized: true, ..Default::default() };
-            let plan = policy_engine::replay(&state.cib, state.now, &options);
+            let options = policy_engine::Options {
+                sanitized: true,
+                ..policy_engine::Options::of(&state.cib)
+            };
+            let plan = policy_engine::plan(&state.cib, state.now, &options);
             self.possible_delays = plan.summary.possible_delays(&state.cib);
         }
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cib_model::Document;
 use cib_model::elements::{LrmRscOp, NodeState};
+use cib_text::without_number;
 use cluster_incident::event::Failure;
-use policy_engine::status::without_number;
 
 use super::{Item, State, Transition};
 

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use policy_engine::forecast::Forecast;
 use policy_engine::healing::{failures, per_node};
-use policy_engine::status::{NodeKind, NodeState, Status, without_number};
+use policy_engine::status::{NodeKind, NodeState, Status};
 
 use crate::progress::in_flight;
 

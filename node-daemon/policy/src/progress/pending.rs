@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cib_model::{DateTime, Document, Element};
 use policy_engine::transition::ActionKind;
 use policy_engine::unmanaged::awaits_probes;
-use policy_engine::{Options, plan_live};
+use policy_engine::{Options, plan};
 
 /// How many pending actions an error message names.
 const NAMED: usize = 5;
@@ -35,7 +35,7 @@ impl Pending {
             (resource, "to" | "from") => (resource.strip_suffix("_migrate")?, "migrate"),
             other => other,
         };
-        Some((policy_engine::status::without_number(resource), action))
+        Some((cib_text::without_number(resource), action))
     }
 
     pub fn primitive(&self) -> Option<&str> {
@@ -58,7 +58,7 @@ impl Pending {
 
 /// The actions that the scheduler calculates from a CIB of the current schema, without those that can never run.
 pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
-    let planned = plan_live(cib, now, &Options::default());
+    let planned = plan(cib, now, &Options::live());
     let mut steps = Vec::from_iter(planned.transition.synapses());
     // As in Pacemaker, an action may wait for one that is blocked, and so is not in the transition.
     loop {

@@ -219,9 +219,10 @@ fn explain(
     let Some(document) = report.artifacts.input else {
         return Ok(0);
     };
-    let options = Options { explain: true, sanitized: request.sanitized, ..Options::default() };
-    let schedule = if voice.classic { policy_engine::plan } else { policy_engine::replay };
-    let plan = schedule(&document, request.evaluation_time(&document), &options);
+    let live = !voice.classic && policy_engine::is_native(&document);
+    let options =
+        Options { live, explain: true, sanitized: request.sanitized, ..Options::default() };
+    let plan = policy_engine::plan(&document, request.evaluation_time(&document), &options);
     let mut out = String::new();
     for id in &a.explain {
         let answer = plan

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cib_text::without_number;
 use log::Level;
 use policy_engine::Plan;
 
@@ -42,7 +43,7 @@ impl Decisions {
             }
         }
         for line in plan.summary.resources.iter().filter(|line| !line.blocked) {
-            let resource = line.resource.split(':').next().unwrap_or_default();
+            let resource = without_number(&line.resource);
             log::info!(resource; "scheduler: {line}");
         }
     }

@@ -110,8 +110,8 @@ fn schedule(
         return (Err(error.to_string()), Series::Error);
     }
     let options =
-        policy_engine::Options { transition_id: number, ..policy_engine::Options::default() };
-    let plan = policy_engine::plan_live(&cib, now, &options);
+        policy_engine::Options { transition_id: number, ..policy_engine::Options::live() };
+    let plan = policy_engine::plan(&cib, now, &options);
     warnings.extend(blocked_shutdown::warnings(&cib, now, &plan));
     decisions.log(&plan, warnings);
     let series = match plan.worst() {

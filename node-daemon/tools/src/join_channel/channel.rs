@@ -66,7 +66,6 @@ where
 /// An encrypted connection between a member and a host that joins.
 pub struct Channel {
     stream: Box<dyn TlsStream>,
-    local: IpAddr,
     peer: IpAddr,
 }
 
@@ -74,9 +73,9 @@ impl Channel {
     pub(crate) fn new(mut stream: impl TlsStream + 'static) -> io::Result<Channel> {
         let tcp = &stream.socket().stream;
         tcp.set_nodelay(true)?;
-        let (local, peer) = (tcp.local_addr()?.ip(), tcp.peer_addr()?.ip());
+        let peer = tcp.peer_addr()?.ip().to_canonical();
         let stream = Box::new(stream);
-        Ok(Channel { stream, local: local.to_canonical(), peer: peer.to_canonical() })
+        Ok(Channel { stream, peer })
     }
 
     /// The other host's address on the connection.

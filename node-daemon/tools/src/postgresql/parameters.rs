@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cib_text::without_number;
+
 use crate::postgresql::error::{Exit, Result};
 use crate::postgresql::rules::Node;
 
@@ -53,7 +55,7 @@ pub struct Parameters {
 impl Parameters {
     pub fn from_environment() -> Parameters {
         let instance = variable("OCF_RESOURCE_INSTANCE").unwrap_or("default".into());
-        let name = instance.rsplit_once(':').map_or(&*instance, |(name, _)| name).to_owned();
+        let name = without_number(&instance).to_owned();
         let pgdata = parameter("pgdata").unwrap_or_default().trim_end_matches('/').to_owned();
         let host = || rustix::system::uname().nodename().to_string_lossy().into_owned();
         let millis = |name, default| {

@@ -1,15 +1,17 @@
 //! Fail counts, which are kept in node attributes.
 
+use std::ops::Bound;
+
+use cib_model::elements::Op;
+use cib_model::scalar::{ms_to_seconds, parse_integer};
+use cib_model::{Element, Score};
+use cib_text::without_number;
+
 use super::entry::Entry;
-use super::matching::without_number;
 use super::status;
 use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
-use cib_model::elements::Op;
-use cib_model::scalar::{ms_to_seconds, parse_integer};
-use cib_model::{Element, Score};
-use std::ops::Bound;
 
 /// Failures of a resource on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

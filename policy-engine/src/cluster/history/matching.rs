@@ -1,19 +1,13 @@
 //! Finds the resource to which an `lrm_resource` belongs.
 
+use cib_model::Element;
+use cib_model::elements::LrmResource;
+use cib_text::without_number;
+
 use super::removed;
 use crate::cluster::Cluster;
 use crate::model::ids::{NodeId, ResourceId};
 use crate::model::notes::Level;
-use cib_model::Element;
-use cib_model::elements::LrmResource;
-
-/// Strips the clone instance number (`:N`) from a resource id.
-pub fn without_number(id: &str) -> &str {
-    match id.rsplit_once(':') {
-        Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
-        _ => id,
-    }
-}
 
 /// Finds the resource. For an anonymous clone an instance is chosen, or created if none is free.
 /// For an id that is not configured a removed resource is created. `None` if that has no
@@ -166,7 +160,7 @@ pub(super) fn link_removed_launched(cluster: &mut Cluster<'_>, lrm_resource: Ele
 
 #[cfg(test)]
 mod tests {
-    use super::without_number;
+    use cib_text::without_number;
 
     #[test]
     fn only_a_numeric_suffix_is_an_instance_number() {

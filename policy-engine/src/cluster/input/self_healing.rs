@@ -8,11 +8,11 @@ use cib_model::scalar::parse_timeout_ms;
 use cib_model::self_healing::{UNIT_LIMIT, health_check_digest};
 use cib_model::settings::MetaAttribute;
 use cib_model::{Document, Element, Score};
+use cib_text::without_number;
 
 use crate::cluster::Cluster;
 use crate::cluster::constraint::Location;
 use crate::cluster::dependencies::Dependencies;
-use crate::cluster::history::matching::without_number;
 use crate::cluster::resource::Resource;
 use crate::cluster::situation::Situation;
 use crate::model::ids::{NodeId, ResourceId};

@@ -1,14 +1,16 @@
 //! Results of operations, as entries of a resource's history.
 
-use super::Working;
-use crate::cluster::history::entry::{Entry, rc, status};
-use crate::cluster::history::matching::without_number;
-use crate::cluster::history::sort;
-use crate::transition::FEATURE_SET;
+use std::cmp::Ordering;
+
 use cib_model::digest::ParameterSet;
 use cib_model::scalar::parse_integer;
 use cib_model::{Element, ElementId};
-use std::cmp::Ordering;
+use cib_text::without_number;
+
+use super::Working;
+use crate::cluster::history::entry::{Entry, rc, status};
+use crate::cluster::history::sort;
+use crate::transition::FEATURE_SET;
 
 /// UUID part of simulated transition keys.
 const SIMULATED_UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";

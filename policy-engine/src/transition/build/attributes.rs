@@ -525,7 +525,7 @@ mod tests {
         );
         let document = Document::parse(&text).unwrap();
         let now = DateTime::from_epoch(1_790_000_000, 0);
-        let plan = crate::plan_live(&document, now, &Options::default());
+        let plan = crate::plan(&document, now, &Options::live());
         for (name, value) in [
             ("CRM_monitor_watch", "/p"),
             ("CRM_meta_watch_outside_digest", "true"),

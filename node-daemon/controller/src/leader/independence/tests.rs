@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cib_model::{DateTime, Document};
-use policy_engine::{Options, plan_live, related_resources};
+use policy_engine::{Options, plan, related_resources};
 
 use super::*;
 
@@ -35,7 +35,7 @@ impl Recovery {
         ))
         .unwrap();
         let now = DateTime::from_epoch(1_800_000_000, 0);
-        let transition = plan_live(&cib, now, &Options::default()).transition;
+        let transition = plan(&cib, now, &Options::live()).transition;
         let action = find(&transition, "slow_start_0").clone();
         let start = Unfinished { action, adopted: None, has_same_configuration: true, is_retry };
         let (actions, sets) = (vec![start], related_resources(&cib, now));

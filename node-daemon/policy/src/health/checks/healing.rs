@@ -8,7 +8,8 @@ use cib_model::records::{
 };
 use cib_model::self_healing::{OPTION, dead_links};
 use cib_model::settings::ClusterOption;
-use policy_engine::status::{NodeState, Resource, without_number};
+use cib_text::without_number;
+use policy_engine::status::{NodeState, Resource};
 
 use super::resources::last_failure;
 use super::{Cluster, JOURNAL, listed};
@@ -185,8 +186,7 @@ fn alerts(cluster: &Cluster<'_>) -> Vec<Finding> {
 
 fn offer(cluster: &Cluster<'_>) -> Option<Finding> {
     let program = cluster.facts.program;
-    let is_available = cluster.options.text(ClusterOption::DcVersion)?.contains("understudy")
-        && program != STANDALONE;
+    let is_available = policy_engine::is_native(cluster.cib) && program != STANDALONE;
     let has_services = cluster.typed.instances().any(|instance| !instance.is_fence_device());
     (is_available && has_services && cluster.options.get(OPTION).is_none()).then(|| {
         let reason = "With it, a resource that has failed on all nodes is tried again. `self-healing off` hides this note.";

@@ -13,11 +13,12 @@ use std::collections::BTreeSet;
 
 use cib_model::Element;
 use cib_model::settings::{EditError, MetaAttribute, Scope};
+use cib_text::without_number;
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::goal::{Goal, final_status, instances, is_promotable, places};
 use cluster_admin::pipeline::{Error, Events, Options, Outcome};
+use cluster_client::Cleanup;
 use cluster_client::edit::{self, location};
-use cluster_client::{Cleanup, without_number};
 use policy_engine::status::{Instance, InstanceKind, Resource, Role, Status};
 
 const TARGET_ROLE: &str = MetaAttribute::TargetRole.name();

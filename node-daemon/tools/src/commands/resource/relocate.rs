@@ -4,11 +4,12 @@ use std::time::Instant;
 
 use cib_model::Element;
 use cib_model::settings::Settings;
+use cib_text::without_number;
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::goal::{Goal, final_status, is_promotable, places};
 use cluster_admin::pipeline::{Error, Events, Options, Outcome, Pipeline};
 use cluster_client::edit::{self, Edit, location};
-use cluster_client::{Cleanup, Constraint, without_number};
+use cluster_client::{Cleanup, Constraint};
 use policy_engine::forecast::{ChangeKind, Event, Forecast};
 use policy_engine::healing::obstacles;
 use policy_engine::status::{InstanceKind, NodeState, Resource};

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster_client::without_number;
+use cib_text::without_number;
 use cluster_policy::drill::Method;
 
 use self::calls::{Inspect, Prepare, Task, ask};

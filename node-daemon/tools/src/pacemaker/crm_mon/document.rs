@@ -2,6 +2,7 @@
 
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, ElementId};
+use cib_text::without_number;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus, Snapshot};
 use policy_engine::report::tables::date;
 use policy_engine::report::xml;
@@ -63,7 +64,7 @@ fn count_members(cib: &Document, status: &mut Document) {
     };
     for listed in groups(status) {
         let group = status.element(listed);
-        let id = group.xml_id().and_then(|id| id.split(':').next());
+        let id = group.xml_id().map(without_number);
         let first = group.child("resource").and_then(|resource| resource.xml_id());
         let configured = groups(cib).into_iter().map(|group| cib.element(group));
         let members = configured.filter(|group| group.xml_id() == id).flat_map(|group| {

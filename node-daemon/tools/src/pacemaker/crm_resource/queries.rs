@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use cib_model::{Document, Element};
+use cib_text::without_number;
 use clap::ArgMatches;
 use cluster_client::leaves;
 use cluster_configuration::dialect;
@@ -234,7 +235,7 @@ fn named<'s>(all: &'s [ResourceStatus], name: &str) -> Option<&'s ResourceStatus
                 (facts, replicas.iter().map(Vec::as_slice).collect())
             }
         };
-        let base = facts.id.split(':').next().unwrap_or_default();
+        let base = without_number(&facts.id);
         if facts.id == name || base == name {
             return Some(status);
         }

@@ -7,14 +7,15 @@ use std::time::{Duration, Instant};
 
 use cib_model::configuration::TimeSpan;
 use cib_model::settings::MetaAttribute;
+use cib_text::without_number;
 use clap::ArgMatches;
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::Error;
 use cluster_client::Place;
 use cluster_client::edit::resource::Settings;
+use policy_engine::Options;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus};
 use policy_engine::transition::ActionKind;
-use policy_engine::{Options, replay};
 use understudy_policy::interrupt::Interrupt;
 
 use super::parameters::{assign, clone_of, unset};
@@ -75,7 +76,7 @@ fn names<'s>(units: &[Unit<'s>], shown: impl Fn(&Unit<'s>) -> bool) -> Vec<Strin
 
 /// What is active now and stays so, whatever is under way; and how long an operation may take.
 fn staying(work: &Work) -> (BTreeSet<String>, Duration) {
-    let planned = replay(&work.current, source::now(), &Options::default());
+    let planned = policy_engine::plan(&work.current, source::now(), &Options::of(&work.current));
     let (mut stopping, mut starting) = (BTreeSet::new(), BTreeSet::new());
     let mut longest = Duration::ZERO;
     for action in planned.transition.synapses().iter().map(|synapse| &synapse.action) {
@@ -122,7 +123,7 @@ fn tell(what: &str, units: &[String], out: &mut Output) {
 }
 
 pub fn run(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Output) -> u8 {
-    let mut owner = resource.split(':').next().unwrap_or(resource).to_owned();
+    let mut owner = without_number(resource).to_owned();
     let parent = clone_of(work, &owner).map(str::to_owned);
     let instance = work.primitives(&work.seen.lines, resource).first().map(|line| line.id.clone());
     if let Some(node) = text(matches, "node") {

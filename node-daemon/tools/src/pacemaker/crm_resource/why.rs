@@ -2,8 +2,8 @@
 
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element, ElementId};
+use policy_engine::Options;
 use policy_engine::report::snapshot::PrimitiveStatus;
-use policy_engine::{Options, replay};
 
 use super::{Work, queries};
 use crate::pacemaker::output::Output;
@@ -143,8 +143,8 @@ pub fn show(work: &Work, resource: Option<&str>, node: Option<&str>, out: &mut O
 
 /// The first sentence of `simulate --explain`.
 fn deciding_reason(work: &Work, name: &str) -> Option<String> {
-    let options = Options { explain: true, ..Options::default() };
-    let record = replay(&work.current, source::now(), &options).record?;
+    let options = Options { explain: true, ..Options::of(&work.current) };
+    let record = policy_engine::plan(&work.current, source::now(), &options).record?;
     record.reason(name).map(str::to_owned)
 }
 

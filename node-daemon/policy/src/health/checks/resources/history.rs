@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_text::without_number;
 use policy_engine::report::monitor::{Failure, failed_resource};
-use policy_engine::status::without_number;
 
 use crate::health::Severity::Warning;
 use crate::health::checks::{Cluster, listed};

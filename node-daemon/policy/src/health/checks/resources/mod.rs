@@ -11,12 +11,12 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Score;
-use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
+use cib_model::settings::{MetaAttribute, Settings};
 use cluster_incident::refusal::RefusedAction;
 use policy_engine::explain::{Loss, Outcome, Source};
 use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
-use policy_engine::{Options, Plan, related_resources, replay};
+use policy_engine::{Options, Plan, related_resources};
 
 pub(super) use self::history::last_failure;
 use self::history::{cleanup, describe, failures, past_failures, resource_of};
@@ -66,7 +66,11 @@ struct Checker<'c> {
 
 impl Checker<'_> {
     fn plan(&self, explain: bool) -> Plan {
-        replay(self.cluster.cib, self.cluster.facts.now, &Options { explain, ..Options::default() })
+        policy_engine::plan(
+            self.cluster.cib,
+            self.cluster.facts.now,
+            &Options { explain, ..Options::of(self.cluster.cib) },
+        )
     }
 
     fn explained(&self) -> &Plan {
@@ -269,12 +273,7 @@ impl Checker<'_> {
             lines.map(|line| format!("{} {}", line.verb, line.resource)).collect();
         let title = format!("{} pending", counted(changes.len(), "resource action"));
         let mut reason = listed(&changes) + ".";
-        if self
-            .cluster
-            .options
-            .text(ClusterOption::DcVersion)
-            .is_some_and(|version| version.contains("understudy"))
-        {
+        if policy_engine::is_native(self.cluster.cib) {
             let delays = plan.summary.possible_delays(self.cluster.cib);
             reason.extend(delays.iter().map(|delay| format!(" The DC may delay {delay}.")));
         }
