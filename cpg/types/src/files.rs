@@ -15,9 +15,26 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tempfile::{Builder, NamedTempFile};
+
+/// An I/O error with its file.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {error}", path.display())]
+pub struct FileError {
+    /// The file or directory.
+    pub path: PathBuf,
+    /// What went wrong.
+    pub error: io::Error,
+}
+
+impl FileError {
+    /// For `map_err`.
+    pub fn at(path: &Path) -> impl Fn(io::Error) -> FileError + Copy {
+        move |error| FileError { path: path.to_owned(), error }
+    }
+}
 
 /// How a file is written. By default it is synced, replaces an existing one, and only its owner may read it.
 /// On Windows it inherits the permissions of its directory.

@@ -5,8 +5,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-use cluster_policy::input::FileError;
-use cluster_types::files::AtomicFile;
+use cluster_types::files::{AtomicFile, FileError};
 
 pub fn at(path: &Path) -> impl Fn(io::Error) -> FileError {
     FileError::at(path)

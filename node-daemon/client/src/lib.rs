@@ -56,6 +56,7 @@ pub use cluster_ipc::client::ClientError;
 #[doc(hidden)]
 pub use {
     cluster_policy::progress::{Account, Pending, in_flight, poll, scheduled, summary},
+    cluster_policy::time::now,
     error::Cause,
     policy_engine::report::snapshot::leaves,
 };
@@ -64,12 +65,3 @@ use std::time::Duration;
 
 /// How long a daemon may take for an answer, unless a call has a timeout of its own.
 pub const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// The current local time, for evaluating date-based rules.
-pub fn now() -> cib_model::DateTime {
-    let offset_at = |epoch| {
-        let time = jiff::Timestamp::from_second(epoch).unwrap_or_default();
-        jiff::tz::TimeZone::system().to_offset(time).seconds()
-    };
-    cib_model::date::Zone::Varying(offset_at).at(jiff::Timestamp::now().as_second())
-}

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::operation::Operation;
-use cluster_infrastructure::{Voter, Votes};
-use cluster_policy::input::votes::node_list;
+use cluster_infrastructure::{Voter, Votes, node_list};
 use cluster_policy::installed::{Answers, Presence, Questions};
 use cluster_policy::{Ring, Store, StoreError};
 use serde::Deserialize;

@@ -14,7 +14,7 @@ mod votes;
 
 pub use agents::Reach;
 pub use fencers::{Attempt, Fencers};
-pub use votes::{Voter, Votes};
+pub use votes::{Voter, Votes, node_list};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

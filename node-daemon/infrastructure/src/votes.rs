@@ -2,6 +2,7 @@
 
 use cib_model::Document;
 use cib_model::configuration::{self, KeyPath, QuorumAlgorithm};
+use cluster_types::corosync_conf::WrittenAddress;
 use policy_engine::forecast::infrastructure::{
     Answer, Condition, Decision, Partition, Topic, cluster_nodes,
 };
@@ -332,6 +333,23 @@ fn voters_of(cib: &Document) -> Vec<Voter> {
     let names =
         cluster_nodes(cib).map(|node| node.attribute("uname").or(node.xml_id()).map(str::to_owned));
     names.zip(ids).map(|(name, id)| Voter { id, name, votes: 1 }).collect()
+}
+
+/// The nodes in the keys of a `corosync.conf`.
+pub fn node_list(keys: &[(&str, &str)]) -> Vec<Voter> {
+    let keys = std::collections::BTreeMap::from_iter(keys.iter().copied());
+    let entries = (0..).map_while(|position: u32| {
+        let get = |key| keys.get(&*format!("nodelist.node.{position}.{key}")).copied();
+        ["nodeid", "name", "ring0_addr"].into_iter().find_map(get)?;
+        let number = |key| get(key)?.parse().ok();
+        let name = get("name").or_else(|| WrittenAddress::parse(get("ring0_addr")?).name());
+        Some(Voter {
+            id: number("nodeid").and_then(NodeId::new).or(NodeId::new(position + 1))?,
+            name: name.map(str::to_owned),
+            votes: number("quorum_votes").unwrap_or(1),
+        })
+    });
+    entries.collect()
 }
 
 #[cfg(test)]

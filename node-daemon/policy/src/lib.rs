@@ -18,6 +18,7 @@ mod export;
 #[allow(missing_debug_implementations, reason = "internal")]
 pub mod health;
 pub mod history;
+#[cfg(feature = "input")]
 #[doc(hidden)]
 #[allow(missing_debug_implementations, reason = "internal")]
 pub mod input;
@@ -40,6 +41,8 @@ mod stop;
 mod store;
 #[doc(hidden)]
 pub mod target;
+#[doc(hidden)]
+pub mod time;
 mod trial;
 mod verify;
 mod wait;

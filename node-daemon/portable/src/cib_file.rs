@@ -9,11 +9,11 @@ use cib_model::acl::with_schema;
 use cib_model::operation::{CallOptions, Context, Operation, OperationError, Request, process};
 use cib_model::{CibVersion, Document, schema, validate};
 use cluster_policy::input::{Compression, read};
+use cluster_policy::time::now;
 use cluster_policy::{Store, StoreError};
 use cluster_types::files::AtomicFile;
 
 use crate::host::{Connection, Failure, Host};
-use crate::time::now;
 
 /// Names the user whose ACLs apply.
 pub const USER_VARIABLE: &str = "CIB_user";

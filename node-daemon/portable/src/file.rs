@@ -8,9 +8,8 @@ use cluster_infrastructure::Environment;
 use cluster_policy::input::report::CorosyncConf;
 use cluster_policy::input::{Error, Input};
 pub(crate) use cluster_policy::masked_objects as masked;
+use cluster_policy::time::now;
 use cluster_policy::{Context, Policy};
-
-use crate::time::now;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Form {

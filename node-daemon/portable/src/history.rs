@@ -8,15 +8,16 @@ use std::process::ExitCode;
 use cib_model::Document;
 use clap::Args;
 use cluster_policy::input::report::Input;
-use cluster_policy::input::{FileError, cause, report};
+use cluster_policy::input::{cause, report};
 use cluster_policy::post_mortem::{Gaps, Head, Item, State, Transition, order};
 use cluster_policy::target::Target;
+use cluster_policy::time::local_time;
+use cluster_types::files::FileError;
 use serde::Serialize;
 
 use crate::host::Host;
 use crate::simulate::Voice;
 use crate::simulate::input::{InputError, prepare};
-use crate::time::local_time;
 
 /// Options of `history`.
 #[derive(Debug, Clone, Args)]

@@ -19,6 +19,7 @@ pub mod survey;
 pub mod agents;
 pub mod cib_file;
 pub mod cibadmin;
+mod failover;
 pub mod file;
 pub mod host;
 mod tool;
@@ -29,10 +30,6 @@ pub mod duration;
 pub mod exit;
 pub mod interrupt;
 mod progress;
-pub mod time {
-    pub use cluster_policy::input::time::{local_time, now};
-}
-pub mod failover;
 pub mod xml;
 
 use std::process::ExitCode;

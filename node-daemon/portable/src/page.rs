@@ -12,13 +12,13 @@ use cluster_infrastructure::Environment;
 use cluster_page::incident::{Incident, Input};
 use cluster_page::{Access, Board, Server};
 use cluster_policy::input::Report;
+use cluster_policy::time::{local_time, now};
 use policy_engine::lint::{AgentLookup, Agents};
 
 use crate::agents::{AgentsArguments, Saved, secrets_in};
 use crate::file::File;
 use crate::host::Host;
 use crate::simulate::{Voice, input};
-use crate::time::{local_time, now};
 use crate::votes::VotesArguments;
 
 /// `reason` removes the name from messages again.
@@ -44,7 +44,7 @@ pub struct Arguments {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Agents(cluster_policy::input::FileError),
+    Agents(cluster_types::files::FileError),
     #[error(transparent)]
     Votes(#[from] cluster_policy::input::votes::Error),
     #[error("{}", reason(.0))]

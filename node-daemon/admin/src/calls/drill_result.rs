@@ -9,8 +9,7 @@ use std::time::Duration;
 use cib_model::{Document, acl};
 use cluster_configuration::directories;
 use cluster_policy::drill::MAX_REPORT;
-use cluster_policy::input::FileError;
-use cluster_types::files::AtomicFile;
+use cluster_types::files::{AtomicFile, FileError};
 use rustix::fs::OFlags;
 use serde::{Deserialize, Serialize};
 

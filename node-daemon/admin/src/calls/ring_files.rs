@@ -8,7 +8,7 @@ use cluster_configuration::edit::{Device, Document, Edit, EditError};
 use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::staged::{self, Staged};
 use cluster_configuration::{NodeSettings, SettingsError};
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 use cpg::configuration::Crypto;
 use cpg::security::Key;
 use serde::{Deserialize, Serialize};

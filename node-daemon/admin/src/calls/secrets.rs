@@ -8,8 +8,7 @@ use std::path::Path;
 use agent_process::secrets::{self, MAX_SECRET, SecretError};
 use cib_text::digest::md5_hex;
 use cluster_configuration::settings::secrets_of;
-use cluster_policy::input::FileError;
-use cluster_types::files::AtomicFile;
+use cluster_types::files::{AtomicFile, FileError};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 

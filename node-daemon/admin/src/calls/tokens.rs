@@ -10,7 +10,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 use serde::{Deserialize, Serialize};
 
 use super::{Call, Here};

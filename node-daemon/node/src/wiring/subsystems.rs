@@ -13,7 +13,7 @@ use cluster_controller::Controller;
 use cluster_ipc::Place;
 use cluster_ipc::accounts::cluster_user;
 use cluster_messages::{Address, CibKept, Ending, Envelope, RelayAnswer, SubsystemId, Target};
-use cluster_policy::input::time::LOCAL;
+use cluster_policy::time::LOCAL;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
 use cluster_subsystems::clients::Server;

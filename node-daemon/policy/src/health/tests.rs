@@ -1,5 +1,6 @@
 //! Each case changes the facts of a healthy three-node cluster, and names the findings that must result.
 
+#[cfg(target_os = "linux")]
 mod states;
 
 use cib_model::{DateTime, Document};

@@ -1,25 +1,10 @@
 //! Reads input files, which may be compressed, up to a limit.
 
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::input::archive::BLOCK;
 use crate::input::compression::{Compression, Zstd, decoder};
-
-/// An I/O error with its file.
-#[derive(Debug, thiserror::Error)]
-#[error("{}: {error}", path.display())]
-pub struct FileError {
-    pub path: PathBuf,
-    pub error: io::Error,
-}
-
-impl FileError {
-    /// For `map_err`.
-    pub fn at(path: &Path) -> impl Fn(io::Error) -> FileError + Copy {
-        move |error| FileError { path: path.to_owned(), error }
-    }
-}
 
 /// The message of an I/O error, without the OS error number.
 pub fn cause(error: &io::Error) -> String {

@@ -10,7 +10,6 @@ mod members;
 pub mod report;
 mod supportconfig;
 mod text;
-pub mod time;
 pub mod votes;
 
 use std::io::{self, Read};
@@ -18,8 +17,10 @@ use std::path::Path;
 
 use cluster_incident::exchange::Records;
 
+use crate::time;
+
 pub use compression::{Compression, uncompressed_name};
-pub use file::{FileError, LARGEST, cause, read};
+pub use file::{LARGEST, cause, read};
 use members::{Budget, Members};
 pub use report::Report;
 

@@ -3,9 +3,8 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use cluster_infrastructure::{Voter, Votes};
-use cluster_types::corosync_conf::{ConfigurationMap, ParseError, WrittenAddress};
-use quorum::NodeId;
+use cluster_infrastructure::{Votes, node_list};
+use cluster_types::corosync_conf::{ConfigurationMap, ParseError};
 
 use crate::input::compression::decoder;
 use crate::input::{cause, file};
@@ -38,20 +37,4 @@ pub(crate) fn parse(name: &str, from: io::Result<impl Read>) -> Result<Votes, Er
     let keys: Vec<_> = texts.iter().map(|(key, value)| (*key, &**value)).collect();
     let voters = node_list(&keys);
     Votes::new(name, keys, voters).map_err(invalid)
-}
-
-pub fn node_list(keys: &[(&str, &str)]) -> Vec<Voter> {
-    let keys = std::collections::BTreeMap::from_iter(keys.iter().copied());
-    let entries = (0..).map_while(|position: u32| {
-        let get = |key| keys.get(&*format!("nodelist.node.{position}.{key}")).copied();
-        ["nodeid", "name", "ring0_addr"].into_iter().find_map(get)?;
-        let number = |key| get(key)?.parse().ok();
-        let name = get("name").or_else(|| WrittenAddress::parse(get("ring0_addr")?).name());
-        Some(Voter {
-            id: number("nodeid").and_then(NodeId::new).or(NodeId::new(position + 1))?,
-            name: name.map(str::to_owned),
-            votes: number("quorum_votes").unwrap_or(1),
-        })
-    });
-    entries.collect()
 }

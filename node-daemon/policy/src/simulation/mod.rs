@@ -7,6 +7,8 @@
 
 mod edit;
 mod facts;
+#[cfg(feature = "input")]
+mod files;
 mod open;
 mod prediction;
 

@@ -19,7 +19,7 @@ use cib_model::configuration::Secrets;
 use clap::Args;
 use cluster_policy::Context;
 use cluster_policy::catalog::Catalog;
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 use policy_engine::lint::{AgentLookup, Agents};
 
 use crate::host::Host;
@@ -45,7 +45,7 @@ impl AgentsArguments {
 }
 
 pub(crate) fn secrets_in(cib: &Document, agents: &dyn Agents) -> Secrets {
-    Context::at(crate::time::now()).agents(agents).secrets_in(cib)
+    Context::at(cluster_policy::time::now()).agents(agents).secrets_in(cib)
 }
 
 /// Looks each agent up once, and records those that cannot be checked. The default knows no agent and has no notes.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::{eprintln, println};
 use cib_model::configuration::OnConflict;
+use cluster_policy::time::now;
 use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Report, Store};
 use signal_hook::flag;
 
@@ -14,7 +15,6 @@ use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
 use super::{CommandError, connect, finish, show, text};
 use crate::host::Host;
 use crate::interrupt;
-use crate::time::now;
 
 /// Shows the plan, asks, commits it and reports the outcome.
 pub fn apply(host: &dyn Host, arguments: &ApplyArguments) -> ExitCode {

@@ -22,7 +22,7 @@ pub enum CommandError {
     #[error(transparent)]
     Votes(#[from] cluster_policy::input::votes::Error),
     #[error(transparent)]
-    Agents(#[from] cluster_policy::input::FileError),
+    Agents(#[from] cluster_types::files::FileError),
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error("failed to {0}: {1}")]

@@ -18,6 +18,7 @@ use cib_model::configuration::{Configuration, ExportOptions, KeyPath, OnConflict
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Votes;
 use cluster_policy::input::cause;
+use cluster_policy::time::now;
 use cluster_policy::{Context, Error, Plan, Policy, Store};
 use policy_engine::lint::{Agents, NoAgents, Severity};
 use policy_engine::simulate::Request;
@@ -29,7 +30,6 @@ use crate::agents::Metadata;
 use crate::cib_file;
 use crate::file::{File, Form, masked, warn_of_masks};
 use crate::host::{Connection, Host};
-use crate::time::now;
 
 /// The exit status of `plan --detailed-exitcode` if there are changes.
 const HAS_CHANGES: u8 = 2;

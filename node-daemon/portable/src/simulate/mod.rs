@@ -13,12 +13,12 @@ use std::process::ExitCode;
 
 use cib_model::{DateTime, Document};
 use cluster_policy::target::Target;
+use cluster_policy::time::now;
 use policy_engine::Options;
 use policy_engine::simulate::{End, Injections, Request, SimulationReport, unmatched_operations};
 
 use crate::file::{Form, warn_of_masks};
 use crate::host::Host;
-use crate::time::now;
 use crate::{cib_file, exit};
 use input::{InputError, cause};
 

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use cluster_infrastructure::Environment;
 use cluster_policy::Simulation;
 use cluster_policy::target::Target;
+use cluster_policy::time::now;
 use policy_engine::forecast::Basis;
 use policy_engine::simulate::Request;
 use policy_engine::survey::{Outcome, Surveyor, UnknownDomain};
@@ -24,7 +25,6 @@ use rayon::prelude::*;
 use crate::host::Host;
 use crate::progress::with_progress;
 use crate::simulate::{Voice, input};
-use crate::time::now;
 use findings::Findings;
 
 /// Why there is no survey.

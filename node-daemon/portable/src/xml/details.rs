@@ -1,11 +1,10 @@
 //! The elements that `crm_mon` and `simulate` share.
 
 use cib_model::{DateTime, Document, ElementId};
+use cluster_policy::time::now;
 use policy_engine::report::monitor::{Details, NodeAttribute, PastOperation};
 use policy_engine::report::tables::{date, execution_text, result_text};
 use policy_engine::report::xml;
-
-use crate::time::now;
 
 /// Adds `node_attributes`, if any node has some.
 pub fn node_attributes(details: &Details, out: &mut Document, root: ElementId) {

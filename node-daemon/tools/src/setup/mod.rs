@@ -15,7 +15,7 @@ use cluster_configuration::edit::EditError;
 use cluster_configuration::{NodeSettings, SettingsError};
 use serde::Serialize;
 
-pub use cluster_policy::input::FileError;
+pub use cluster_types::files::FileError;
 pub use host::{DEFAULT_DIRECTORY, InvalidName, Options, name};
 
 use cluster_admin::systemd::REMOTE_UNIT;

@@ -15,7 +15,7 @@ use std::{fs, io};
 
 use cluster_client::control::Control;
 use cluster_configuration::settings::default_state;
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 
 use self::contents::{COEXISTENCE, COEXISTENCE_UNIT, Content, Item, UNITS};
 pub use self::contents::{Commands, Document, MARK, PROGRAM, Part};

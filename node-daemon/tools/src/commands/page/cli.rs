@@ -17,7 +17,7 @@ use cluster_page::access::AccessError;
 use cluster_page::credentials::read_token;
 use cluster_page::{Access, Board, Contact, Server};
 use cluster_policy::health::assess;
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 use understudy_policy::agents::AgentsArguments;
 use understudy_policy::simulate::{Voice, input};
 use understudy_policy::votes::VotesArguments;

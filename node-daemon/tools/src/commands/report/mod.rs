@@ -17,9 +17,9 @@ use bzip2::read::BzDecoder;
 use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cluster_configuration::directories::local_state;
+use cluster_policy::input::archive;
 use cluster_policy::input::archive::Member;
-use cluster_policy::input::{FileError, archive};
-use cluster_types::files::AtomicFile;
+use cluster_types::files::{AtomicFile, FileError};
 
 pub use self::collect::Selection;
 use cluster_admin::files::is_file_name;

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cluster_admin::calls::CallError;
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 
 use super::calls::{Inspect, Output, Progress, ask};
 use super::files::{Files, RESULT};

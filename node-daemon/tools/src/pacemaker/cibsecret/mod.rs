@@ -12,7 +12,7 @@ use cluster_admin::calls::secrets::{List, Name, Store, get, names};
 use cluster_admin::calls::{CallError, ask_when_free, secrets};
 use cluster_client::ClientError;
 use cluster_configuration::settings::secrets_of;
-use cluster_policy::input::FileError;
+use cluster_types::files::FileError;
 
 use crate::peers;
 use crate::peers::Unreachable;
