@@ -5,6 +5,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use ipnet::IpNet;
+
 use crate::agents::AgentKind;
 use crate::records::{DeadLink, Record};
 use crate::settings::{ClusterOption, MetaAttribute, Settings};
@@ -65,16 +67,7 @@ pub fn dead_links(cib: &Document, now: DateTime) -> Vec<(&str, DeadLink)> {
 }
 
 /// The length of the network's prefix, if the address is in it.
-fn prefix_match(network: &str, address: &str) -> Option<u32> {
-    let (base, length) = network.split_once('/')?;
-    let common = match (base.parse().ok()?, address.parse().ok()?) {
-        (IpAddr::V4(base), IpAddr::V4(address)) => {
-            (base.to_bits() ^ address.to_bits()).leading_zeros()
-        }
-        (IpAddr::V6(base), IpAddr::V6(address)) => {
-            (base.to_bits() ^ address.to_bits()).leading_zeros()
-        }
-        _ => return None,
-    };
-    length.parse().ok().filter(|length| common >= *length)
+fn prefix_match(network: &str, address: &str) -> Option<u8> {
+    let (network, address): (IpNet, IpAddr) = (network.parse().ok()?, address.parse().ok()?);
+    network.contains(&address).then(|| network.prefix_len())
 }

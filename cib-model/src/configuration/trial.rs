@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base64::prelude::{BASE64_STANDARD, Engine};
+use data_encoding::BASE64;
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
 use super::read::without_status;
@@ -261,7 +261,7 @@ impl Trial {
                     "resources",
                     self.required.resources.iter().map(entry).collect::<Vec<_>>().join(" "),
                 ),
-                ("undo", BASE64_STANDARD.encode(undo)),
+                ("undo", BASE64.encode(&undo)),
             ],
         );
     }
@@ -283,7 +283,7 @@ impl Trial {
             value(set, "resources")?.split_whitespace().map(entry).collect::<Option<_>>()?;
         let required =
             RunningCounts { online_nodes: value(set, "nodes")?.parse().ok()?, resources };
-        let packed = BASE64_STANDARD.decode(value(set, "undo")?).ok()?;
+        let packed = BASE64.decode(value(set, "undo")?.as_bytes()).ok()?;
         let (size, block) = uncompressed_size(&packed)
             .ok()
             .filter(|(size, block)| size / MAX_EXPANSION <= block.len())?;

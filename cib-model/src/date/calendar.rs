@@ -1,69 +1,56 @@
 //! The proleptic Gregorian calendar in years and ordinal days.
 
+use jiff::SignedDuration;
+use jiff::civil::{Date, date};
+
 /// Years beyond this are clipped: nothing is scheduled a million years ahead.
 pub(super) const MAX_YEAR: i64 = 999_999;
 
-/// Days from 0001-01-01 to 1970-01-01.
-const EPOCH: i64 = 719_162;
+/// The calendar repeats after 400 years, which have this many days. jiff ends with the year 9999, so each year is
+/// mapped to its equal in the cycle that begins in 2000.
+const CYCLE: i64 = 146_097;
+const START: Date = date(2000, 1, 1);
+/// Days from 1970-01-01 to [`START`].
+const START_DAY: i64 = 10_957;
 
-pub(super) fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+/// `month` is 1 to 12.
+fn first_of(year: i64, month: i64) -> Date {
+    date(2000 + year.rem_euclid(400) as i16, month as i8, 1)
+}
+
+fn later(date: Date, days: i64) -> Date {
+    date.saturating_add(SignedDuration::from_hours(24 * days))
 }
 
 pub(super) fn days_in_year(year: i64) -> i64 {
-    365 + i64::from(is_leap(year))
+    first_of(year, 1).days_in_year().into()
 }
 
 pub(super) fn days_in_month(year: i64, month: i64) -> i64 {
-    match month {
-        2 => 28 + i64::from(is_leap(year)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Day of the year of a month's first day, minus one.
-fn days_before_month(year: i64, month: i64) -> i64 {
-    (1..month).map(|month| days_in_month(year, month)).sum()
+    first_of(year, month).days_in_month().into()
 }
 
 pub(super) fn ordinal(year: i64, month: i64, day: i64) -> i64 {
-    days_before_month(year, month) + day
+    i64::from(first_of(year, month).day_of_year()) - 1 + day
 }
 
 /// Month and day of the month of an ordinal day.
 pub(super) fn month_and_day(year: i64, ordinal: i64) -> (i64, i64) {
-    let mut day = ordinal;
-    for month in 1..12 {
-        let length = days_in_month(year, month);
-        if day <= length {
-            return (month, day);
-        }
-        day -= length;
-    }
-    (12, day)
+    let date = later(first_of(year, 1), ordinal - 1);
+    (date.month().into(), date.day().into())
 }
 
 /// Days since 1970-01-01 of an ordinal day.
 pub(super) fn epoch_day(year: i64, ordinal: i64) -> i64 {
-    let past = year - 1;
-    past * 365 + past.div_euclid(4) - past.div_euclid(100) + past.div_euclid(400) + ordinal
-        - 1
-        - EPOCH
+    let in_cycle = first_of(year, 1).duration_since(START).as_hours() / 24;
+    START_DAY + (year - 2000).div_euclid(400) * CYCLE + in_cycle + ordinal - 1
 }
 
 /// Year and ordinal day of a number of days since 1970-01-01, clipped to the years 1 to [`MAX_YEAR`].
 pub(super) fn from_epoch_day(day: i64) -> (i64, i64) {
-    let last = epoch_day(MAX_YEAR, days_in_year(MAX_YEAR));
-    let day = day.clamp(-EPOCH, last);
-    // A first guess that is at most a year off, then exact.
-    let mut year = (day + EPOCH) * 400 / 146_097 + 1;
-    if epoch_day(year, 1) > day {
-        year -= 1;
-    } else if epoch_day(year + 1, 1) <= day {
-        year += 1;
-    }
-    (year, day - epoch_day(year, 1) + 1)
+    let day = day.clamp(epoch_day(1, 1), epoch_day(MAX_YEAR + 1, 0)) - START_DAY;
+    let date = later(START, day.rem_euclid(CYCLE));
+    (i64::from(date.year()) + 400 * day.div_euclid(CYCLE), date.day_of_year().into())
 }
 
 /// Day of the week of a number of days since 1970-01-01: 1 is Monday, 7 is Sunday.

@@ -3,14 +3,13 @@
 //!
 //! The message is one element with a Base64 attribute that holds a length prefix and the XML as an LZ4 block.
 
-use base64::prelude::{BASE64_STANDARD, Engine};
+use data_encoding::BASE64;
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
 use super::message::CibPeer;
 use super::shared::SharedDocument;
-use crate::CibVersion;
-use crate::Document;
 use crate::document::ParseLimits;
+use crate::{CibVersion, Document};
 
 const NAME: &str = "compressed-cib";
 /// No ping has this number.
@@ -24,7 +23,7 @@ pub(super) fn request() -> CibPeer {
 pub(super) fn of(cib: &Document) -> SharedDocument {
     let block = compress_prepend_size(cib.root().to_xml_compact().as_bytes());
     let mut compressed = Document::new(NAME);
-    compressed.set_attribute(compressed.root_id(), "lz4", &BASE64_STANDARD.encode(block));
+    compressed.set_attribute(compressed.root_id(), "lz4", &BASE64.encode(&block));
     compressed.set_attribute(compressed.root_id(), "version", &version(cib));
     compressed.into()
 }
@@ -48,7 +47,7 @@ pub(super) fn read(sent: SharedDocument) -> Option<SharedDocument> {
         return Some(sent);
     }
     let limits = ParseLimits::default();
-    let bytes = BASE64_STANDARD.decode(sent.root().attribute("lz4")?).ok()?;
+    let bytes = BASE64.decode(sent.root().attribute("lz4")?.as_bytes()).ok()?;
     let (length, block) =
         uncompressed_size(&bytes).ok().filter(|(length, _)| *length <= limits.bytes)?;
     Document::from_bytes_within(decompress(block, length).ok()?, &limits).ok().map(Into::into)

@@ -22,6 +22,8 @@ pub mod digest;
 #[doc(hidden)]
 pub mod health_check;
 #[doc(hidden)]
+pub mod mounts;
+#[doc(hidden)]
 pub mod pacemaker;
 #[doc(hidden)]
 pub mod secret;

@@ -32,6 +32,7 @@
 #![warn(missing_debug_implementations)]
 
 mod capture;
+mod deadline;
 mod exit;
 mod launch;
 mod process;
@@ -40,6 +41,7 @@ pub mod scheduling;
 pub mod secrets;
 
 pub use capture::Turn;
+pub use deadline::output_within;
 #[doc(hidden)]
 pub use launch::reset_signals;
 pub use launch::{Command, Launcher, User};

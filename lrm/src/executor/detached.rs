@@ -107,7 +107,7 @@ impl Executor {
         let run = detached.running.run;
         if detached.running.means == Means::Service {
             self.outputs.push_back(Output::Abandon(run));
-            let outcome = Outcome::timed_out(ProcessKind::ResourceAgent, detached.timeout);
+            let outcome = Outcome::timed_out(ProcessKind::Resource, detached.timeout);
             self.handle(now, Input::Ended { run, end: RunEnd::Answered(outcome) });
             return;
         }
@@ -155,8 +155,8 @@ impl Executor {
 
 fn settle(detached: &Detached, end: RunEnd) -> (Outcome, String) {
     let kind = match &detached.kind {
-        Kind::Alert(_) => ProcessKind::AlertAgent,
-        Kind::Metadata { .. } => ProcessKind::ResourceAgent,
+        Kind::Alert(_) => ProcessKind::Alert,
+        Kind::Metadata { .. } => ProcessKind::Resource,
     };
     match end {
         RunEnd::NotStarted(error) => (Outcome::not_started(error), String::new()),

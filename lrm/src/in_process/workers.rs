@@ -168,7 +168,7 @@ impl Workers {
         let (&run, &(_, timeout)) =
             self.running.iter().find(|(_, (deadline, _))| has_passed(*deadline))?;
         self.running.remove(&run);
-        Some((run, Outcome::timed_out(ProcessKind::ResourceAgent, timeout)))
+        Some((run, Outcome::timed_out(ProcessKind::Resource, timeout)))
     }
 }
 

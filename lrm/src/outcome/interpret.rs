@@ -32,11 +32,11 @@ pub enum ProcessEnd {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProcessKind {
     /// A resource agent other than a fence agent.
-    ResourceAgent,
+    Resource,
     /// The agent of a fence device.
-    FenceAgent,
+    Fence,
     /// An alert agent.
-    AlertAgent,
+    Alert,
 }
 
 impl ProcessKind {

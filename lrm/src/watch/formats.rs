@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cib_text::mounts::unescape;
+
 /// The process id on the first line of a pid file. Init, which never exits, is rejected.
 pub(crate) fn pid_in(text: &str) -> Option<i32> {
     let line = text.trim_start_matches('\u{feff}').trim_start().lines().next()?;
@@ -32,16 +34,4 @@ fn directive<'t>(statements: impl Iterator<Item = &'t str>, name: &str) -> Optio
 pub(crate) fn mount_points(table: &[u8]) -> BTreeSet<Vec<u8>> {
     let lines = table.split(|byte| *byte == b'\n');
     lines.filter_map(|line| line.split(|byte| *byte == b' ').nth(4)).map(unescape).collect()
-}
-
-/// The kernel writes space, tab, newline and backslash as a backslash and three octal digits.
-fn unescape(field: &[u8]) -> Vec<u8> {
-    let mut parts = field.split(|byte| *byte == b'\\');
-    let mut path = parts.next().unwrap_or_default().to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at(part.len().min(3));
-        path.extend(str::from_utf8(digits).ok().and_then(|text| u8::from_str_radix(text, 8).ok()));
-        path.extend(rest);
-    }
-    path
 }

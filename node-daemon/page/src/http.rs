@@ -174,33 +174,7 @@ fn split_target(target: &str) -> Option<(Option<&str>, &str)> {
 }
 
 fn parameters(query: &str) -> Vec<(String, String)> {
-    let pairs = query.split('&').filter(|pair| !pair.is_empty());
-    pairs
-        .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
-        .map(|(name, value)| (decoded(name), decoded(value)))
-        .collect()
-}
-
-/// Text with `%41` and `+` resolved.
-pub(crate) fn decoded(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while let Some(byte) = bytes.get(at) {
-        let code = bytes.get(at + 1..at + 3).and_then(|digits| std::str::from_utf8(digits).ok());
-        let code = code.filter(|digits| *byte == b'%' && !digits.starts_with('+'));
-        let code = code.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        match (byte, code) {
-            (_, Some(code)) => {
-                out.push(code);
-                at += 2;
-            }
-            (b'+', _) => out.push(b' '),
-            (byte, _) => out.push(*byte),
-        }
-        at += 1;
-    }
-    String::from_utf8_lossy(&out).into_owned()
+    form_urlencoded::parse(query.as_bytes()).into_owned().collect()
 }
 
 /// An HTTP response.
@@ -300,7 +274,7 @@ mod tests {
         .unwrap();
         assert_eq!((request.path.as_str(), request.parameter("id")), ("/api/why", Some("a b c")));
         assert_eq!((request.header("host"), &request.body[..]), (Some("h"), &b"abc"[..]));
-        assert_eq!(decoded("%zz%+1%4"), "%zz% 1%4");
+        assert_eq!(parameters("a=%zz%+1%4"), [("a".to_owned(), "%zz% 1%4".to_owned())]);
     }
 
     #[test]

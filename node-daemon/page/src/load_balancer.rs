@@ -1,8 +1,10 @@
 //! `/health/RESOURCE`, the health check for load balancers. An answer is its status code: a resource that does not
 //! exist looks like one that is stopped.
 
+use percent_encoding::percent_decode_str;
+
 use crate::board::Board;
-use crate::http::{Request, Response, decoded};
+use crate::http::{Request, Response};
 
 pub(crate) const PREFIX: &str = "/health/";
 
@@ -21,7 +23,8 @@ pub(crate) fn answer(board: &Board, request: &Request) -> Response {
         return text(405, "method not allowed; use GET\n");
     }
     let Some(Query { promoted, limit }) = Query::of(request) else { return text(400, USAGE) };
-    let resource = decoded(request.path.strip_prefix(PREFIX).unwrap_or_default());
+    let resource = percent_decode_str(request.path.strip_prefix(PREFIX).unwrap_or_default())
+        .decode_utf8_lossy();
     let is_within = |(name, max)| {
         board.node_attribute(name).as_deref().and_then(number).is_some_and(|value| value <= max)
     };

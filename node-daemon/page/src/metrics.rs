@@ -151,14 +151,10 @@ fn of_pacemaker(cib: &Document, now: DateTime) -> Vec<Family> {
 
 /// Such as `Tue Dec 22 16:56:03 2026`, in local time.
 fn last_written(text: &str, now: DateTime) -> Option<i64> {
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let mut words = text.split_whitespace().skip(1);
-    let month = words.next().and_then(|word| MONTHS.iter().position(|month| *month == word))? + 1;
-    let day: u8 = words.next()?.parse().ok()?;
-    let (time, year) = (words.next()?, words.next()?);
-    let utc = DateTime::parse(&format!("{year}-{month:02}-{day:02} {time}Z"), now).ok()?;
-    Some(utc.epoch() - i64::from(now.offset()))
+    let written = jiff::civil::DateTime::strptime("%a %b %e %T %Y", text).ok()?;
+    let local = jiff::tz::Offset::UTC.to_timestamp(written).ok()?.as_second();
+    let then = now.zone().at(local - i64::from(now.offset()));
+    Some(local - i64::from(then.offset()))
 }
 
 fn nodes(nodes: &[NodeStatus]) -> Family {
@@ -367,5 +363,8 @@ mod tests {
         let now = DateTime::from_epoch(1_798_000_000, 3600);
         assert_eq!(last_written("Thu Jan  1 01:00:07 1970", now), Some(7));
         assert_eq!(last_written("never", now), None);
+        let summer =
+            cib_model::date::Zone::Varying(|epoch| if epoch < 1 << 20 { 3600 } else { 7200 });
+        assert_eq!(last_written("Thu Jan  1 01:00:07 1970", summer.at(1 << 30)), Some(7));
     }
 }

@@ -1,7 +1,6 @@
 //! The log of a failed unit, from the journal of its node. It may have secrets, so the cluster stores none of it.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use cluster_admin::calls::{Call, Here, ask};
@@ -29,14 +28,12 @@ impl Call for Read {
 
     fn answer(self, _: &Here) -> Result<Vec<String>, String> {
         let until = self.until_ms.saturating_add(LAG_MS);
-        let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", "3", "journalctl", "--quiet", LINES, "--output=cat"]);
+        let unit = format!("--unit={}", self.unit);
+        let until = format!("--until=@{}.{:03}", until / 1000, until % 1000);
         // `--lines` alone counts from the end of the journal, not from `--until`.
-        command.arg("--reverse").arg(format!("--unit={}", self.unit));
-        command.arg(format!("--until=@{}.{:03}", until / 1000, until % 1000));
-        let output = command.stdin(Stdio::null()).output().ok().filter(|run| run.status.success());
-        let output = output.ok_or("journalctl has failed, or did not answer")?.stdout;
-        let text = String::from_utf8_lossy(&output);
+        let words = ["journalctl", "--quiet", LINES, "--output=cat", "--reverse", &unit, &until];
+        let text = agent_process::output_within(Duration::from_secs(3), &words)
+            .ok_or("journalctl has failed, or did not answer")?;
         let line = |line| cib_text::secret::mask(line).chars().take(WIDTH).collect();
         Ok(text.lines().take(40).map(line).collect::<Vec<_>>().into_iter().rev().collect())
     }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::systemd::Active;
@@ -26,15 +25,10 @@ pub(in crate::driver) fn run(
     let began = Instant::now();
     loop {
         let (attempt, left) = (Instant::now(), limit.saturating_sub(began.elapsed()));
-        let mut command = Command::new("timeout");
-        // A limit of zero would mean none.
-        let seconds = left.as_secs_f32().clamp(0.1, 1e6).to_string();
-        command.args(["--signal=KILL", &seconds, "systemctl", "--no-ask-password"]).args(arguments);
-        let output = command.arg("--").args(units).stdin(Stdio::null()).output().ok()?;
-        if output.status.success() {
-            return Some(String::from_utf8_lossy(&output.stdout).into_owned());
-        } else if attempt.elapsed() < CALL_TIMEOUT || began.elapsed() >= limit {
-            return None;
+        let words = [&["systemctl", "--no-ask-password"], arguments, &["--"], units].concat();
+        let output = agent_process::output_within(left, &words);
+        if output.is_some() || attempt.elapsed() < CALL_TIMEOUT || began.elapsed() >= limit {
+            return output;
         }
     }
 }

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cluster_types::threads::inherit;
+use ipnet::IpNet;
 use mio::unix::pipe;
 use mio::{Events, Interest, Poll, Token, Waker};
 
@@ -78,32 +79,15 @@ impl LinkMonitor {
     }
 }
 
-/// The network of an entry, and the length of its prefix.
-fn network(entry: &Assigned) -> Option<(IpAddr, u32)> {
-    match (entry.address?, entry.netmask?) {
-        (IpAddr::V4(address), IpAddr::V4(mask)) => {
-            Some(((address & mask).into(), mask.to_bits().count_ones()))
-        }
-        (IpAddr::V6(address), IpAddr::V6(mask)) if !address.is_unicast_link_local() => {
-            Some(((address & mask).into(), mask.to_bits().count_ones()))
-        }
-        _ => None,
-    }
+fn network(entry: &Assigned) -> Option<IpNet> {
+    let is_link_local = matches!(entry.address?, IpAddr::V6(it) if it.is_unicast_link_local());
+    let network = IpNet::with_netmask(entry.address?, entry.netmask?).ok()?;
+    (!is_link_local).then(|| network.trunc())
 }
 
 /// Whether the network `inner` is `outer`, or a part of it.
 fn contains(outer: &str, inner: &str) -> bool {
-    let parse = |text: &str| {
-        let (base, length) = text.split_once('/')?;
-        let (bits, is_v4) = match base.parse().ok()? {
-            IpAddr::V4(base) => (u128::from(base.to_bits()) << 96, true),
-            IpAddr::V6(base) => (base.to_bits(), false),
-        };
-        Some((bits, length.parse::<u32>().ok()?, is_v4))
-    };
-    parse(outer).zip(parse(inner)).is_some_and(|((base, length, is_v4), inner)| {
-        is_v4 == inner.2 && length <= inner.1.min((base ^ inner.0).leading_zeros())
-    })
+    matches!((outer.parse::<IpNet>(), inner.parse::<IpNet>()), (Ok(outer), Ok(inner)) if outer.contains(&inner))
 }
 
 /// The links that are up only because a guest keeps the carrier of a bridge up: that bridge, and the links above it.
@@ -144,21 +128,22 @@ fn dead_links(all: &[Assigned], when_up: &mut Links) -> Links {
     let (mut working, mut dead) = (Links::new(), Links::new());
     for entry in all.iter().filter(|entry| entry.is_enabled || when_up.contains_key(&entry.link)) {
         let links = if entry.is_up { &mut working } else { &mut dead };
-        let text = network(entry).map(|(base, length)| format!("{base}/{length}"));
+        let text = network(entry).map(|network| network.to_string());
         links.entry(entry.link.clone()).or_default().extend(text);
     }
     when_up.retain(|link, _| dead.contains_key(link));
     for (link, networks) in &mut dead {
         networks.extend(when_up.get(link).into_iter().flatten().cloned());
         // The kernel routes by the longest prefix, but an address stays on the link that has it.
-        let addresses =
-            |is_selected: &dyn Fn(&Assigned) -> bool| {
-                let selected =
-                    all.iter().filter(|entry| is_selected(entry) && network(entry).is_some());
-                Vec::from_iter(selected.filter_map(|entry| entry.address).map(|address| {
-                    format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 })
-                }))
-            };
+        let addresses = |is_selected: &dyn Fn(&Assigned) -> bool| {
+            let selected =
+                all.iter().filter(|entry| is_selected(entry) && network(entry).is_some());
+            Vec::from_iter(
+                selected
+                    .filter_map(|entry| entry.address)
+                    .map(|address| IpNet::from(address).to_string()),
+            )
+        };
         let mut served = BTreeSet::new();
         for other in working.values().flatten().chain(&addresses(&|entry| entry.is_up)) {
             let is_in = |all: &BTreeSet<String>| all.iter().any(|outer| contains(outer, other));

@@ -25,7 +25,6 @@ impl Call for Probe {
     type Answer = ();
     type Error = io::Error;
 
-    #[expect(clippy::disallowed_methods, reason = "a call has a process or thread of its own")]
     fn answer(self, _: &Here) -> io::Result<()> {
         let mut failure = io::Error::other("the name has no address");
         let addresses = (self.host.as_str(), self.port).to_socket_addrs();

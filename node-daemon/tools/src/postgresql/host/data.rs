@@ -62,10 +62,7 @@ pub fn is_empty(directory: &Path) -> bool {
 /// The mount points in a file with the format of `fstab`.
 pub fn mount_points(table: &str) -> Vec<PathBuf> {
     let text = fs::read_to_string(table).unwrap_or_default();
-    let entries = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    entries
-        .filter_map(|line| Some(line.split_whitespace().nth(1)?.replace("\\040", " ").into()))
-        .collect()
+    cib_text::mounts::entries(&text).map(|entry| entry.point.into()).collect()
 }
 
 #[derive(Clone, Copy)]

@@ -263,12 +263,8 @@ pub(super) fn validation(subject: &str, ran: &Ran, censor: &Censor) -> Validatio
 }
 
 pub(super) fn is_mounted_at_boot(fstab: &str, directory: &Path) -> bool {
-    fstab.lines().any(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [device, point, _, options, ..] if !device.starts_with('#') => {
-            Path::new(point) == directory && options.split(',').all(|option| option != "noauto")
-        }
-        _ => false,
-    })
+    cib_text::mounts::entries(fstab)
+        .any(|it| Path::new(&it.point) == directory && !it.has_option("noauto"))
 }
 
 #[cfg(test)]

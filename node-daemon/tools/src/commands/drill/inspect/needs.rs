@@ -179,7 +179,7 @@ fn owner(file: &Metadata) -> String {
 fn is_mount(directory: &Path) -> bool {
     let real = directory.canonicalize().unwrap_or_default();
     let table = read_text("/proc/self/mounts");
-    table.lines().filter_map(|line| line.split(' ').nth(1)).any(|point| Path::new(point) == real)
+    cib_text::mounts::entries(&table).any(|entry| Path::new(&entry.point) == real)
 }
 
 fn interface_state(name: &str) -> Found {

@@ -89,21 +89,10 @@ fn fixed(mounts: &BTreeMap<String, Mount<'_>>, fstab: &str) -> BTreeSet<String> 
 
 /// The topmost mount on each point. Parents sort before their children.
 fn mounts(table: &str) -> BTreeMap<String, Mount<'_>> {
-    let entries = table.lines().filter_map(|line| {
-        let [source, point, kind, options, ..] = line.split(' ').collect::<Vec<_>>()[..] else {
-            return None;
-        };
-        let escapes = [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")];
-        let point = escapes.iter().fold(point.to_owned(), |it, (from, to)| it.replace(from, to));
-        let flag = |name, flag| if options.split(',').any(|it| it == name) { flag } else { 0 };
-        Some((
-            point,
-            Mount {
-                source,
-                kind,
-                flags: MS_NODEV | flag("ro", MS_RDONLY) | flag("noexec", MS_NOEXEC),
-            },
-        ))
+    let entries = cib_text::mounts::entries(table).map(|entry| {
+        let flag = |name, flag| if entry.has_option(name) { flag } else { 0 };
+        let flags = MS_NODEV | flag("ro", MS_RDONLY) | flag("noexec", MS_NOEXEC);
+        (entry.point, Mount { source: entry.source, kind: entry.kind, flags })
     });
     entries.collect()
 }
