@@ -1,6 +1,6 @@
 //! The defaults that `understudy init` gives a cluster. `apply` keeps each until it gets another value.
 
-use super::sets::OPTION_SET;
+use super::parts::OPTION_SET;
 use crate::nvpair::BOOTSTRAP_OPTIONS;
 use crate::settings::ClusterOption;
 use crate::{Document, Element, self_healing};

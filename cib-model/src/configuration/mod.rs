@@ -37,6 +37,7 @@ pub mod initial;
 mod keywords;
 #[doc(hidden)]
 pub mod ownership;
+mod parts;
 mod read;
 mod records;
 mod rename;

@@ -8,10 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::Secrets;
-use super::records;
+use super::parts::OPTION_SET;
 use super::run_time::{RunTimeState, matches};
-use super::sets::OPTION_SET;
+use super::{Secrets, records};
 use crate::digest::md5_hex;
 use crate::{Document, Element};
 

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use cib_text::secret::{MASK, mask_value};
 
 use super::ownership::Owners;
+use super::parts::{OPTION_SET, is_resource};
 use super::record::Attribute;
-use super::resource::is_resource;
 use super::run_time::{self, RunTimeState};
 use super::secrets::{Secrets, setting_name};
 use super::sections::ids_of_children;
-use super::sets::OPTION_SET;
 use super::{Configuration, Error, Suppression, stage, trial};
 use crate::schema::{Schema, SchemaSet, claimed, upgrade, upgrade_to};
 use crate::settings::ClusterOption;
@@ -93,20 +92,6 @@ fn mask_attributes(cib: &mut Document) -> Vec<String> {
         }
     }
     notes
-}
-
-/// A copy of the root and its `configuration`, without a pending trial or stage.
-pub(super) fn without_status(cib: &Document) -> Document {
-    let mut copy = Document::new(cib.root().name());
-    for (name, value) in cib.root().attributes() {
-        copy.set_attribute(copy.root_id(), name, value);
-    }
-    if let Some(configuration) = cib.root().child("configuration") {
-        copy.copy_subtree(copy.root_id(), configuration);
-    }
-    trial::remove(&mut copy);
-    stage::remove(&mut copy);
-    copy
 }
 
 /// The configuration in a schema from 3.0 on. It is upgraded no further than necessary, because 4.0 drops resources

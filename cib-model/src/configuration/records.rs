@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::sets::OPTION_SET;
+use super::parts::OPTION_SET;
 use crate::{Document, Element};
 
 pub(super) fn find_in<'d>(configuration: Element<'d>, id: &str) -> Option<Element<'d>> {

@@ -6,7 +6,7 @@ use cib_text::without_number;
 
 use super::error::suggestion;
 use super::ownership::{Key, Owners, digest, entries};
-use super::resource::is_resource;
+use super::parts::is_resource;
 use super::run_time::RunTimeState;
 use super::{Configuration, Error, KeyPath};
 use crate::{Document, Element};

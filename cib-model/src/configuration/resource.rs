@@ -4,6 +4,7 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::error::suggestion;
+use super::parts::is_resource;
 use super::read::Reader;
 use super::record::{Forms, Record};
 use super::write::{Writer, exactly_one};
@@ -181,10 +182,6 @@ impl Resource {
             || self.ops_id.is_some()
             || self.ops_ref.is_some()
     }
-}
-
-pub(super) fn is_resource(element: Element<'_>) -> bool {
-    matches!(element.name(), "primitive" | "group" | "clone" | "bundle")
 }
 
 impl Reader<'_> {

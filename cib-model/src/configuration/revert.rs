@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ownership::{AGENTS, Key, Owners, content, entries, short_digest};
-use super::read::without_status;
 use super::rename::rename;
 use super::run_time::{RunTimeState, is_bookkeeping, keep_inherited};
-use super::trial::Baseline;
+use super::trial::{Baseline, without_status};
 use super::{conflicts, ids};
 use crate::patch::Patch;
 use crate::schema::claimed;

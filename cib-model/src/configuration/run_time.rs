@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use super::initial::is_initial_default;
 use super::ownership::{Key, is_record};
-use super::resource::is_resource;
-use super::sets::OPTION_SET;
+use super::parts::{OPTION_SET, is_resource};
 use crate::document::IdIndex;
 use crate::settings::hold::Holder;
 use crate::settings::{Editor, Scope, Settings};

@@ -6,6 +6,7 @@ use cib_text::secret::STORED_ELSEWHERE;
 use indexmap::IndexMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::parts::OPTION_SET;
 use super::read::Reader;
 use super::record::{Forms, Record};
 use super::time_span::{for_cib, is_duration_name};
@@ -13,8 +14,6 @@ use super::write::Writer;
 use super::{Error, KeyPath, Rule, ScoreValue, Text, Value, ValueSource};
 use crate::nvpair::BOOTSTRAP_OPTIONS;
 use crate::{Element, ElementId};
-
-pub(super) const OPTION_SET: &str = "cluster_property_set";
 
 /// Name/value pairs, written either as one table or as a list of sets that may have rules and scores.
 #[derive(Clone, Default, PartialEq)]

@@ -1,6 +1,7 @@
 //! Stores each suppression as the cluster option `understudy-suppress:CODE:SUBJECT`, whose value is the reason.
 
-use super::sets::{OPTION_SET, main_option_set};
+use super::parts::OPTION_SET;
+use super::sets::main_option_set;
 use super::write::Writer;
 use super::{Error, KeyPath, Suppression};
 use crate::{Element, ElementId};

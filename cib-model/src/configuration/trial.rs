@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use data_encoding::BASE64;
 use lz4_flex::block::{compress_prepend_size, decompress, uncompressed_size};
 
-use super::read::without_status;
 use super::records::{self, value};
 use super::revert;
 use super::stage::Stage;
@@ -380,4 +379,18 @@ impl Outcome {
             _ => Some(Outcome::RevertFailed(cause)),
         }
     }
+}
+
+/// A copy of the root and its `configuration`, without a pending trial or stage.
+pub(super) fn without_status(cib: &Document) -> Document {
+    let mut copy = Document::new(cib.root().name());
+    for (name, value) in cib.root().attributes() {
+        copy.set_attribute(copy.root_id(), name, value);
+    }
+    if let Some(configuration) = cib.root().child("configuration") {
+        copy.copy_subtree(copy.root_id(), configuration);
+    }
+    remove(&mut copy);
+    super::stage::remove(&mut copy);
+    copy
 }

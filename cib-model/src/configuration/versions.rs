@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::ownership::{Key, Owners, entries};
-use super::read::without_status;
+use super::parts::OPTION_SET;
 use super::run_time::{RunTimeState, is_bookkeeping};
-use super::sets::OPTION_SET;
+use super::trial::without_status;
 use crate::digest::md5_hex;
 use crate::settings::hold::Holder;
 use crate::{Document, Element};

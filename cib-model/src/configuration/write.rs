@@ -6,13 +6,14 @@ use cib_text::secret::{MISSING, has_placeholder, mask_value};
 
 use super::error::suggestion;
 use super::ownership::{Key, Owners, entries};
+use super::parts::{OPTION_SET, is_resource};
 use super::read::modernised;
 use super::record::Record;
 use super::rename::rename;
-use super::resource::{is_resource, outermost};
+use super::resource::outermost;
 use super::run_time::RunTimeState;
 use super::secrets::setting_name;
-use super::sets::{OPTION_SET, main_option_set};
+use super::sets::main_option_set;
 use super::{Configuration, Error, KeyPath, OnConflict, ValueSource, conflicts, ids};
 use crate::nvpair::BOOTSTRAP_OPTIONS;
 use crate::schema::{Schema, SchemaSet, claimed};
@@ -73,7 +74,7 @@ impl Rendered {
 
     /// The configuration of a CIB without the agents' state that this result preserves.
     pub fn without_agent_state(&self, cib: &Document) -> Document {
-        let mut cib = super::read::without_status(cib);
+        let mut cib = super::trial::without_status(cib);
         conflicts::remove(&mut cib, &self.agent_state);
         cib
     }

@@ -44,9 +44,9 @@ impl ProcessKind {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::ResourceAgent => "Resource agent",
-            Self::FenceAgent => "Fence agent",
-            Self::AlertAgent => "Alert agent",
+            Self::Resource => "Resource agent",
+            Self::Fence => "Fence agent",
+            Self::Alert => "Alert agent",
         }
     }
 
@@ -54,9 +54,9 @@ impl ProcessKind {
     #[must_use]
     pub fn of(standard: &Standard) -> Self {
         match standard {
-            Standard::Stonith => Self::FenceAgent,
-            Standard::Alert => Self::AlertAgent,
-            _ => Self::ResourceAgent,
+            Standard::Stonith => Self::Fence,
+            Standard::Alert => Self::Alert,
+            _ => Self::Resource,
         }
     }
 }

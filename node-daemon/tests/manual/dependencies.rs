@@ -1,4 +1,4 @@
-//! The dependencies between the workspace's crates. Before you add one, read "Roles" in `node-daemon/README.md`.
+//! The dependencies between the workspace's crates. Before you add one, read "Crates" in `ARCHITECTURE.md`.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -7,35 +7,25 @@ use serde_json::Value;
 
 /// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
 const ALLOWED: &str = "
-    benches: cib-model incident ipc lab member cpg lrm policy-engine
-    census: cib-model policy-engine
-    client: cib-model census control incident infrastructure input ipc policy policy-engine quorum
-    configuration: cib-model control files ipc mailbox cpg lrm quorum
-    control: incident tenure cpg quorum
-    controller: cib-model census fence-config incident mailbox tenure lrm policy-engine quorum
-    cpg: corosync-conf
-    drill: cib-model fence-config infrastructure policy fencing policy-engine
-    fence-config: cib-model fencing policy-engine
+    admin: agent-process cib-model client configuration cpg fencing infrastructure ipc lrm policy policy-engine quorum
+    benches: cib-model cpg incident ipc lab lrm member policy-engine
+    client: cib-model incident infrastructure ipc policy policy-engine quorum
+    configuration: cib-model cpg ipc lrm messages quorum
+    controller: cib-model incident infrastructure lrm messages policy-engine quorum tenure
     fencing: agent-process
-    health: census cib-model incident infrastructure policy policy-engine quorum
-    infrastructure: cib-model fence-config fencing policy-engine quorum
-    input: cib-model corosync-conf incident infrastructure quorum
+    infrastructure: cib-model fencing policy-engine quorum
+    ipc: cpg incident quorum tenure
     lrm: agent-process
-    mailbox: cib-model incident tenure lrm policy-engine quorum
-    member: files cpg quorum
-    messaging: agent-process configuration control files incident ipc mailbox services tenure transport cpg quorum
-    node-daemon: cib-model configuration controller ipc mailbox messaging node operations postgresql subsystems tools transport understudy-policy cpg fencing lrm policy-engine quorum
-    node: cib-model client configuration controller files incident infrastructure input ipc mailbox messaging operations policy subsystems transport fencing lrm
-    operations: agent-process cib-model client configuration control drill fence-config files health incident infrastructure input ipc join policy cpg fencing lrm policy-engine quorum
-    page: cib-model drill health incident infrastructure policy policy-engine
+    member: cpg quorum
+    messages: cib-model incident lrm policy-engine quorum tenure
+    node-daemon: admin cib-model configuration controller cpg ipc lrm messages node policy-engine quorum subsystems tools understudy-policy
+    node: admin cib-model client configuration controller fencing incident infrastructure ipc lrm messages policy subsystems
+    page: cib-model incident infrastructure policy policy-engine
     policy-engine: cib-model
-    policy: cib-model census incident infrastructure input policy-engine
-    postgresql: files
-    services: ipc cpg quorum
-    subsystems: cib-model fence-config files incident ipc mailbox tenure fencing lrm policy-engine quorum
-    tools: agent-process cib-model client configuration drill health incident infrastructure input ipc operations page policy understudy-policy cpg fencing lrm policy-engine quorum
-    transport: mailbox
-    understudy-policy: cib-model files infrastructure input page policy policy-engine
+    policy: cib-model fencing incident infrastructure policy-engine quorum
+    subsystems: agent-process cib-model configuration cpg fencing incident infrastructure ipc lrm messages policy-engine quorum tenure
+    tools: admin agent-process cib-model client configuration cpg fencing incident infrastructure ipc lrm page policy policy-engine quorum understudy-policy
+    understudy-policy: cib-model infrastructure page policy policy-engine
 ";
 const SHARED: [&str; 2] = ["types", "cib-text"];
 

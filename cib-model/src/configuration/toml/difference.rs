@@ -9,8 +9,8 @@ use toml::{Table, Value};
 
 use super::print::{inline, key, tree};
 use crate::Document;
-use crate::configuration::read::without_status;
 use crate::configuration::resource::outermost;
+use crate::configuration::trial::without_status;
 use crate::configuration::{Configuration, Error, Node, Secrets};
 
 /// How a value differs.

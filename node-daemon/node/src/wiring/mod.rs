@@ -2,7 +2,7 @@
 //!
 //! Every subsystem runs in its own [`event_loop`] with a mailbox; [`subsystems`] builds the subsystems from the node's
 //! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
-//! [`cluster_transport`].
+//! [`cluster_subsystems::transport`].
 
 mod absence;
 pub(crate) mod activity;

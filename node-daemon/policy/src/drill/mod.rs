@@ -14,8 +14,8 @@
 #![forbid(unsafe_code)]
 
 pub mod answer;
-mod drill;
 mod duration;
+pub mod evaluation;
 mod fence;
 mod hosts;
 mod needs;
@@ -29,7 +29,7 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use drill::{Answers, Drill, Hosts, Start};
+pub use crate::drill::evaluation::{Answers, Drill, Hosts, Start};
 pub use proof::{Method, Proof};
 pub use report::{Check, Estimate, Failure, Finding, Part, Report, Takeover, Verdict};
 pub use stored::{MAX_REPORT, load};

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 const TLS: [&str; 2] = ["ring", "rustls"];
-const DAEMON_AND_DBUS: &str = "agent-process cluster-configuration cluster-control cluster-controller \
-    cluster-messages cluster-messaging cluster-operations cluster-subsystems cluster-tools cpg node-daemon zbus";
+const DAEMON_AND_DBUS: &str = "agent-process cluster-admin cluster-configuration cluster-controller \
+    cluster-ipc cluster-messages cluster-subsystems cluster-tools cpg node-daemon zbus";
 
 fn assert_lacks(package: &str, unwanted: impl IntoIterator<Item = &'static str>) {
     let arguments = format!("tree --frozen --edges no-dev --prefix none --package {package}");
@@ -21,4 +21,12 @@ fn the_policy_packages_build_no_daemon_or_dbus_and_tls_only_for_the_web_ui() {
     for package in ["understudy-policy --no-default-features", "cluster-policy"] {
         assert_lacks(package, DAEMON_AND_DBUS.split(' ').chain(TLS).chain(["cluster-page"]));
     }
+}
+
+#[test]
+fn an_embedded_node_builds_no_command_and_no_reader_of_reports() {
+    assert_lacks(
+        "cluster-node",
+        ["cluster-tools", "understudy-policy", "clap", "rayon", "rcgen", "tar"],
+    );
 }

@@ -30,14 +30,12 @@
 //!
 //! Zero-copy buffers are not supported (only old load tests use them).
 //!
-//! In data flow order: [`access`] decides who may connect; [`services`] dispatches requests to [`map`] (cmap),
+//! In data flow order: [`access`] decides who may connect; [`dispatch`] dispatches requests to [`map`] (cmap),
 //! [`configuration`] (cfg), `groups` (cpg), [`quorum`] and `votes` (votequorum); results have a [`Code`].
 
 #![forbid(unsafe_code)]
 
 pub mod access;
-
-pub mod services;
 
 pub mod map;
 
@@ -50,13 +48,14 @@ pub mod quorum;
 pub mod votes;
 
 mod code;
+pub mod dispatch;
 mod fields;
 mod outputs;
 mod payload;
 
+pub use crate::messaging::services::dispatch::{Client, Service, Services};
 pub use code::Code;
 pub use fields::Malformed;
 pub(crate) use outputs::Outputs;
 pub use outputs::{Order, Output};
 pub use payload::Payload;
-pub use services::{Client, Service, Services};
