@@ -258,7 +258,9 @@ impl Leader {
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
             Some(Timer::Review) => self.request_review(cx),
             Some(Timer::Reviewing) => self.abandon_review(cx),
-            Some(Timer::CancelWaits) => self.cancel_waits(cx),
+            Some(Timer::CancelWaits) => {
+                self.failover.start_waits.cancel(cx, &self.failover.overtaken, &mut self.timers)
+            }
             Some(Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(

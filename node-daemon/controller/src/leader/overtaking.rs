@@ -160,7 +160,7 @@ impl Leader {
         let Some((run, number)) = self.failover.find(&cx.uuid, key) else { return false };
         let was_in_flight = run.confirm(number, failed);
         if was_in_flight && run.action(number).is_some_and(|it| run.precedes_promotion(it)) {
-            self.check_scores(cx);
+            self.scores.begin(cx, &mut self.timers);
         }
         // The scheduler's input must have this result, and the attributes that its agent has set.
         if matches!(

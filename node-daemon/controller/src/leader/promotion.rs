@@ -5,8 +5,9 @@
 use cib_model::Document;
 use cluster_messages::recent::{Recent, WRITTEN_WITHIN};
 use cluster_messages::{AttributesAnswer, CibOperation, Scope, SubsystemId, recent};
+use cluster_types::Timers;
 
-use super::{Leader, Timer};
+use super::Timer;
 use crate::context::{Call, Context};
 
 /// Valid while [`Timer::Scores`] is armed.
@@ -16,41 +17,51 @@ pub(super) struct ScoreCheck {
     changed: Option<Recent>,
 }
 
-impl Leader {
-    pub(super) fn check_scores(&mut self, cx: &mut Context) {
-        self.scores = ScoreCheck { token: cx.token(), changed: None };
-        self.timers.arm(Timer::Scores, cx.now.elapsed + 4 * WRITTEN_WITHIN);
-        cx.out.here(SubsystemId::Attributes, recent::question(self.scores.token));
+impl ScoreCheck {
+    pub(super) fn begin(&mut self, cx: &mut Context, timers: &mut Timers<Timer>) {
+        *self = ScoreCheck { token: cx.token(), changed: None };
+        timers.arm(Timer::Scores, cx.now.elapsed + 4 * WRITTEN_WITHIN);
+        cx.out.here(SubsystemId::Attributes, recent::question(self.token));
     }
 
-    pub(super) fn scores_reported(&mut self, cx: &mut Context, answer: AttributesAnswer) {
-        let number = self.scores.token;
+    pub(super) fn reported(
+        &mut self,
+        cx: &mut Context,
+        timers: &mut Timers<Timer>,
+        answer: AttributesAnswer,
+    ) {
+        let number = self.token;
         match answer {
             AttributesAnswer::Values { token, name: Some(name), values }
                 if token == number && name.starts_with("master-") =>
             {
-                self.scores.changed.get_or_insert_default().add(name, values);
+                self.changed.get_or_insert_default().add(name, values);
             }
-            AttributesAnswer::Accepted { token } if token == number => match self.scores.changed {
+            AttributesAnswer::Accepted { token } if token == number => match self.changed {
                 Some(_) => {
                     _ = cx.cib(
                         CibOperation::Query { scope: Scope::All, children: true },
                         Some(Call::Scores { number }),
                     )
                 }
-                None => self.timers.cancel(&Timer::Scores),
+                None => timers.cancel(&Timer::Scores),
             },
             _ => {}
         }
     }
 
-    /// A score that is in the CIB was either scheduled with, or has aborted the transition.
-    pub fn scores_read(&mut self, cx: &mut Context, number: u64, cib: &Document) {
-        if number == self.scores.token {
-            self.timers.cancel(&Timer::Scores);
-            if self.scores.changed.take().is_some_and(|scores| !scores.are_in(cib)) {
-                self.restart_transition(cx, "New promotion score");
-            }
+    /// Ends the check with this number, and returns whether the CIB lacks a changed score. One that it has was either
+    /// scheduled with, or has aborted the transition.
+    pub(super) fn finds_change(
+        &mut self,
+        timers: &mut Timers<Timer>,
+        number: u64,
+        cib: &Document,
+    ) -> bool {
+        if number != self.token {
+            return false;
         }
+        timers.cancel(&Timer::Scores);
+        self.changed.take().is_some_and(|scores| !scores.are_in(cib))
     }
 }

@@ -77,6 +77,12 @@ impl Appeared<'_> {
 }
 
 impl Leader {
+    pub fn scores_read(&mut self, cx: &mut Context, number: u64, cib: &Document) {
+        if self.scores.finds_change(&mut self.timers, number, cib) {
+            self.restart_transition(cx, "New promotion score");
+        }
+    }
+
     /// Checks whether a CIB change requires a new transition.
     pub fn cib_changed(&mut self, cx: &mut Context, changed: &CibChanged) {
         let patch = &changed.patch;
@@ -363,7 +369,7 @@ impl Leader {
             let reason = format!("Event failed: {} on {node}", action.head.operation_key);
             self.abort(cx, priority, CompletionAction::Restart, &reason);
         } else if run.is_some_and(|run| run.precedes_promotion(action)) {
-            self.check_scores(cx);
+            self.scores.begin(cx, &mut self.timers);
         }
     }
 

@@ -132,7 +132,7 @@ impl Leader {
     /// Handles the attribute manager's report of recently changed values.
     pub fn attributes_told(&mut self, cx: &mut Context, answer: AttributesAnswer) {
         let Stage::Planning(Planning::Gathering { token: asked, recent }) = &mut self.stage else {
-            return self.scores_reported(cx, answer);
+            return self.scores.reported(cx, &mut self.timers, answer);
         };
         match answer {
             AttributesAnswer::Values { token, name: Some(name), values } if token == *asked => {
@@ -315,7 +315,13 @@ impl Leader {
                 }
                 self.enter(cx, Stage::Executing);
                 self.failover.note_displaced(&transition);
-                let transition = self.give_way(cx, transition, input.in_flight.as_ref());
+                let transition = self.failover.start_waits.give_way(
+                    cx,
+                    transition,
+                    input.in_flight.as_ref(),
+                    &self.failover.overtaken,
+                    &mut self.timers,
+                );
                 let (successors, failover) =
                     (input.remnants.waiting(&transition), &mut self.failover);
                 let mut run =
@@ -325,7 +331,10 @@ impl Leader {
                     self.reprobes
                         .require(Unmanaged { resources: successors, ..Unmanaged::default() });
                 }
-                run.before_loss = self.starts_that_give_way(run.executor.transition());
+                run.before_loss = self
+                    .failover
+                    .start_waits
+                    .starts_that_give_way(run.executor.transition(), &self.healing);
                 self.load(cx, run, rules);
             }
             Err(error) => {

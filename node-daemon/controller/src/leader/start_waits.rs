@@ -7,13 +7,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster_messages::ToController;
+use cluster_types::Timers;
 use policy_engine::transition::{GraphAction, Transition};
 
+use super::Timer;
+use super::healing::Healing;
 use super::independence::{InFlight, Unfinished};
 use super::passes::precautions::with_followers;
 use super::passes::without;
-use super::run::{base, is_probe, node, task};
-use super::{Leader, Timer};
+use super::run::{Run, base, is_probe, node, task};
 use crate::context::Context;
 use crate::task::Task;
 
@@ -91,23 +93,24 @@ fn in_the_way(transition: &Transition, in_flight: &InFlight) -> Vec<GraphAction>
     needed.map(|work| work.action.clone()).collect()
 }
 
-impl Leader {
+impl StartWaits {
     /// Cancels the waits that hold up a transition, and removes the starts that would hold up the shutdown of the DC.
     pub(super) fn give_way(
         &mut self,
         cx: &mut Context,
         transition: Transition,
         in_flight: Option<&InFlight>,
+        runs: &[Run],
+        timers: &mut Timers<Timer>,
     ) -> Transition {
-        self.failover.start_waits.in_the_way =
-            in_flight.map_or_else(Vec::new, |work| in_the_way(&transition, work));
-        self.cancel_waits(cx);
+        self.in_the_way = in_flight.map_or_else(Vec::new, |work| in_the_way(&transition, work));
+        self.cancel(cx, runs, timers);
         // The DC has to outlast the whole transition, so it leaves the cancelled starts to its successor.
         let mut actions = transition.synapses().iter().map(|step| &step.action);
         let shutdown = actions
             .find(|action| task(action) == Task::ShutDown && node(&action.head) == Some(&cx.name));
         let Some(shutdown) = shutdown.map(|action| action.head.id) else { return transition };
-        let cancelled = &self.failover.start_waits.cancelled;
+        let cancelled = &self.cancelled;
         let left = with_followers(&transition, |step| {
             task(&step.action) == Task::Start
                 && base(&step.action).is_some_and(|id| cancelled.contains(id))
@@ -117,29 +120,32 @@ impl Leader {
 
     /// The numbers of the starts that continue a cancelled wait, or may wait as part of a retry. Under load, one of them
     /// would take the only place that the limits leave.
-    pub(super) fn starts_that_give_way(&self, transition: &Transition) -> BTreeSet<u32> {
-        let cancelled = &self.failover.start_waits.cancelled;
+    pub(super) fn starts_that_give_way(
+        &self,
+        transition: &Transition,
+        healing: &Healing,
+    ) -> BTreeSet<u32> {
+        let cancelled = &self.cancelled;
         let starts = transition.synapses().iter().map(|step| &step.action).filter(|action| {
             (base(action).is_some_and(|id| cancelled.contains(id))
-                || self.healing.is_part_of_retry(action))
+                || healing.is_part_of_retry(action))
                 && may_wait(action)
         });
         starts.map(|action| action.head.id).collect()
     }
 
-    pub(super) fn cancel_waits(&mut self, cx: &mut Context) {
-        let (waits, runs) = (&mut self.failover.start_waits, &self.failover.overtaken);
-        waits.in_the_way.retain(|start| {
+    pub(super) fn cancel(&mut self, cx: &mut Context, runs: &[Run], timers: &mut Timers<Timer>) {
+        self.in_the_way.retain(|start| {
             runs.iter()
                 .flat_map(|run| run.executor.under_way())
                 .any(|action| action.head == start.head)
         });
-        for start in &waits.in_the_way {
+        for start in &self.in_the_way {
             let host = node(&start.head).and_then(|name| cx.peers.by_name(name));
             if let Some((resource, host)) = start.resource.as_ref().zip(host) {
                 cx.out.send_to(host, ToController::CancelWait(resource.id.clone()));
-                waits.cancelled.extend(base(start).filter(|_| may_wait(start)).map(str::to_owned));
-                self.timers.arm(Timer::CancelWaits, cx.now.elapsed + REPEAT);
+                self.cancelled.extend(base(start).filter(|_| may_wait(start)).map(str::to_owned));
+                timers.arm(Timer::CancelWaits, cx.now.elapsed + REPEAT);
             }
         }
     }

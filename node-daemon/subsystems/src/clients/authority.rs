@@ -2,8 +2,7 @@
 
 use cib_model::acl::{is_exempt, remote_user};
 
-use super::Clients;
-use super::session::{Session, SessionId};
+use super::session::Session;
 
 /// The requests that not every member of `haclient` may make. Those for the CIB run as [`Session::cib_user`].
 #[derive(Debug, Clone, Copy)]
@@ -61,15 +60,5 @@ impl Session {
             true => wanted.filter(|user| !is_exempt(user)).map(str::to_owned),
             false => Some(self.access.user.clone()),
         }
-    }
-}
-
-impl Clients {
-    pub(super) fn permit(&self, id: SessionId, right: Right) -> Permit {
-        self.sessions.get(&id).map_or(Permit::Denied, |session| session.permit(right))
-    }
-
-    pub(super) fn has(&self, id: SessionId, right: Right) -> bool {
-        self.permit(id, right) == Permit::Granted
     }
 }

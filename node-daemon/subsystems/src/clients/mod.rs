@@ -13,7 +13,6 @@ mod envelope;
 mod fencer;
 pub(crate) mod legacy;
 mod outage;
-mod proxied;
 mod relay;
 mod replies;
 mod sbd;
@@ -34,10 +33,9 @@ use cib_model::Document;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
-use cluster_messages::{
-    Body, CibError, Envelope, NodeId, Now, Outputs, RelayAnswer, RelayedClient, SubsystemId,
-};
+use cluster_messages::{Body, CibError, Envelope, NodeId, Now, Outputs, SubsystemId};
 
+use self::authority::{Permit, Right};
 use self::session::Session;
 use self::subscriptions::Subscriptions;
 use crate::cib::GroupsOf;
@@ -104,13 +102,7 @@ pub struct Clients {
     /// Until when questions after the supervisor's state wait for the controller.
     patience: VecDeque<(Duration, u64)>,
     actions: VecDeque<Action>,
-    /// The cluster's daemons are elsewhere; the executor knows the way.
-    on_remote_node: bool,
-    /// What clients have said to the executor.
-    relayed: VecDeque<RelayedClient>,
-    /// Programs on Pacemaker Remote nodes, by the executor's numbers, and what they are told.
-    proxies: BTreeMap<u64, SessionId>,
-    answers: VecDeque<RelayAnswer>,
+    relay: relay::Relay,
     sbd: sbd::Handshake,
     /// The names of the cluster nodes, including removed ones.
     names: BTreeMap<NodeId, String>,
@@ -132,10 +124,7 @@ impl Clients {
             cib_restriction: Some(CibError::NotConnected),
             patience: VecDeque::new(),
             actions: VecDeque::new(),
-            on_remote_node: false,
-            relayed: VecDeque::from([RelayedClient::Began]),
-            proxies: BTreeMap::new(),
-            answers: VecDeque::new(),
+            relay: relay::Relay::new(false),
             sbd: sbd::Handshake::default(),
             names: BTreeMap::new(),
         }
@@ -143,7 +132,7 @@ impl Clients {
 
     /// Configures the sessions for a Pacemaker Remote node: requests to the cluster are proxied through the executor.
     pub fn on_remote_node(self) -> Clients {
-        Clients { on_remote_node: true, ..self }
+        Clients { relay: relay::Relay::new(true), ..self }
     }
 
     /// Registers a newly connected client. `size` is the maximum size of a frame sent to it, in bytes.
@@ -151,7 +140,9 @@ impl Clients {
         let id = SessionId(self.next_session);
         self.next_session += 1;
         self.sessions.insert(id, Session::new(id, endpoint, access, size));
-        self.relay_arrival(id);
+        if let Some(session) = self.sessions.get(&id) {
+            self.relay.arrival(id, session);
+        }
         id
     }
 
@@ -173,7 +164,7 @@ impl Clients {
     /// Handles the disconnection of a client.
     pub fn closed(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.remove(&id) {
-            self.relay_departure(id, session.endpoint);
+            self.relay.departure(id, session.endpoint);
         }
         self.pending.retain(|_, pending| pending.session != id);
         self.sbd.closed(id);
@@ -202,11 +193,11 @@ impl Clients {
 
     fn dispatch(&mut self, now: Now, id: SessionId, message: Message, out: &mut Outputs) {
         let Some(endpoint) = self.sessions.get(&id).map(|session| session.endpoint) else { return };
-        let is_relayed = self.relays(endpoint);
+        let is_relayed = self.relay.serves(endpoint);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         session.layout = message.layout;
         if is_relayed {
-            return self.relay_message(id, message);
+            return self.relay.message(id, message);
         }
         let Ok(document) = Document::parse(&message.text) else {
             log::warn!(
@@ -309,8 +300,18 @@ impl Clients {
         Some(pending)
     }
 
+    fn permit(&self, id: SessionId, right: Right) -> Permit {
+        self.sessions.get(&id).map_or(Permit::Denied, |session| session.permit(right))
+    }
+
+    fn has(&self, id: SessionId, right: Right) -> bool {
+        self.permit(id, right) == Permit::Granted
+    }
+
     fn close(&mut self, id: SessionId) {
-        self.dismiss_proxied(id);
+        if let Some(client) = self.sessions.get(&id).and_then(|session| session.proxy) {
+            self.relay.dismiss(client);
+        }
         self.closed(id);
         self.actions.push_back(Action::Close(id));
     }
@@ -339,7 +340,7 @@ impl Clients {
     fn send(&mut self, id: SessionId, channel: Channel, number: i32, flags: u32, text: &str) {
         let Some(session) = self.sessions.get(&id) else { return };
         if let Some(client) = session.proxy {
-            return self.tell_proxied(client, channel, number, text);
+            return self.relay.send_to_proxied(client, channel, number, text);
         }
         let flags = flags & !(flag::COMPRESSED | flag::PART | flag::LAST_PART);
         match parts::frames(number, flags, session.layout, text, session.size) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use cluster_ipc::endpoint::Endpoint;
 use cluster_messages::{Ending, Now, Outputs};
 
-use super::{Clients, SessionId};
+use super::SessionId;
 
 /// How long a stop waits for sbd to fetch the final state and disconnect.
 const STOP_LIMIT: Duration = Duration::from_secs(8);
@@ -35,6 +35,12 @@ impl Handshake {
         self.sessions.remove(&session);
     }
 
+    /// Records a stop request, and returns whether sbd is connected.
+    pub fn stop(&mut self, now: Duration) -> bool {
+        self.stopped.get_or_insert(now);
+        !self.sessions.is_empty()
+    }
+
     /// Whether an IPC endpoint is still served. During shutdown, only the supervisor's endpoint is.
     pub fn serves(&self, endpoint: Endpoint) -> bool {
         self.stopped.is_none() || endpoint == Endpoint::Supervisor
@@ -54,24 +60,10 @@ impl Handshake {
     pub fn exit_at(&self) -> Option<Duration> {
         self.stopped.map(|at| if self.sessions.is_empty() { at } else { at + STOP_LIMIT })
     }
-}
-
-impl Clients {
-    /// Handles a stop request.
-    pub(super) fn stop(&mut self, now: Now, out: &mut Outputs) {
-        self.sbd.stopped.get_or_insert(now.elapsed);
-        if !self.sbd.sessions.is_empty() {
-            let others = self.sessions.iter().filter(|(_, it)| !self.sbd.serves(it.endpoint));
-            for id in others.map(|(id, _)| *id).collect::<Vec<_>>() {
-                self.close(id);
-            }
-        }
-        self.exit_if_due(now, out);
-    }
 
     /// Exits after a stop request, once sbd no longer needs an answer.
     pub(super) fn exit_if_due(&self, now: Now, out: &mut Outputs) {
-        if self.sbd.exit_at().is_some_and(|at| at <= now.elapsed) {
+        if self.exit_at().is_some_and(|at| at <= now.elapsed) {
             out.end(Ending::Done);
         }
     }

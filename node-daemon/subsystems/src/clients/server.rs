@@ -249,13 +249,13 @@ impl Subsystem for Server {
     }
 
     fn start(&mut self, _: Now, out: &mut Outputs) {
-        self.clients.send_relayed(out);
+        self.clients.relay.send(out);
     }
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         self.clients.handle(now, envelope, out);
         self.carry_out();
-        self.clients.send_relayed(out);
+        self.clients.relay.send(out);
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Outputs) {
@@ -282,9 +282,9 @@ impl Subsystem for Server {
         }
         self.examine_applicants(now.elapsed);
         self.clients.handle_timeout(now);
-        self.clients.exit_if_due(now, out);
+        self.clients.sbd.exit_if_due(now, out);
         self.carry_out();
-        self.clients.send_relayed(out);
+        self.clients.relay.send(out);
     }
 
     fn poll_timeout(&self) -> Option<Duration> {

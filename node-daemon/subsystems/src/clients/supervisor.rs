@@ -17,6 +17,17 @@ use super::{Clients, Kind};
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Clients {
+    /// Handles a stop request.
+    pub(super) fn stop(&mut self, now: Now, out: &mut Outputs) {
+        if self.sbd.stop(now.elapsed) {
+            let others = self.sessions.iter().filter(|(_, it)| !self.sbd.serves(it.endpoint));
+            for id in others.map(|(id, _)| *id).collect::<Vec<_>>() {
+                self.close(id);
+            }
+        }
+        self.sbd.exit_if_due(now, out);
+    }
+
     pub(super) fn supervisor_message(
         &mut self,
         now: Now,
@@ -36,7 +47,7 @@ impl Clients {
                     self.sbd.pinged(id);
                 }
                 let token = self.ask(id, message.clone(), Kind::Supervisor(request));
-                if self.on_remote_node {
+                if self.relay.on_remote_node {
                     return self.supervisor_state(now, token, None);
                 }
                 // The controller is the last to start and the first to stop.
@@ -48,7 +59,7 @@ impl Clients {
                 self.acknowledge(id, message, 112);
                 // A remote daemon is its service manager's to end.
                 let allowed = self.has(id, Right::ShutDown)
-                    && !self.on_remote_node
+                    && !self.relay.on_remote_node
                     && !self.down.contains(&SubsystemId::Controller);
                 if allowed {
                     out.here(SubsystemId::Controller, ControllerRequest::Shutdown);
@@ -76,8 +87,8 @@ impl Clients {
         };
         let state = match controller {
             // Clients of the 2.1 series up to 2.1.5 give up when they hear of a state that they do not know.
-            _ if self.on_remote_node && session.layout == Layout::Old => "running",
-            _ if self.on_remote_node => "remote",
+            _ if self.relay.on_remote_node && session.layout == Layout::Old => "running",
+            _ if self.relay.on_remote_node => "remote",
             None if self.down.contains(&SubsystemId::Controller) => {
                 self.sbd.state(now.elapsed).unwrap_or("starting_daemons")
             }

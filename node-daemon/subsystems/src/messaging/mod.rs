@@ -176,7 +176,7 @@ pub struct Messaging {
     /// See [`ToFencer::QuorumIsMajority`].
     is_quorum_majority: bool,
     /// `None` unless the owner takes part in reloads.
-    reloads: Option<reloading::Host>,
+    reloads: reloading::Reloading,
     killed_by: Option<NodeId>,
     replies: VecDeque<(u64, Result<(), votes::Refusal>)>,
     /// What the votes have said of rings, if somebody wants to hear it.
@@ -225,7 +225,7 @@ impl Messaging {
             votes_changed: false,
             is_quorum_shared: false,
             is_quorum_majority: true,
-            reloads: None,
+            reloads: reloading::Reloading::default(),
             killed_by: None,
             replies: VecDeque::new(),
             rulings: None,
@@ -381,7 +381,7 @@ impl Messaging {
         if due(self.device.as_ref().and_then(Device::poll_timeout)) {
             self.device_ready(now);
         }
-        if due(self.reload_timeout()) {
+        if due(self.reloads.poll_timeout()) {
             self.reload_input(now, reload::Input::Timeout);
         }
         if due(self.votes.poll_timeout()) {
@@ -401,7 +401,7 @@ impl Messaging {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let device = self.device.as_ref().and_then(Device::poll_timeout);
         let names = self.names.awaited(&self.membership.members);
-        [self.votes.poll_timeout(), device, names, self.reload_timeout()]
+        [self.votes.poll_timeout(), device, names, self.reloads.poll_timeout()]
             .into_iter()
             .flatten()
             .min()
@@ -417,6 +417,22 @@ impl Messaging {
     pub fn node_of(&self, name: &str) -> Option<NodeId> {
         let known = self.configured.iter().find(|node| node.name == name);
         known.map_or_else(|| name.parse().ok().and_then(NodeId::new), |node| Some(node.id))
+    }
+
+    /// Takes part in reloads. After every call, the owner drains [`Messaging::poll_reload`].
+    #[must_use]
+    pub fn with_reloads(self) -> Messaging {
+        Messaging { reloads: reloading::Reloading::new(self.me), ..self }
+    }
+
+    /// Feeds a request for a reload, or the result of one of its actions.
+    pub fn reload_input(&mut self, now: Now, input: reload::Input) {
+        self.reloads.handle(now, input, &mut self.tenures);
+    }
+
+    /// The next action of a reload. Messages have been sent already.
+    pub fn poll_reload(&mut self) -> Option<reload::Output> {
+        self.reloads.poll_action()
     }
 }
 

@@ -30,7 +30,12 @@ impl Messaging {
                         self.vote(now, votes::Input::Message { from, bytes });
                     }
                     TENURES if message.payload.first() == Some(&reloading::MARK) => {
-                        self.reload_received(now, sender, &message.payload[1..]);
+                        self.reloads.received(
+                            now,
+                            sender,
+                            &message.payload[1..],
+                            &mut self.tenures,
+                        );
                     }
                     TENURES if message.payload.first() == Some(&calls::MARK) => {
                         self.call_received(sender, &message.payload[1..]);

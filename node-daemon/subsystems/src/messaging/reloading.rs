@@ -8,67 +8,62 @@ use std::time::Duration;
 use cluster_messages::{NodeId, Now, decode, encode};
 use cpg::protocol::{Configuration, ConfigurationKind};
 
-use super::Messaging;
 use super::reload::{Input, Output, Reloads};
+use super::tenures::Tenures;
 
 /// The first byte of a message. No fragment of the tenures' messages begins with it.
 pub(super) const MARK: u8 = 0x80;
 
-pub(super) struct Host {
-    protocol: Reloads,
-    /// For the owner of [`Messaging`].
+/// Does nothing unless the node takes part in reloads.
+#[derive(Default)]
+pub(super) struct Reloading {
+    protocol: Option<Reloads>,
+    /// For the owner of [`Messaging`](super::Messaging).
     actions: VecDeque<Output>,
 }
 
-impl Messaging {
-    /// Takes part in reloads. After every call, the owner drains [`Messaging::poll_reload`].
-    #[must_use]
-    pub fn with_reloads(self) -> Messaging {
-        let host = Host { protocol: Reloads::new(self.me), actions: VecDeque::new() };
-        Messaging { reloads: Some(host), ..self }
+impl Reloading {
+    pub fn new(me: NodeId) -> Reloading {
+        Reloading { protocol: Some(Reloads::new(me)), actions: VecDeque::new() }
     }
 
-    /// Feeds a request, or the result of an action.
-    pub fn reload_input(&mut self, now: Now, input: Input) {
-        let Some(mut host) = self.reloads.take() else { return };
-        host.protocol.handle(now.elapsed, input);
-        while let Some(output) = host.protocol.poll_output() {
+    pub fn handle(&mut self, now: Now, input: Input, tenures: &mut Tenures) {
+        let Some(protocol) = &mut self.protocol else { return };
+        protocol.handle(now.elapsed, input);
+        while let Some(output) = protocol.poll_output() {
             match output {
                 Output::Send(message) => match encode(&message) {
-                    Ok(bytes) => self
-                        .tenures
+                    Ok(bytes) => tenures
                         .outbox
                         .push_back((cpg::Guarantee::Safe, [&[MARK], &*bytes].concat().into())),
                     Err(error) => log::error!("failed to send a reload message: {error}"),
                 },
-                action => host.actions.push_back(action),
+                action => self.actions.push_back(action),
             }
         }
-        self.reloads = Some(host);
     }
 
-    /// The next action of a reload. Messages have been sent already.
-    pub fn poll_reload(&mut self) -> Option<Output> {
-        self.reloads.as_mut()?.actions.pop_front()
+    pub fn poll_action(&mut self) -> Option<Output> {
+        self.actions.pop_front()
     }
 
-    pub(super) fn reload_timeout(&self) -> Option<Duration> {
-        self.reloads.as_ref()?.protocol.poll_timeout()
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.protocol.as_ref()?.poll_timeout()
     }
 
-    pub(super) fn reload_received(&mut self, now: Now, from: NodeId, bytes: &[u8]) {
+    pub fn received(&mut self, now: Now, from: NodeId, bytes: &[u8], tenures: &mut Tenures) {
         match decode(bytes) {
-            Ok(message) => self.reload_input(now, Input::Message(from, message)),
+            Ok(message) => self.handle(now, Input::Message(from, message), tenures),
             Err(error) => log::warn!("ignoring an invalid reload message of node {from}: {error}"),
         }
     }
 
-    pub(super) fn reload_ring_changed(&mut self, now: Now, configuration: &Configuration) {
+    pub fn ring_changed(&mut self, now: Now, configuration: &Configuration, tenures: &mut Tenures) {
         let members = configuration.members.iter().map(|node| NodeId::from(*node));
         let input = match configuration.kind {
             ConfigurationKind::Transitional => Input::Transitional(members.collect()),
             ConfigurationKind::Regular => Input::Regular(configuration.ring.sequence),
         };
-        self.reload_input(now, input);
+        self.handle(now, input, tenures);
     }
 }

@@ -52,7 +52,7 @@ impl Messaging {
         self.lease.departed.extend(&configuration.left);
         self.expect_releases(&configuration);
         self.tenure_ring_changed(&configuration);
-        self.reload_ring_changed(now, &configuration);
+        self.reloads.ring_changed(now, &configuration, &mut self.tenures);
         match configuration.kind {
             ConfigurationKind::Transitional => {
                 self.together = ids(&configuration.members);

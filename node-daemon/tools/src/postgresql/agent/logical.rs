@@ -1,23 +1,31 @@
 //! Logical slots. PostgreSQL 17 and later copy those with the option `failover` to the replicas.
 
-use super::{Agent, attempt};
+use super::attempt;
 use crate::postgresql::error::Result;
-use crate::postgresql::host::cluster::Attribute;
+use crate::postgresql::host::cluster::{Attribute, Cluster};
 use crate::postgresql::host::queries::Peer;
+use crate::postgresql::host::server::Server;
+use crate::postgresql::host::settings::Settings;
 use crate::postgresql::rules::facts::Facts;
 use crate::postgresql::rules::listed;
 use crate::postgresql::rules::slots::Slot;
 
-impl Agent<'_> {
+pub(super) struct LogicalSlots<'a> {
+    pub cluster: &'a Cluster<'a>,
+    pub server: &'a Server<'a>,
+    pub settings: &'a Settings<'a>,
+}
+
+impl LogicalSlots<'_> {
     /// On the primary. Returns a warning.
-    pub(super) fn watch_logical_slots(&self, facts: &Facts) -> Option<String> {
+    pub(super) fn watch(&self, facts: &Facts) -> Option<String> {
         // A subscriber must not get a commit that the next primary may lack.
         let is_awaited = |slot: &&Slot| slot.is_ours() && !slot.is_reserve();
         let standbys = listed(facts.slots.iter().filter(is_awaited).map(|slot| &slot.name));
         let has_failover_slots = facts.slots.iter().any(|slot| slot.asks_for_failover);
         attempt(self.sync_slots(has_failover_slots, &[("synchronized_standby_slots", &standbys)]));
 
-        let own = self.report_logical_slots(facts);
+        let own = self.report(facts);
         if own.is_empty() {
             return None;
         }
@@ -32,7 +40,7 @@ impl Agent<'_> {
     }
 
     /// Publishes and returns those that a subscriber can use here, now or after a promotion.
-    pub(super) fn report_logical_slots(&self, facts: &Facts) -> Vec<String> {
+    pub(super) fn report(&self, facts: &Facts) -> Vec<String> {
         let is_usable = |slot: &&Slot| {
             slot.is_logical && slot.retained.is_some() && (slot.is_synced || !facts.is_replica)
         };
@@ -48,14 +56,14 @@ impl Agent<'_> {
     }
 
     /// On a replica. The settings cost something, so they apply only while the primary has such a slot.
-    pub(super) fn copy_logical_slots(&self, primary: &Peer) -> Result {
+    pub(super) fn copy(&self, primary: &Peer, drop_slot: impl Fn(&Slot) -> Result) -> Result {
         let mut is_wanted = primary.facts.has_failover_slots;
         if is_wanted {
             let facts = self.server.facts()?;
             is_wanted = facts.is_replica && facts.setting("wal_level") == "logical";
             // A former primary's own slot would block the copy of its successor's.
             let is_original = |slot: &&Slot| is_wanted && slot.asks_for_failover && !slot.is_synced;
-            facts.slots.iter().filter(is_original).try_for_each(|slot| self.drop_slot(slot))?;
+            facts.slots.iter().filter(is_original).try_for_each(drop_slot)?;
         }
         self.sync_slots(
             is_wanted,

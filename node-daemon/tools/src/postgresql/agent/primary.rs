@@ -153,7 +153,7 @@ impl Agent<'_> {
         self.cluster.report(Attribute::Summary, Some(&summary));
         self.cluster.report(Attribute::Outage, outage.as_deref());
         self.report_needs(facts);
-        warnings.extend(self.watch_logical_slots(facts));
+        warnings.extend(self.logical_slots().watch(facts));
         warnings
     }
 

@@ -124,7 +124,7 @@ impl Agent<'_> {
         let is_eligible = lag <= MAX_LAG && self.handicap(true).is_none();
         self.cluster.report(Attribute::Score, is_eligible.then(|| self.score(facts, lag)));
         attempt(self.tidy_replica_slots(facts));
-        self.report_logical_slots(facts);
+        self.logical_slots().report(facts);
         if is_due && upstream.mode == Mode::Slot && self.runtime.has(SLOTLESS) {
             self.runtime.clear(SLOTLESS);
             attempt(self.cluster.set_slotless(None));

@@ -1,5 +1,6 @@
 //! Creates, advances and drops the agent's replication slots.
 
+use super::logical::LogicalSlots;
 use super::primary::SILENCE;
 use super::{Agent, GRACE, attempt};
 use crate::postgresql::error::{Context, Result};
@@ -92,7 +93,7 @@ impl Agent<'_> {
             return Ok(());
         };
         let primary = self.server.primary(&upstream.node)?;
-        attempt(self.copy_logical_slots(&primary));
+        attempt(self.logical_slots().copy(&primary, |slot| self.drop_slot(slot)));
         // The slot also keeps the files that a former primary has yet to archive.
         if !self.data.unarchived().is_empty() {
             return Ok(());
@@ -105,7 +106,11 @@ impl Agent<'_> {
         self.server.sql(&query).map(drop)
     }
 
-    pub(super) fn drop_slot(&self, slot: &Slot) -> Result {
+    pub(super) fn logical_slots(&self) -> LogicalSlots<'_> {
+        LogicalSlots { cluster: &self.cluster, server: &self.server, settings: &self.settings }
+    }
+
+    fn drop_slot(&self, slot: &Slot) -> Result {
         let name = &slot.name;
         let query = format!(
             "SELECT pg_terminate_backend(active_pid, 1000) FROM pg_replication_slots WHERE slot_name = '{name}';
