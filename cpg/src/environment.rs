@@ -168,7 +168,7 @@ impl Environment {
         self.deliveries.push_back(Delivery::Configuration(configuration));
     }
 
-    /// An attempt to form a ring has failed. Each takes a time-out, so what is told of them is limited.
+    /// An attempt to form a ring has failed. Each takes a timeout, so what is told of them is limited.
     pub(crate) fn attempt_failed(&mut self) {
         self.failed_attempts += 1;
         if self.failed_attempts > MANY_ATTEMPTS {

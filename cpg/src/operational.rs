@@ -176,7 +176,7 @@ impl Operational {
         }
         env.statistics.orf_token_rx += 1;
         env.tokens = [env.tokens[1], now];
-        // When all members of a large ring send in one rotation, it can outlast the token time-out.
+        // When all members of a large ring send in one rotation, it can outlast the token timeout.
         let is_late = is_large(self.rotation.members.len())
             && self.custody.since_received(now) > env.configuration.timing.token / 3;
         let Timing { hold, token_retransmit, .. } = env.configuration.timing;
@@ -299,7 +299,7 @@ impl Operational {
         // Where it is to rest it is missed at once.
         let home = self.rotation.resting_place() == env.me;
         let patient = if home { self.is_idle(env) } else { self.may_rest(env) };
-        // A long rotation may lose the token several times, and only one long wait fits into the time-out.
+        // A long rotation may lose the token several times, and only one long wait fits into the timeout.
         let patient = patient && !self.was_missed;
         let saved = env.pass(&self.rotation, token, post);
         self.custody.passed(env, now, self.rotation.successor, saved, patient);

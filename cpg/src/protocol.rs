@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  OPERATIONAL ── token loss, evidence of a death, a proven merge ──► GATHER ◄─┐
-//!       ▲                                                               │      │ time-outs,
+//!       ▲                                                               │      │ timeouts,
 //!       │                                agreement, or a commit token   ▼      │ news
 //!       └── RECOVERY ◄────────── complete commit token ────────────── COMMIT ──┘
 //! ```
@@ -242,7 +242,7 @@ impl Protocol {
         };
         let bytes = Packet::Join(join).encode();
         for _ in 0..3 {
-            self.env.multicast(&to, bytes.clone()); // loss of all three costs the others a time-out
+            self.env.multicast(&to, bytes.clone()); // loss of all three costs the others a timeout
         }
         self.phase = Phase::Left;
         self.finish(now);

@@ -20,7 +20,7 @@ pub struct UnusableValue {
     pub accepted: String,
 }
 
-/// Shortest time-out that is one.
+/// Shortest timeout that is one.
 const SHORTEST: Duration = Duration::from_micros(1);
 /// Longest that can be reckoned with.
 const LONGEST: Duration = Duration::from_secs(365 * 86_400);

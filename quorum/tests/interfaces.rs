@@ -125,7 +125,7 @@ fn the_device_that_may_decide_against_a_majority_does() {
     assert!(node.told.contains(&told), "{:?}", node.told);
 }
 
-/// The device's last word does not count for longer than its time-out, whatever wakes the node.
+/// The device's last word does not count for longer than its timeout, whatever wakes the node.
 #[test]
 fn a_message_that_waited_while_the_node_stood_still_is_judged_without_the_device() {
     let options = [("device.model", "net"), ("device.votes", "1")];

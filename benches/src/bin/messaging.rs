@@ -43,7 +43,7 @@ struct Options {
     /// Message sizes of the throughput measurement in bytes, at most 1 MiB less 1024.
     #[arg(long, value_delimiter = ',', default_values_t = SIZES)]
     sizes: Vec<usize>,
-    /// Token time-out in milliseconds, except for the detection of dead nodes, which takes three.
+    /// Token timeout in milliseconds, except for the detection of dead nodes, which takes three.
     #[arg(long, default_value_t = 1000)]
     token: u64,
     /// Measure a client of corosync's library on our daemon, instead of our library.

@@ -16,7 +16,7 @@ use crate::live::{Cluster, Failure};
 
 /// The host part of the router's address; nodes have those below.
 pub const ROUTER: usize = 254;
-/// Packets that may be under way.
+/// Packets that may be in flight.
 const QUEUE: usize = 30_000;
 
 /// The router in a cluster's switch.

@@ -54,7 +54,7 @@ pub(super) struct Waiting {
 }
 
 /// Longest time for which a client waits for all nodes.
-const PATIENCE: Duration = Duration::from_secs(15);
+const WAIT_LIMIT: Duration = Duration::from_secs(15);
 
 impl AttributeManager {
     pub(super) fn client_request(&mut self, token: Token, message: Message) {
@@ -198,7 +198,7 @@ impl AttributeManager {
                 Waiting {
                     token,
                     expected: Some(confirming.map(|(node, _)| node.clone()).collect()),
-                    deadline: Some(self.now + PATIENCE),
+                    deadline: Some(self.now + WAIT_LIMIT),
                 }
             }
         };

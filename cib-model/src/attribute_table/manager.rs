@@ -167,7 +167,7 @@ pub struct AttributeManager {
     pub(super) node_ids: BTreeMap<NodeKey, String>,
     pub(super) members: BTreeSet<String>,
     pub(super) remote_nodes: BTreeSet<NodeKey>,
-    /// Own values that a writer lacked, while the message that tells them is under way.
+    /// Own values that a writer lacked, while the message that tells them is in flight.
     pub(super) telling: Vec<Update>,
     /// No node has joined since a writer's table was delivered.
     pub(super) is_table_shared: bool,

@@ -55,7 +55,7 @@ pub(super) struct Owed {
 impl<H: Host> Manager<H> {
     /// A change that this node asked for was made here. Without `updates` it need not be durable.
     pub(super) fn hold(&mut self, now: Now, number: u64, updates: Option<Vec<CibUpdate>>) {
-        if !self.under_way.contains_key(&number) {
+        if !self.in_flight.contains_key(&number) {
             return;
         }
         if updates.is_some() {
@@ -92,11 +92,11 @@ impl<H: Host> Manager<H> {
     ) {
         let saves = if self.record_local_change() { self.saves } else { saves };
         let awaited =
-            BTreeSet::from_iter(self.unity.in_sync().filter(|node| *node != self.settings.node));
+            BTreeSet::from_iter(self.in_sync.in_sync().filter(|node| *node != self.settings.node));
         if !awaited.is_empty() {
             self.broadcast(CibPeer::Persist { number });
         }
-        let needed = awaited.len().min(self.unity.configured().saturating_sub(1) / 2);
+        let needed = awaited.len().min(self.in_sync.configured().saturating_sub(1) / 2);
         self.held.push_back(Held {
             saves,
             number,
@@ -145,12 +145,12 @@ impl<H: Host> Manager<H> {
     /// A certified replica wins a later join, so it need not wait for a manager that may stay stopped. Nor may
     /// it wait for a new node: its join waits for the running agents, and one of them may be the client.
     pub(super) fn awaits_join(&self) -> bool {
-        let wins = self.unity.lacks_only_stopped() || self.unity.has_majority_in_sync();
-        self.unity.is_open() && !(self.certified && wins)
+        let wins = self.in_sync.lacks_only_stopped() || self.in_sync.has_majority_in_sync();
+        self.in_sync.is_open() && !(self.certified && wins)
     }
 
     fn must_be_durable(&self, number: u64) -> bool {
-        self.under_way.get(&number).is_some_and(|(from, _)| H::waits_for_disk(*from))
+        self.in_flight.get(&number).is_some_and(|(from, _)| H::waits_for_disk(*from))
     }
 
     /// Another CIB has taken the place of this one's: whoever has changed something that is not in it is told
@@ -196,7 +196,9 @@ impl<H: Host> Manager<H> {
         while let Some(held) = self.held.front() {
             let (is_kept, number) = (self.is_durable(held), held.number);
             let is_decided = match held.saves <= kept {
-                true => held.awaited.is_empty() || 2 * (held.copies + 1) > self.unity.configured(),
+                true => {
+                    held.awaited.is_empty() || 2 * (held.copies + 1) > self.in_sync.configured()
+                }
                 false => health == Health::Failing,
             };
             if !is_decided && now.elapsed < self.deadline(held) {
@@ -229,7 +231,7 @@ impl<H: Host> Manager<H> {
     ) {
         self.awaited.remove(&number);
         self.without_copies.remove(&number);
-        if let Some((client, token)) = self.under_way.remove(&number) {
+        if let Some((client, token)) = self.in_flight.remove(&number) {
             self.answer(client, token, result);
         }
     }

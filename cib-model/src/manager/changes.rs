@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use cluster_types::Now;
 
-use super::certificate::Certificate;
 use super::history;
 use super::interface::{Host, Output};
 use super::message::{CibChanged, CibError, CibUpdate, Interest, UpdateOrigin};
+use super::quorate_version::QuorateVersion;
 use super::shared::SharedPatch;
 use super::state::{Manager, QUIET};
 use super::status::StatusMerges;
@@ -116,7 +116,7 @@ impl<H: Host> Manager<H> {
 
     fn count_change(&mut self, now: Now) {
         if self.certified {
-            self.certificate = Certificate::new(self.unity.ring(), &self.document);
+            self.quorate_version = QuorateVersion::new(self.in_sync.ring(), &self.document);
         }
         self.applied += 1;
         self.unpacked.take();

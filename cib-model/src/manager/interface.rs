@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use cluster_types::NodeId;
 
-use super::certificate::Certificate;
 use super::message::{CibAnswer, CibChanged, CibPeer, CibRequest, CibUpdate, UpdateOrigin};
+use super::quorate_version::QuorateVersion;
 use super::shared::SharedPatch;
 use crate::Document;
 use crate::schema::Schema;
@@ -174,10 +174,10 @@ pub enum Output<C> {
     Save {
         /// The CIB to store. Its status section need not be persisted, and may lack resource histories.
         document: Arc<Document>,
-        /// The diff from the previous CIB, for a journal. `None` if only `certificate` changed.
+        /// The diff from the previous CIB, for a journal. `None` if only `quorate_version` changed.
         patch: Option<SharedPatch>,
         /// The last quorate version of this replica.
-        certificate: Certificate,
+        quorate_version: QuorateVersion,
     },
     /// A client's reply may be waiting for earlier [`Output::Save`] requests. Pass [`Input::Disk`] as soon as they are
     /// durable.

@@ -101,14 +101,14 @@ impl<H: Host> Manager<H> {
             !self.open.is_empty() || self.unstable.iter().any(Unstable::is_durable);
         let Tracker { enabled, base, pending, .. } = &mut self.local;
         let is_first = base.is_none() && pending.is_none() && !has_unanswered;
-        if *enabled && is_first && !self.unity.is_majority() {
+        if *enabled && is_first && !self.in_sync.is_majority() {
             *base = Some(merge::configuration_of(&self.document));
         }
     }
 
     /// Called before a change is acknowledged. True if the answer must wait for a new record.
     pub(super) fn record_local_change(&mut self) -> bool {
-        if !self.local.enabled || self.unity.is_majority() {
+        if !self.local.enabled || self.in_sync.is_majority() {
             return false;
         }
         match self.local.pending.replace(Pending::InReplica) {
@@ -124,7 +124,7 @@ impl<H: Host> Manager<H> {
     }
 
     fn write_record(&mut self) {
-        self.local.is_shared |= self.unity.is_shared_with_quorum();
+        self.local.is_shared |= self.in_sync.is_shared_with_quorum();
         let mut record = Document::new("local_changes");
         record.set_attribute(record.root_id(), "shared", &self.local.is_shared.to_string());
         let local = merge::configuration_of(&self.document);
@@ -183,21 +183,21 @@ impl<H: Host> Manager<H> {
                 self.conclude(number, Err(CibError::NotConnected));
             }
         }
-        self.consider_unity(now);
+        self.update_in_sync(now);
     }
 
     fn advance(&mut self, now: Now) {
         if self.local.base.is_none() && self.local.pending.is_none() {
             return;
         }
-        let is_majority = self.unity.is_majority();
+        let is_majority = self.in_sync.is_majority();
         let is_in_replica = matches!(self.local.pending, Some(Pending::InReplica));
-        if is_in_replica && !self.local.is_shared && self.unity.is_shared_with_quorum() {
+        if is_in_replica && !self.local.is_shared && self.in_sync.is_shared_with_quorum() {
             self.write_record();
         }
         match self.local.pending.take() {
             None if is_majority => self.local.base = None,
-            Some(Pending::Displaced(local)) if self.unity.is_whole() => self.restore(now, local),
+            Some(Pending::Displaced(local)) if self.in_sync.is_whole() => self.restore(now, local),
             Some(Pending::InReplica) if is_majority => {
                 self.local.pending = Some(Pending::Confirming { own: self.own, saves: self.saves });
                 self.emit(Output::Flush);

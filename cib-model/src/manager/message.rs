@@ -47,7 +47,7 @@ pub enum CibOperation {
         ring: u64,
     },
     /// Returns the local replica's version: a `generation_tuple` element with the attributes of the CIB's root, and the
-    /// last quorate version ([`Certificate`](super::Certificate)) as a child.
+    /// last quorate version ([`QuorateVersion`](super::QuorateVersion)) as a child.
     Generation,
     /// Makes this CIB manager the primary (the one on the DC) if `true`, or a secondary if `false`.
     Primary(bool),

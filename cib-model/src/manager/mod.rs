@@ -14,13 +14,13 @@
 //! version. The same change can affect the versions of diverged replicas differently, so they might never converge if
 //! each node decided by version. The synchronisation request and the CIB carry their ring (membership) number, so that
 //! a DC from another partition cannot overwrite the cluster's CIB. The DC chooses the CIB by its last quorate version
-//! ([`Certificate`]), which is persisted with the CIB: a replica that was in sync in a later quorate ring wins over one
+//! ([`QuorateVersion`]), which is persisted with the CIB: a replica that was in sync in a later quorate ring wins over one
 //! whose version was raised on a partitioned node. [`Manager::protect_local_changes`] keeps the changes of such a node
 //! from being lost.
 //!
 //! # Drain contract
 //! [`Manager`] does no I/O. After [`Manager::handle`], perform every output of [`Manager::poll_output`], then wait no
-//! longer than [`Manager::poll_timeout`]; spurious timeouts are harmless. Requests beyond [`MAX_UNDER_WAY`] pending
+//! longer than [`Manager::poll_timeout`]; spurious timeouts are harmless. Requests beyond [`MAX_IN_FLIGHT`] pending
 //! ones are rejected.
 //!
 //! # Example
@@ -37,7 +37,7 @@
 //!
 //! let (me, now) = ("1".parse()?, Now::default());
 //! let cib = empty_cib(Schema::NEWEST, "3.20.5", 0);
-//! let mut manager = Manager::new(Settings::new(me, "n1"), Program, cib, Certificate::default());
+//! let mut manager = Manager::new(Settings::new(me, "n1"), Program, cib, QuorateVersion::default());
 //!
 //! let content = Document::parse(r#"<node id="1" uname="n1"/>"#)?.into();
 //! let update = CibUpdate::Create { scope: Scope::Section("nodes".into()), content };
@@ -64,23 +64,22 @@
 //! ```
 
 mod answers;
-mod certificate;
 mod changes;
 mod compressed;
 mod history;
+mod in_sync;
 mod interface;
 mod local_changes;
 mod merge;
 mod message;
+mod quorate_version;
 mod requests;
 mod shared;
 mod state;
 mod status;
 mod synchronisation;
-mod unity;
 pub mod update;
 
-pub use certificate::{Certificate, NoCertificate};
 pub use cluster_types::{NodeId, Now};
 pub use interface::{Health, Host, Input, Mutation, Output, Ring, Settings};
 pub use local_changes::LocalChanges;
@@ -88,8 +87,9 @@ pub use message::{
     CibAnswer, CibChanged, CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Interest, Scope,
     UpdateOrigin,
 };
+pub use quorate_version::{InvalidQuorateVersion, QuorateVersion};
 pub use shared::{SharedDocument, SharedPatch};
-pub use state::{MAX_UNDER_WAY, Manager};
+pub use state::{MAX_IN_FLIGHT, Manager};
 
 #[cfg(test)]
 mod tests;

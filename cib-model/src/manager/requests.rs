@@ -7,7 +7,7 @@ use cluster_types::Now;
 use super::interface::{Health, Host};
 use super::message::{CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Scope, UpdateOrigin};
 use super::shared::{SharedDocument, SharedPatch};
-use super::state::{MAX_UNDER_WAY, Manager, QUIET, Subscriber};
+use super::state::{MAX_IN_FLIGHT, Manager, QUIET, Subscriber};
 use super::{compressed, update};
 use crate::operation::Change;
 use crate::patch::{AttributeOrder, Patch};
@@ -34,7 +34,8 @@ impl<H: Host> Manager<H> {
                 self.answer(from, token, Ok(None));
             }
             CibOperation::Generation => {
-                if self.unity.configured() > self.settings.pack_above && !self.unity.is_whole() {
+                if self.in_sync.configured() > self.settings.pack_above && !self.in_sync.is_whole()
+                {
                     self.broadcast(compressed::request());
                 }
                 let generation = Ok(Some(SharedDocument::new(self.generation())));
@@ -50,7 +51,7 @@ impl<H: Host> Manager<H> {
             CibOperation::Transaction(updates) => {
                 self.order(from, token, origin, updates, false);
             }
-            CibOperation::Synchronise { ring, .. } if ring != self.unity.ring() => {
+            CibOperation::Synchronise { ring, .. } if ring != self.in_sync.ring() => {
                 self.answer(from, token, Err(CibError::NotConnected));
             }
             CibOperation::Synchronise { from: node, ring } => {
@@ -121,7 +122,7 @@ impl<H: Host> Manager<H> {
     /// Whether this node has been in a quorate cluster, and has no quorum now. It then rejects requests for most changes
     /// of the configuration, so clients must not use [`Input::DeliveredFromClient`](super::Input).
     pub fn has_lost_quorum(&self) -> bool {
-        self.unity.is_minority() && self.certificate.ring != 0
+        self.in_sync.is_minority() && self.quorate_version.ring != 0
     }
 
     /// Options and nodes stay writable, because an administrator may need them to regain quorum.
@@ -191,7 +192,7 @@ impl<H: Host> Manager<H> {
 
     /// Takes a number for a request that waits for its place in the order.
     fn remember(&mut self, from: H::Client, token: u64) -> Option<u64> {
-        if self.under_way.len() >= MAX_UNDER_WAY {
+        if self.in_flight.len() >= MAX_IN_FLIGHT {
             self.answer(from, token, Err(CibError::NotConnected));
             return None;
         }

@@ -8,13 +8,13 @@ use std::time::Duration;
 use cluster_types::{NodeId, Now};
 
 use super::answers::{Held, Owed, Unstable};
-use super::certificate::Certificate;
+use super::in_sync::InSync;
 use super::interface::{Health, Host, Input, Output, Settings};
 use super::local_changes::Tracker;
 use super::message::{CibError, CibPeer, CibUpdate, Interest};
+use super::quorate_version::QuorateVersion;
 use super::shared::SharedPatch;
 use super::synchronisation::Questions;
-use super::unity::Unity;
 use super::{changes, compressed, update};
 use crate::CibVersion;
 use crate::{Document, Element, digest};
@@ -24,7 +24,7 @@ pub(super) const QUIET: Duration = Duration::from_secs(5);
 
 /// The maximum number of requests that one node may have in flight. Further requests are rejected.
 #[doc(alias = "in flight")]
-pub const MAX_UNDER_WAY: usize = 100_000;
+pub const MAX_IN_FLIGHT: usize = 100_000;
 
 /// Who is told of changes.
 pub(super) struct Subscriber {
@@ -65,8 +65,8 @@ pub struct Manager<H: Host> {
     /// Clients whose changes a join may yet undo, and the changes.
     pub(super) open: Vec<(u64, Vec<CibUpdate>)>,
     pub(super) primary: bool,
-    pub(super) unity: Unity,
-    pub(super) certificate: Certificate,
+    pub(super) in_sync: InSync,
+    pub(super) quorate_version: QuorateVersion,
     /// The replica is the cluster's: there was quorum ever since it was so.
     pub(super) certified: bool,
     pub(super) local: Tracker,
@@ -78,7 +78,7 @@ pub struct Manager<H: Host> {
     /// Who is told of which changes.
     pub(super) subscribers: BTreeMap<H::Client, Subscriber>,
     pub(super) next_number: u64,
-    pub(super) under_way: BTreeMap<u64, (H::Client, u64)>,
+    pub(super) in_flight: BTreeMap<u64, (H::Client, u64)>,
     /// When there will have been no change for a while.
     pub(super) quiet_at: Option<Duration>,
     pub(super) pings: u64,
@@ -95,12 +95,12 @@ impl<H: Host> std::fmt::Debug for Manager<H> {
 
 impl<H: Host> Manager<H> {
     /// Creates a manager from a stored CIB, discarding its status section. If no CIB is stored, pass
-    /// [`empty_cib`](crate::operation::empty_cib) and the default [`Certificate`].
+    /// [`empty_cib`](crate::operation::empty_cib) and the default [`QuorateVersion`].
     pub fn new(
         settings: Settings,
         host: H,
         mut document: Document,
-        certificate: Certificate,
+        quorate_version: QuorateVersion,
     ) -> Manager<H> {
         remove_status(&mut document);
         prepare_stored(&mut document);
@@ -129,8 +129,8 @@ impl<H: Host> Manager<H> {
             disk_doubted: false,
             open: Vec::new(),
             primary: false,
-            unity: Unity::default(),
-            certificate,
+            in_sync: InSync::default(),
+            quorate_version,
             certified: false,
             local: Tracker::default(),
             awaited: BTreeMap::new(),
@@ -138,7 +138,7 @@ impl<H: Host> Manager<H> {
             perhaps_needless: BTreeMap::new(),
             subscribers: BTreeMap::new(),
             next_number: 1,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             quiet_at: None,
             pings: 0,
             pinged: None,
@@ -192,7 +192,7 @@ impl<H: Host> Manager<H> {
     /// True if the cluster has more than [`Settings::pack_above`] nodes, this manager is not the primary, and no local
     /// client subscribes to status changes.
     pub fn may_lag(&self) -> bool {
-        self.unity.configured() > self.settings.pack_above && !self.primary && !self.is_watched()
+        self.in_sync.configured() > self.settings.pack_above && !self.primary && !self.is_watched()
     }
 
     /// Whether a subscriber is told of changes of the status.
@@ -220,12 +220,12 @@ impl<H: Host> Manager<H> {
                 self.give_up_on(&left);
                 self.reopen_held(&left);
                 self.questions.forget(&left);
-                self.unity.take_view(&members, &left);
-                self.consider_unity(now);
+                self.in_sync.take_view(&members, &left);
+                self.update_in_sync(now);
             }
             Input::Ring(ring) => {
-                self.unity.take_ring(&ring);
-                self.consider_unity(now);
+                self.in_sync.take_ring(&ring);
+                self.update_in_sync(now);
             }
             Input::Disk { kept, health } => {
                 (self.kept, self.health) = (kept, health);
@@ -256,8 +256,8 @@ impl<H: Host> Manager<H> {
 
     pub(super) fn save(&mut self, patch: Option<SharedPatch>) {
         self.saves += 1;
-        let (document, certificate) = (self.document.clone(), self.certificate);
-        self.emit(Output::Save { document, patch, certificate });
+        let (document, quorate_version) = (self.document.clone(), self.quorate_version);
+        self.emit(Output::Save { document, patch, quorate_version });
     }
 
     /// Gives a request the number by which this manager finds the client that waits for it.
@@ -265,7 +265,7 @@ impl<H: Host> Manager<H> {
         let number = self.next_number;
         self.next_number += 1;
         if token != 0 {
-            self.under_way.insert(number, (client, token));
+            self.in_flight.insert(number, (client, token));
         }
         number
     }
@@ -317,7 +317,7 @@ impl<H: Host> Manager<H> {
                         if !status_only && self.applied == applied {
                             self.note_base();
                         }
-                        if !H::needs_copies(&origin) && self.under_way.contains_key(&number) {
+                        if !H::needs_copies(&origin) && self.in_flight.contains_key(&number) {
                             self.without_copies.insert(number);
                         }
                         self.hold(now, number, (!status_only).then_some(updates));
@@ -326,8 +326,8 @@ impl<H: Host> Manager<H> {
             }
             CibPeer::SendYours { from, number, asked_by, ring } => {
                 // One that is not for the ring this node knows may be for the next one.
-                let group = self.unity.group().clone();
-                let is_of_same = self.unity.is_united_with(from);
+                let group = self.in_sync.group().clone();
+                let is_of_same = self.in_sync.is_in_sync_with(from);
                 self.questions.ask(
                     asked_by,
                     number,
@@ -336,21 +336,21 @@ impl<H: Host> Manager<H> {
                     is_of_same,
                     group,
                 );
-                if ring == self.unity.ring() && from == me {
+                if ring == self.in_sync.ring() && from == me {
                     self.send_whole(now, number, asked_by, None);
-                } else if ring != self.unity.ring() && asked_by == me {
+                } else if ring != self.in_sync.ring() && asked_by == me {
                     self.conclude(number, Err(CibError::NotConnected));
                 }
             }
             CibPeer::Whole { document, digest, number, asked_by, only, ring, origin } => {
                 let result = match only {
                     Some(node) if node != me => return,
-                    _ if ring != self.unity.ring() => Err(CibError::NotConnected),
+                    _ if ring != self.in_sync.ring() => Err(CibError::NotConnected),
                     Some(_) => self.install(now, document, &digest, origin),
                     None => {
                         let which = (asked_by, number);
                         let result = self.synchronise(now, which, document, &digest, origin);
-                        self.consider_unity(now);
+                        self.update_in_sync(now);
                         result
                     }
                 };
@@ -366,7 +366,7 @@ impl<H: Host> Manager<H> {
                     self.emit(Output::Send(sender, CibPeer::Pong { number, digest }));
                 }
             }
-            CibPeer::Pong { number: compressed::NO_PING, .. } => self.unity.may_lack_cib(sender),
+            CibPeer::Pong { number: compressed::NO_PING, .. } => self.in_sync.may_lack_cib(sender),
             CibPeer::Pong { number, digest } => self.compare(now, sender, number, &digest),
             CibPeer::Persist { .. } if sender == me => {}
             CibPeer::Persist { number } => self.persist_for(now, sender, number),

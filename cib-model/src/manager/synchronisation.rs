@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use cluster_types::{NodeId, Now};
 
-use super::certificate::Certificate;
 use super::interface::{Host, Mutation, Output};
 use super::message::{CibError, CibPeer, CibUpdate, UpdateOrigin};
+use super::quorate_version::QuorateVersion;
 use super::shared::SharedDocument;
 use super::state::Manager;
 use super::{compressed, history};
@@ -96,7 +96,7 @@ impl<H: Host> Manager<H> {
         ring: u64,
     ) {
         let is_large = history::has_more_nodes(&self.document, self.settings.pack_above);
-        if is_large && self.unity.is_beyond_doubt() {
+        if is_large && self.in_sync.is_beyond_doubt() {
             self.perhaps_needless.insert(number, (from, ring));
             self.broadcast(CibPeer::Apply { number, origin, updates: Vec::new(), dry_run: false });
         } else {
@@ -106,9 +106,9 @@ impl<H: Host> Manager<H> {
 
     /// That empty change is delivered.
     pub(super) fn synchronise_if_needed(&mut self, number: u64, from: NodeId, ring: u64) {
-        if ring == self.unity.ring() && self.unity.is_beyond_doubt() {
+        if ring == self.in_sync.ring() && self.in_sync.is_beyond_doubt() {
             self.conclude(number, Ok(None));
-        } else if !self.unity.group().contains(&from) {
+        } else if !self.in_sync.group().contains(&from) {
             self.conclude(number, Err(CibError::NotConnected));
         } else {
             self.ask_for_whole(number, from, ring);
@@ -134,7 +134,7 @@ impl<H: Host> Manager<H> {
         } else {
             self.whole().into()
         };
-        let ring = self.unity.ring();
+        let ring = self.in_sync.ring();
         self.broadcast(CibPeer::Whole { document, digest, number, asked_by, only, ring, origin });
     }
 
@@ -149,14 +149,14 @@ impl<H: Host> Manager<H> {
     ) -> Result<(), CibError> {
         let Some(question) = self.questions.answer(asked_by, number) else {
             // It was asked for before this manager came, so this one is another to those that were there.
-            self.unity.unite(BTreeSet::new());
+            self.in_sync.unite(BTreeSet::new());
             self.install(now, document, digest, origin)?;
             self.review_open();
             return Ok(());
         };
         let Some(since) = question.since else { return Err(CibError::NotConnected) };
         if H::planted(Mutation::ForgetOvertaken) {
-            self.unity.unite(question.group);
+            self.in_sync.unite(question.group);
             return self.install(now, document, digest, origin);
         }
         // The digest of a large CIB takes long, and is compared anyway once the cluster is quiet.
@@ -174,7 +174,7 @@ impl<H: Host> Manager<H> {
             }
             self.review_open();
         }
-        self.unity.unite(question.group);
+        self.in_sync.unite(question.group);
         Ok(())
     }
 
@@ -203,7 +203,7 @@ impl<H: Host> Manager<H> {
 
     pub(super) fn compare(&mut self, now: Now, sender: NodeId, number: u64, digest: &str) {
         // Until a join has settled whose CIB the cluster has, a DC of before may be the one that lacks something.
-        let settled = self.primary && !self.unity.is_open();
+        let settled = self.primary && !self.in_sync.is_open();
         let current = settled && self.pinged.as_ref().is_some_and(|(last, _)| *last == number);
         let Some((_, mine)) = self.pinged.clone().filter(|_| current) else { return };
         if mine != digest {
@@ -214,38 +214,38 @@ impl<H: Host> Manager<H> {
         }
     }
 
-    /// The attributes of the CIB, and the certificate.
+    /// The attributes of the CIB, and the last quorate version.
     pub(super) fn generation(&self) -> Document {
         let mut generation = Document::new("generation_tuple");
         let root = generation.root_id();
         for (name, value) in self.document.root().attributes() {
             generation.set_attribute(root, name, value);
         }
-        self.certificate.write(&mut generation);
+        self.quorate_version.write(&mut generation);
         generation
     }
 
-    fn renew_certificate(&mut self) {
-        let certificate = Certificate::new(self.unity.ring(), &self.document);
-        if !self.certified || self.certificate.ring == certificate.ring {
+    fn renew_quorate_version(&mut self) {
+        let quorate_version = QuorateVersion::new(self.in_sync.ring(), &self.document);
+        if !self.certified || self.quorate_version.ring == quorate_version.ring {
             return;
         }
-        self.certificate = certificate;
+        self.quorate_version = quorate_version;
         self.save(None);
     }
 
     /// What happened to the ring, the group or the replica may have settled whose CIB the cluster has.
-    pub(super) fn consider_unity(&mut self, now: Now) {
-        if self.unity.is_quorate() {
+    pub(super) fn update_in_sync(&mut self, now: Now) {
+        if self.in_sync.is_quorate() {
             // One that stood still may come into a later ring without having been in a minority.
-            self.certified &= self.unity.has_kept_up();
-            self.certified |= self.unity.is_whole();
-            self.renew_certificate();
-        } else if self.unity.is_minority() {
+            self.certified &= self.in_sync.has_kept_up();
+            self.certified |= self.in_sync.is_whole();
+            self.renew_quorate_version();
+        } else if self.in_sync.is_minority() {
             self.certified = false;
         }
         if !self.awaits_join() {
-            // The certificate that they rest on has to be durable, too.
+            // The last quorate version that they rest on has to be durable, too.
             for (number, updates) in std::mem::take(&mut self.open) {
                 self.wait_for_disk(now, number, self.saves, updates);
             }

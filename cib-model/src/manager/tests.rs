@@ -50,7 +50,7 @@ impl Group {
                 Settings::new(id(index), "n"),
                 Program,
                 cib.clone(),
-                Certificate::default(),
+                QuorateVersion::default(),
             )
         };
         let managers = cibs.iter().enumerate().map(manager).collect();

@@ -432,7 +432,7 @@ fn ping_interval(probing: &Probing, nodes: usize) -> Duration {
     if crate::scale::is_large(nodes) { probing.interval } else { probing.interval.min(LONGEST) }
 }
 
-/// A link that is not pinged within its time-out goes up and down all the time.
+/// A link that is not pinged within its timeout goes up and down all the time.
 fn warn_of_rare_pings(
     map: &ConfigurationMap,
     interfaces: &BTreeMap<u8, Interface>,

@@ -91,7 +91,7 @@ impl TotemTiming {
         map: &ConfigurationMap,
         explicit_retransmit: bool,
     ) -> Result<(), ConfigurationError> {
-        // A value that is not given follows from others, the token time-out in the end.
+        // A value that is not given follows from others, the token timeout in the end.
         let least = |name: &str, key: &str, value: u64, least: u64| {
             let text =
                 format!("The {name} parameter ({value} ms) may not be less than ({least} ms).");

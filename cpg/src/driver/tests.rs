@@ -60,7 +60,7 @@ fn a_node_that_cannot_send_or_does_not_run_says_so() {
     let sends = Trouble::CannotForm(Fault::SendFailures);
     until(&mut driver, "nothing can be sent", |trouble| *trouble == sends);
     let away = Duration::from_millis(300);
-    std::thread::sleep(away); // longer than four fifths of the token time-out of 200 ms
+    std::thread::sleep(away); // longer than four fifths of the token timeout of 200 ms
     let missed = |trouble: &Trouble| matches!(trouble, Trouble::NotScheduled(m) if m.delay >= away);
     until(&mut driver, "it did not run", missed);
     assert!(driver.schedule_misses().any(|miss| miss.delay >= away));

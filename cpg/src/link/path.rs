@@ -144,7 +144,7 @@ impl Path {
         }
     }
 
-    /// True if it rested; its time-out counts from now then.
+    /// True if it rested; its timeout counts from now then.
     pub(super) fn end_rest(&mut self, now: Time) -> bool {
         if self.rests {
             self.last_answer = Some(now);
@@ -179,7 +179,7 @@ impl Path {
         self.hurry(self.last_ping + apart);
     }
 
-    /// The same, and backing off begins anew.
+    /// The same, and resets the back-off.
     pub(super) fn insist(&mut self, apart: Duration) {
         self.asked = None;
         self.retry(apart.min(EAGER));

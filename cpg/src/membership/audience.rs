@@ -13,9 +13,9 @@ use crate::time::Time;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How often a node that does not answer is asked before the consensus time-out.
+/// How often a node that does not answer is asked before the consensus timeout.
 const ATTEMPTS: u32 = 8;
-/// Consensus time-outs for which lower nodes are relied on. They cannot see a broken link between two others.
+/// Consensus timeouts for which lower nodes are relied on. They cannot see a broken link between two others.
 const RELIANCE: u32 = 2;
 
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Audience {
         }
     }
 
-    /// Leaves the asking to lower nodes for now. Gives the new end of the consensus time-out, if they are still relied on.
+    /// Leaves the asking to lower nodes for now. Gives the new end of the consensus timeout, if they are still relied on.
     pub(super) fn rely(&mut self, timing: &Timing, now: Time) -> Option<Time> {
         (now < self.relies_until).then(|| {
             self.ask_all = now + self.patience;

@@ -13,7 +13,7 @@ use crate::outsiders::Sighting;
 use crate::time::Time;
 use std::collections::BTreeSet;
 
-/// Longest penalty, as a power of two of the consensus time-out.
+/// Longest penalty, as a power of two of the consensus timeout.
 const LONGEST_PENALTY: u32 = 3;
 
 /// In a large cluster a ring is announced to so many of the lowest nodes outside, and to as many others in turn.

@@ -137,7 +137,7 @@ impl Custody {
         env.statistics.token_retransmits += 1;
         env.send_encoded(to, token);
         // A copy too many is dropped by its receiver; one too few costs the ring. Ten or more fit into
-        // the token time-out, enough for links that lose every third datagram.
+        // the token timeout, enough for links that lose every third datagram.
         self.wait = (self.wait * 3 / 2).min(env.configuration.timing.token_retransmit / 3);
         self.again = Some(now + self.wait);
     }

@@ -1,5 +1,5 @@
 //! Exhaustive exploration of small clusters: every order of a bounded number of arrivals, losses,
-//! time-outs, submissions and crashes, each followed by calm in which all must come together.
+//! timeouts, submissions and crashes, each followed by calm in which all must come together.
 //!
 //! `CPG_EXPLORATION_DEPTH` sets the number of free choices.
 

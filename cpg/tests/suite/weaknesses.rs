@@ -1,5 +1,5 @@
 //! One test for each weakness of corosync's protocol that this crate avoids, on the in-memory
-//! cluster (token time-out 1 s, 0.1 ms from node to node). The tests are named `w` and a number.
+//! cluster (token timeout 1 s, 0.1 ms from node to node). The tests are named `w` and a number.
 //! Those of the parts below the ring are beside their code: `w15` in `ring::flow`, `w17` and `w18`
 //! in `driver::outbound`, `w19` in `link`, `w20` in `endpoint`. The same faults occur on real
 //! networks in `network` and at random in `simulation`.
@@ -82,7 +82,7 @@ fn gathers(cluster: &Cluster, node: u32) -> u64 {
     cluster.node(id(node)).unwrap().protocol().statistics().gather_entered
 }
 
-/// Slow failure detection: the others go on long before token time-out and consensus have passed, but not
+/// Slow failure detection: the others go on long before token timeout and consensus have passed, but not
 /// without asking each other.
 #[test]
 fn w01_a_death_with_evidence_is_detected_within_the_token_time_out() {

@@ -21,7 +21,7 @@ const TRY_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct CommandId(pub u64);
 
-/// One agent execution, queued, delayed or under way.
+/// One agent execution, queued, delayed or in flight.
 #[derive(Debug, Clone)]
 pub(super) struct Command {
     pub device: DeviceId,

@@ -158,14 +158,14 @@ impl Executor {
             Seconds::ZERO => DEFAULT_QUERY_TIMEOUT,
             timeout => timeout,
         };
-        let under_way = self.queued(device).into_iter().find(|command| {
+        let in_flight = self.queued(device).into_iter().find(|command| {
             self.command(*command).is_some_and(|command| {
                 command.action == action
                     && command.target == target
                     && matches!(command.purpose, Purpose::Searches(_))
             })
         });
-        if let Some(command) = under_way.and_then(|command| self.command_mut(command)) {
+        if let Some(command) = in_flight.and_then(|command| self.command_mut(command)) {
             if let Purpose::Searches(searches) = &mut command.purpose {
                 searches.push(id);
             }

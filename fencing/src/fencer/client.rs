@@ -233,8 +233,8 @@ impl Fencer {
         record.stand_in = true;
         record.call = Some(call);
         self.history.insert(record);
-        let patience = order.timeout.with_allowance().max(Seconds(1));
-        self.timers.arm(Timer::Total(query.operation), now.elapsed + patience.duration());
+        let wait_limit = order.timeout.with_allowance().max(Seconds(1));
+        self.timers.arm(Timer::Total(query.operation), now.elapsed + wait_limit.duration());
         let relay = Relay {
             stand_in: query.operation,
             target: order.target,

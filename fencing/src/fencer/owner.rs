@@ -48,8 +48,8 @@ impl Fencer {
         let levels = self.topology.levels(&task.target, &self.attributes);
         let conduct = Conduct::new(query.operation, task, levels, self.active.len());
         let id = query.operation;
-        let patience = query.base.with_allowance().max(Seconds(1));
-        self.timers.arm(Timer::Query(id), now.elapsed + patience.duration());
+        let wait_limit = query.base.with_allowance().max(Seconds(1));
+        self.timers.arm(Timer::Query(id), now.elapsed + wait_limit.duration());
         self.conducts.insert(id, conduct);
         self.log_conduct(id);
         self.broadcast(Message::Query(query));
@@ -93,8 +93,8 @@ impl Fencer {
         if let (true, Some(total)) = (merged, record.total) {
             // The result of the other operation may be lost with its owner; this one does not
             // wait for it beyond all measure.
-            let patience = total.plus(record.base).with_allowance().max(Seconds(1));
-            self.timers.arm(Timer::Total(record.id), now.elapsed + patience.duration());
+            let wait_limit = total.plus(record.base).with_allowance().max(Seconds(1));
+            self.timers.arm(Timer::Total(record.id), now.elapsed + wait_limit.duration());
             record
                 .call
                 .into_iter()

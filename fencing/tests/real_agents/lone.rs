@@ -97,23 +97,23 @@ impl Lone {
     }
 
     pub fn wait(&mut self, call: CallId) -> Response {
-        let patience = Instant::now() + Duration::from_secs(120);
+        let wait_limit = Instant::now() + Duration::from_secs(120);
         loop {
             for (answered, response) in self.standalone.take_replies() {
                 if answered == call && !matches!(response, Response::Timeout(_)) {
                     return response;
                 }
             }
-            assert!(Instant::now() < patience, "no answer");
+            assert!(Instant::now() < wait_limit, "no answer");
             self.standalone.turn(Duration::from_millis(200)).expect("a turn");
         }
     }
 
     /// Goes on until this holds, which it must in time.
     pub fn turn_until(&mut self, holds: impl Fn() -> bool) {
-        let patience = Instant::now() + Duration::from_secs(60);
+        let wait_limit = Instant::now() + Duration::from_secs(60);
         while !holds() {
-            assert!(Instant::now() < patience, "it never came to hold");
+            assert!(Instant::now() < wait_limit, "it never came to hold");
             self.standalone.turn(Duration::from_millis(20)).expect("a turn");
         }
     }

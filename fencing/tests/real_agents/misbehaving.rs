@@ -292,8 +292,8 @@ fn parallel_runs_stay_within_the_limit_of_the_device() {
         })
         .collect();
     let mut answered = 0;
-    let patience = Instant::now() + Duration::from_secs(120);
-    while answered < calls.len() && Instant::now() < patience {
+    let wait_limit = Instant::now() + Duration::from_secs(120);
+    while answered < calls.len() && Instant::now() < wait_limit {
         lone.standalone.turn(Duration::from_millis(100)).unwrap();
         let replies = lone.standalone.take_replies();
         answered += replies

@@ -90,7 +90,7 @@ impl Tour {
         let input = Input::Request { call, client, privileged: true, request };
         self.shown.add("input", format!("{input:?}"));
         self.driver.handle(self.poll.registry(), &mut self.shown, input);
-        let patience = Instant::now() + Duration::from_secs(120);
+        let wait_limit = Instant::now() + Duration::from_secs(120);
         loop {
             self.hear_itself();
             let answer = self.shown.replies.drain(..).find(|(answered, response)| {
@@ -100,7 +100,7 @@ impl Tour {
             if let Some((_, response)) = answer {
                 return response;
             }
-            assert!(Instant::now() < patience, "no answer");
+            assert!(Instant::now() < wait_limit, "no answer");
             self.look_at_processes();
             self.turn();
         }

@@ -219,9 +219,9 @@ mod tests {
                 // Its group has a member still, so the id is no other's.
                 kill_process_group(group, Signal::KILL).unwrap();
             }
-            let patience = Instant::now() + Duration::from_secs(60);
+            let wait_limit = Instant::now() + Duration::from_secs(60);
             while is_alive(pid) {
-                assert!(Instant::now() < patience, "{pid} runs on");
+                assert!(Instant::now() < wait_limit, "{pid} runs on");
                 std::thread::sleep(Duration::from_millis(10));
             }
         }

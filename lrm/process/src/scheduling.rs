@@ -46,8 +46,8 @@ pub enum Precedence {
 /// Fails if the kernel rejects every method.
 #[doc(alias = "raise_priority")]
 pub fn run_first() -> io::Result<Precedence> {
-    // A child begins anew. Were it to go back by itself, what it ran before would count against
-    // it by its new weight, and it would wait for long.
+    // The kernel resets a child's priority. If the child did so itself, the CPU time that it had
+    // used would be charged at its new weight, and it would wait for a long time.
     let flags = libc::SCHED_FLAG_RESET_ON_FORK as u64;
     let real_time = Attributes {
         flags,

@@ -26,7 +26,7 @@ const STARTED: u8 = 2;
 const SLACK_NS: u64 = 2_000_000_000;
 
 /// How long the lock may outlive its executor: a child of it holds the file until it runs its program.
-const LOCK_PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An agent that an earlier executor left running.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,7 +70,7 @@ impl Journal {
             io::ErrorKind::ReadOnlyFilesystem => File::open(path),
             _ => Err(error),
         })?;
-        if !locks_within(&file, LOCK_PATIENCE) {
+        if !locks_within(&file, LOCK_TIMEOUT) {
             let text = format!(
                 "the agent journal {} is in use by another running executor",
                 path.display()
@@ -186,10 +186,10 @@ impl Slot {
 }
 
 /// Whether nobody else holds the file, or no longer.
-fn locks_within(file: &File, patience: Duration) -> bool {
+fn locks_within(file: &File, wait_limit: Duration) -> bool {
     let begun = Instant::now();
     while let Err(TryLockError::WouldBlock) = file.try_lock() {
-        if begun.elapsed() >= patience {
+        if begun.elapsed() >= wait_limit {
             return false;
         }
         std::thread::sleep(Duration::from_millis(5));

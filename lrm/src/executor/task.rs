@@ -100,7 +100,7 @@ pub(super) enum Phase {
     Queued(Queued),
     /// A repetition is due and waits for its resource.
     Due(Due),
-    /// A run is under way.
+    /// A run is in flight.
     Running(Running),
     /// Waiting for its interval to pass.
     Resting,
@@ -118,7 +118,7 @@ pub(super) struct Due {
     pub(super) since: Duration,
 }
 
-/// A run under way.
+/// A run in flight.
 #[derive(Debug)]
 pub(super) struct Running {
     pub(super) run: RunId,

@@ -85,7 +85,7 @@ enum Phase {
     Finding,
     /// The unit's load state is awaited.
     Judging,
-    /// `LoadUnit` is under way.
+    /// `LoadUnit` is in flight.
     Loading,
     /// The active state is awaited.
     Reading,
@@ -109,7 +109,7 @@ const RESTART: &str = SERVICE_PROPERTIES[0];
 const TYPE: &str = SERVICE_PROPERTIES[1];
 const REMAINS: &str = SERVICE_PROPERTIES[2];
 
-/// The most removed jobs that are kept while a call is under way.
+/// The most removed jobs that are kept while a call is in flight.
 const MOST_REMOVED: usize = 256;
 
 /// The state of one resource action on a systemd unit. Create it with [`begin`](Self::begin), then pass in the result

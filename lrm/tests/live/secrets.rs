@@ -73,9 +73,9 @@ fn places(parameters: &[(&str, &str)], secret: &str) -> Vec<&'static str> {
     for request in requests {
         see("request", &format!("{request:?} {:?}", rig.driver.executor()));
         rig.execute(request).unwrap();
-        let patience = Instant::now() + Duration::from_secs(90);
+        let wait_limit = Instant::now() + Duration::from_secs(90);
         'run: loop {
-            assert!(Instant::now() < patience, "no result");
+            assert!(Instant::now() < wait_limit, "no result");
             rig.driver.turn(Some(ms(20))).unwrap();
             see(
                 "journal",

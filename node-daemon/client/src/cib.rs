@@ -227,8 +227,8 @@ impl Changes {
     /// Waits for the next change, and returns a `notify` element with the diff.
     ///
     /// # Errors
-    /// When the timeout `patience` expires, or the connection is closed.
-    pub fn next(&mut self, patience: Duration) -> Result<String, ClientError> {
-        self.0.event(patience)
+    /// When `wait_limit` expires, or the connection is closed.
+    pub fn next(&mut self, wait_limit: Duration) -> Result<String, ClientError> {
+        self.0.event(wait_limit)
     }
 }

@@ -14,7 +14,7 @@ pub struct Controller {
     client: Client,
     name: String,
     count: u32,
-    patience: Duration,
+    wait_limit: Duration,
 }
 
 /// The addressing and contents of a request to the controller.
@@ -39,7 +39,7 @@ impl Controller {
         let client = Client::connect(place, Endpoint::Controller)?;
         let pid = std::process::id();
         let mut controller =
-            Controller { client, name: format!("{pid}_{program}"), count: 0, patience: TIMEOUT };
+            Controller { client, name: format!("{pid}_{program}"), count: 0, wait_limit: TIMEOUT };
         let mut options = Document::new("options");
         let root = options.root_id();
         let pid = pid.to_string();
@@ -60,8 +60,8 @@ impl Controller {
 
     /// Sets the timeout for answers.
     #[doc(alias = "timeout")]
-    pub fn with_patience(self, patience: Duration) -> Controller {
-        Controller { patience, ..self }
+    pub fn with_wait_limit(self, wait_limit: Duration) -> Controller {
+        Controller { wait_limit, ..self }
     }
 
     fn send(&mut self, task: &str, request: &Request<'_>) -> Result<(), ClientError> {
@@ -77,7 +77,7 @@ impl Controller {
     pub fn ask(&mut self, task: &str, request: &Request<'_>) -> Result<Document, ClientError> {
         self.send(task, request)?;
         loop {
-            let answer = self.client.event(self.patience)?;
+            let answer = self.client.event(self.wait_limit)?;
             if let Ok(answer) = Document::parse(&answer) {
                 return Ok(answer);
             }

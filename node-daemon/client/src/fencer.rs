@@ -17,7 +17,7 @@ pub struct Fencer {
     client: Client,
     call: u32,
     timeout: u32,
-    patience: Duration,
+    wait_limit: Duration,
 }
 
 /// The result of a request to the fencer.
@@ -99,13 +99,13 @@ impl Fencer {
         );
         client.ask(&register.root().to_xml_compact(), TIMEOUT)?;
         // Whoever does the work gets all the time there is.
-        let patience = Duration::from_secs(u64::from(timeout) + 10);
-        Ok(Fencer { client, call: 1, timeout, patience })
+        let wait_limit = Duration::from_secs(u64::from(timeout) + 10);
+        Ok(Fencer { client, call: 1, timeout, wait_limit })
     }
 
     /// Sets how long to wait for answers.
-    pub fn with_patience(self, patience: Duration) -> Fencer {
-        Fencer { patience, ..self }
+    pub fn with_wait_limit(self, wait_limit: Duration) -> Fencer {
+        Fencer { wait_limit, ..self }
     }
 
     /// The timeout for calls, in seconds.
@@ -144,7 +144,7 @@ impl Fencer {
         data: Option<&Document>,
     ) -> Result<Ended, ClientError> {
         let message = self.message(operation, SYNCHRONOUS_SELF | options, data);
-        self.client.ask(&message, self.patience).map(|text| Ended::read(&text))
+        self.client.ask(&message, self.wait_limit).map(|text| Ended::read(&text))
     }
 
     /// Requests fencing of a node and waits for the result, with the timeout that the fencer reports.
@@ -154,14 +154,14 @@ impl Fencer {
     pub fn fence(&mut self, order: &Document) -> Result<Ended, ClientError> {
         let message = self.message("st_fence", 2, Some(order));
         self.client.send(&message, false, TIMEOUT)?;
-        let mut patience = self.patience;
+        let mut wait_limit = self.wait_limit;
         loop {
-            let ended = Ended::read(&self.client.event(patience)?);
+            let ended = Ended::read(&self.client.event(wait_limit)?);
             let root = ended.document.root();
             match root.name() {
                 "st-async-timeout-value" => {
                     let seconds = root.attribute("st_timeout").and_then(|s| s.parse::<u64>().ok());
-                    patience = Duration::from_secs(seconds.unwrap_or(0).min(86_400) + 10);
+                    wait_limit = Duration::from_secs(seconds.unwrap_or(0).min(86_400) + 10);
                 }
                 _ if root.attribute("st_op") == Some("st_fence") => return Ok(ended),
                 _ => {}

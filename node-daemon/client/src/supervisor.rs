@@ -47,10 +47,10 @@ impl Supervisor {
     /// Makes the node leave the cluster and shut down, and waits until it stops responding.
     ///
     /// # Errors
-    /// When the supervisor does not answer, or is still running after the timeout `patience`.
-    pub fn shut_down(mut self, patience: Duration) -> Result<(), ClientError> {
+    /// When the supervisor does not answer, or is still running after `wait_limit`.
+    pub fn shut_down(mut self, wait_limit: Duration) -> Result<(), ClientError> {
         self.order("quit")?;
-        let end = Instant::now() + patience;
+        let end = Instant::now() + wait_limit;
         while Instant::now() < end {
             match self.client.event(end - Instant::now()) {
                 Ok(_) => {}

@@ -22,7 +22,7 @@ pub const USUAL_SCHEMA: &str = "pacemaker-3.9";
 /// The feature set of Pacemaker 3.0.0, which the tools of every 3.x release accept.
 const PACEMAKER_3: &str = "3.20.0";
 /// How long `cibadmin` may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WAIT_LIMIT: Duration = Duration::from_secs(5);
 /// Most bytes of an empty CIB.
 const LONGEST: usize = 1 << 16;
 
@@ -77,7 +77,7 @@ impl Understood {
         let mut command = Command::new(program);
         command.arg("--empty").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().ok()?;
-        let text = child.stdout.take().map(|output| read(output, Instant::now() + PATIENCE));
+        let text = child.stdout.take().map(|output| read(output, Instant::now() + WAIT_LIMIT));
         // One that goes on is not waited for.
         let _ = child.kill();
         let _ = child.wait();

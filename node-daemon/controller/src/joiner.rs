@@ -4,7 +4,7 @@
 use cib_model::CibVersion;
 use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
-    Certificate, CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId,
+    CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId, QuorateVersion,
     SharedDocument, SubsystemId,
 };
 
@@ -78,7 +78,7 @@ pub fn send_join_request(cx: &mut Context, dc: NodeId, round: u32, root: &Shared
         return;
     }
     let generation = JoinGeneration {
-        certificate: Certificate::read(root.root()),
+        quorate_version: QuorateVersion::read(root.root()),
         version: CibVersion::of(root.root(), -1).fields(),
         schema: root.root().attribute("validate-with").map(str::to_owned),
     };

@@ -165,11 +165,11 @@ fn node_state(node: &str, attributes: &[(&str, &str)]) -> CibUpdate {
     modify_status(document)
 }
 
-/// What is under way on a Pacemaker Remote node, but not for those who are connected to it now, has no end that
+/// What is in flight on a Pacemaker Remote node, but not for those who are connected to it now, has no end that
 /// anybody hears of, or never got there: those resources are looked for again. `known` are the others.
 pub(crate) fn removal_of_unheard_of(node: &str, known: &[&str]) -> CibUpdate {
     let known: String = known.iter().map(|id| format!("[not(@id='{id}')]")).collect();
-    let under_way = "[lrm_rsc_op[@op-status='-1' and @interval='0']]";
-    let history = format!("lrm_resource{known}{under_way}/lrm_rsc_op");
+    let in_flight = "[lrm_rsc_op[@op-status='-1' and @interval='0']]";
+    let history = format!("lrm_resource{known}{in_flight}/lrm_rsc_op");
     delete_all(format!("/cib/status/node_state[@uname='{node}']//{history}"))
 }

@@ -25,7 +25,7 @@ pub(crate) enum Role {
     /// Stands in an election.
     Candidate,
     Leader(Box<Leader>),
-    /// Waits for operations under way to end.
+    /// Waits for operations in flight to end.
     Stopping,
     Ended,
 }

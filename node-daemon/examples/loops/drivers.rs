@@ -15,7 +15,7 @@ use quorum::device::net::{EmbeddedDevice, NetNotice, NetSettings};
 use crate::Result;
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 pub struct Drivers {
     ring: cpg::driver::Driver,
@@ -101,7 +101,8 @@ fn form_a_ring(directory: &Path) -> Result<cpg::driver::Driver> {
 
     let node = "1".parse()?;
     let addresses = vec![LinkAddress { link: 0, address: "127.0.0.1:0".parse()? }];
-    let endpoint = EndpointConfiguration::new(node, vec![Peer { node, addresses }], PATIENCE, None);
+    let endpoint =
+        EndpointConfiguration::new(node, vec![Peer { node, addresses }], WAIT_LIMIT, None);
     Ok(Driver::start(DriverConfiguration::new(endpoint, directory))?)
 }
 
@@ -111,7 +112,7 @@ fn call_an_arbiter(tell: Sender<NetNotice>) -> Result<EmbeddedDevice> {
     let (me, port) = ("1".parse()?, listener.local_addr()?.port());
     std::thread::spawn(move || listener.incoming().for_each(drop));
     let settings =
-        NetSettings { port, ..NetSettings::new(me, "example", vec![me], "127.0.0.1", PATIENCE) };
+        NetSettings { port, ..NetSettings::new(me, "example", vec![me], "127.0.0.1", WAIT_LIMIT) };
     let mut device = EmbeddedDevice::new(settings, move |notice| drop(tell.send(notice)))?;
     let ring = quorum::RingId { sequence: 1, representative: me };
     device.act(|device, now| device.synchronising(now, ring, &[me]));
@@ -129,7 +130,7 @@ fn start_a_resource(directory: &Path) -> Result<lrm::driver::Driver> {
     })?;
     let (id, agent) = (ResourceId::new("dummy")?, Arc::new("ocf:understudy:Dummy".parse()?));
     executor.register(Resource { id: id.clone(), agent, drop_recurring: true });
-    executor.execute(ClientId(1), Request::once(id, Action::new("start")?, PATIENCE))?;
+    executor.execute(ClientId(1), Request::once(id, Action::new("start")?, WAIT_LIMIT))?;
     Ok(executor)
 }
 

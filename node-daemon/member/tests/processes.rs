@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use cluster_member::{Cluster, Event, Member};
 
 /// Longest time for anything that is waited for, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 struct Process {
     child: Child,
@@ -56,7 +56,7 @@ impl Process {
     }
 
     fn says(&self) -> String {
-        self.lines.recv_timeout(PATIENCE).expect("a line")
+        self.lines.recv_timeout(WAIT_LIMIT).expect("a line")
     }
 }
 
@@ -66,7 +66,7 @@ fn the_lease_goes_to_another_when_its_holder_is_killed() {
     let port = cluster_lab::reserve_ports(4);
     let mut processes: Vec<Process> = (1..=3).map(|node| start("lease", node, port)).collect();
     let holder = |processes: &mut Vec<Process>| {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_LIMIT;
         loop {
             let held =
                 processes.iter().position(|one| one.lines.try_recv().is_ok_and(|l| l == "held"));
@@ -97,7 +97,7 @@ fn a_node_with_another_key_is_named() {
         Member::start(&cluster, me, directory.path().join(me.to_string())).unwrap()
     };
     let (mut one, mut other) = (member(1, 1), member(2, 2));
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_LIMIT;
     loop {
         one.turn(Some(Duration::from_millis(5))).unwrap();
         other.turn(Some(Duration::from_millis(5))).unwrap();
@@ -128,7 +128,7 @@ fn a_key_that_is_missing_on_one_side_is_named_on_both() {
     let endpoint =
         EndpointConfiguration::new(peers[1].node, peers.to_vec(), Duration::from_secs(1), None);
     let mut keyless = Driver::start(DriverConfiguration::new(endpoint, directory.path())).unwrap();
-    let (end, mut told) = (Instant::now() + PATIENCE, false);
+    let (end, mut told) = (Instant::now() + WAIT_LIMIT, false);
     while !told || keyless.endpoint().refused().is_none_or(|refused| refused.from != first) {
         assert!(Instant::now() < end, "one side is silent");
         member.turn(Some(Duration::from_millis(5))).unwrap();
@@ -149,7 +149,7 @@ fn a_member_runs_in_an_event_loop_that_is_not_its_own() {
     let descriptor = member.as_raw_fd();
     let mut source = mio::unix::SourceFd(&descriptor);
     poll.registry().register(&mut source, mio::Token(0), mio::Interest::READABLE).unwrap();
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_LIMIT;
     while !member.leads() {
         assert!(Instant::now() < end, "it does not lead");
         poll.poll(&mut ready, member.timeout()).unwrap();

@@ -26,7 +26,7 @@ mod sealed;
 mod shared;
 
 pub use address::{Address, SubsystemId, Target};
-pub use cib_model::manager::{Certificate, NoCertificate, SharedDocument, SharedPatch};
+pub use cib_model::manager::{InvalidQuorateVersion, QuorateVersion, SharedDocument, SharedPatch};
 pub use cluster_types::{NodeId, Now};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
 pub use gate::{GateOutput, StartGate};

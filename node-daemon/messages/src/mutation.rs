@@ -11,7 +11,7 @@ pub enum Mutation {
     /// The CIB that the DC chooses in a join replaces a node's CIB only if its version is not lower.
     JoinByVersion,
     /// A restarted node forgets the last quorate version of its CIB.
-    ForgetCertificate,
+    ForgetQuorateVersion,
     /// A DC does not detect other DCs.
     IgnoreOtherDc,
     /// A lost node is treated as if it had shut down cleanly.
@@ -61,7 +61,7 @@ impl Mutation {
         Mutation::ActBeforeVerdict,
         Mutation::TrustFailedFencing,
         Mutation::JoinByVersion,
-        Mutation::ForgetCertificate,
+        Mutation::ForgetQuorateVersion,
         Mutation::IgnoreOtherDc,
         Mutation::ExpectLossOfAll,
         Mutation::ForgetOvertaken,

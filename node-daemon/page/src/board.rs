@@ -300,10 +300,10 @@ impl Board {
         Board::copy(&self.lock())
     }
 
-    /// Waits until the change counter differs from `number`, or until the timeout `patience` expires.
-    pub fn wait(&self, number: u64, patience: Duration) -> Option<Snapshot> {
+    /// Waits until the change counter differs from `number`, or until `wait_limit` expires.
+    pub fn wait(&self, number: u64, wait_limit: Duration) -> Option<Snapshot> {
         let same = |state: &mut State| state.number == number;
-        let waited = self.changed.wait_timeout_while(self.lock(), patience, same);
+        let waited = self.changed.wait_timeout_while(self.lock(), wait_limit, same);
         let (state, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
         (!timeout.timed_out()).then(|| Board::copy(&state))
     }

@@ -314,7 +314,7 @@ impl Row {
     }
 }
 
-/// What is under way comes before what is, and the promoted role before the others.
+/// What is in flight comes before what is, and the promoted role before the others.
 fn rank(role: &'static str) -> (u8, &'static str) {
     let rank = match role {
         "Stopped" => 0,

@@ -18,7 +18,7 @@ pub const MOST_CONNECTIONS: usize = 64;
 /// The maximum number of connections that may be subscribed to events.
 pub const MOST_WATCHERS: usize = 48;
 /// For a request to arrive completely, and for an answer to be taken.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_LIMIT: Duration = Duration::from_secs(10);
 /// Between two signs of life to those who wait for events.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 
@@ -207,7 +207,7 @@ impl Shared {
     fn serve(&self, stream: TcpStream, slot: &Slot) -> io::Result<()> {
         let (peer, here) = (stream.peer_addr()?, stream.local_addr()?);
         stream.set_nodelay(true)?;
-        let timed = Timed { stream, until: Instant::now() + PATIENCE };
+        let timed = Timed { stream, until: Instant::now() + WAIT_LIMIT };
         if let Some(config) = self.access.tls() {
             let connection = rustls::ServerConnection::new(config).map_err(io::Error::other)?;
             return self.converse(rustls::StreamOwned::new(connection, timed), slot, peer, here);
@@ -240,7 +240,7 @@ impl Shared {
                 None => self.answers.answer(&request),
             },
         };
-        channel.timed().until = Instant::now() + PATIENCE;
+        channel.timed().until = Instant::now() + WAIT_LIMIT;
         response.write(&mut channel, with_body)?;
         channel.finish()
     }
@@ -270,7 +270,7 @@ impl Shared {
         let mut snapshot = board.snapshot();
         let mut event = state_event(&snapshot)?;
         loop {
-            channel.timed().until = Instant::now() + PATIENCE;
+            channel.timed().until = Instant::now() + WAIT_LIMIT;
             channel.write_all(event.as_bytes())?;
             channel.flush()?;
             event = match board.wait(snapshot.number, SIGN_OF_LIFE) {

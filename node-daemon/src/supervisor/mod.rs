@@ -2,9 +2,9 @@
 //! cleanly.
 
 mod arguments;
-mod family;
+mod children;
+mod heartbeat;
 mod processes;
-mod pulse;
 mod restarts;
 mod ring_alone;
 
@@ -27,8 +27,8 @@ use cluster_messages::SubsystemId;
 use cluster_node::supervisor::threads::{self, Threads};
 use cluster_node::supervisor::watchdog::{self, ResetTimer};
 use cluster_node::supervisor::{
-    News, boot_mark, failed_start, instance, patience, sbd, send_news, status, stop_envelope,
-    take_down,
+    News, boot_mark, failed_start, instance, sbd, send_news, status, stop_envelope, take_down,
+    wait_limit,
 };
 
 use crate::logging;
@@ -230,6 +230,6 @@ fn run_subsystem_logged(
     let place = places.ipc_directory.clone().map_or(Place::Namespace, Place::Directory);
     let runtime = cluster_configuration::directories::runtime(&places.state, &place);
     let is_orphan = arguments.supervisor != Some(std::os::unix::process::parent_id());
-    family::write_status(&places.state, &runtime, is_orphan, subsystem, status);
+    children::write_status(&places.state, &runtime, is_orphan, subsystem, status);
     ExitCode::from(status)
 }

@@ -12,21 +12,21 @@ use cluster_configuration::sbd::Sbd;
 use cluster_ipc::Place;
 use cluster_messages::{Ending, SubsystemId};
 use cluster_node::wiring::event_loop::EventLoop;
-use cluster_node::wiring::{attribute_snapshot, definitions, precedence, subsystems};
-use cluster_subsystems::messaging::driver::Wish;
+use cluster_node::wiring::{attribute_snapshot, definitions, priority, subsystems};
+use cluster_subsystems::messaging::driver::SupervisorRequest;
 use cluster_subsystems::transport::clock::Clock;
 use cluster_subsystems::transport::connection::Connection;
 use cluster_subsystems::transport::{Mail, Mailboxes, socket};
 use rustix::process::{Signal, kill_process};
 
-use super::family::Family;
+use super::children::Children;
 use super::instance::{self, Instance, Presence};
 use super::restarts::{MAX_RESTARTS, Restarts};
 use super::threads::start_ring;
 use super::watchdog::{self, Guard};
 use super::{
-    DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, boot_mark, failed_start, notify,
-    patience, pulse, sbd, send_news, stop_envelope,
+    DISCONNECTED, FATAL, News, ORDER, PANIC, PlaceArguments, boot_mark, failed_start, heartbeat,
+    notify, sbd, send_news, stop_envelope, wait_limit,
 };
 use crate::logging;
 use crate::signals::StopSignals;
@@ -75,10 +75,10 @@ pub(super) fn run_one(
 fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
     let (sender, receiver) = channel();
     let state = node.state.clone();
-    let tell = move |wish| {
-        let signal = match wish {
-            Wish::FollowLog => Signal::HUP,
-            Wish::ShutDown => Signal::TERM,
+    let tell = move |request| {
+        let signal = match request {
+            SupervisorRequest::FollowLog => Signal::HUP,
+            SupervisorRequest::ShutDown => Signal::TERM,
         };
         let told = instance::supervisor(&state)
             .and_then(|supervisor| Ok(kill_process(supervisor, signal)?));
@@ -123,32 +123,32 @@ pub(super) fn run(
     places: &PlaceArguments,
     sbd: Option<&Sbd>,
 ) -> io::Result<u8> {
-    precedence::take(SubsystemId::Supervisor, node);
+    priority::take(SubsystemId::Supervisor, node);
     cluster_subsystems::transport::make_private(&node.state)?;
     let (sender, receiver) = channel();
     let line = places.command_line();
     // Several nodes on one machine are no classic cluster: its daemons may start beside them.
     let is_classic = node.ipc == Place::Namespace;
     let runtime = cluster_configuration::directories::runtime(&node.state, &node.ipc);
-    let mut family = Family::new(&node.state, runtime, line, is_classic, sender.clone())?;
-    family.export(super::ADDRESSES, &node.resolved_names());
-    sbd.into_iter().flat_map(Sbd::variables).for_each(|(name, value)| family.export(name, value));
+    let mut children = Children::new(&node.state, runtime, line, is_classic, sender.clone())?;
+    children.export(super::ADDRESSES, &node.resolved_names());
+    sbd.into_iter().flat_map(Sbd::variables).for_each(|(name, value)| children.export(name, value));
     let (instance, running) = Instance::claim(&node.state)?;
-    let taken_over = running && family.take_over()?;
+    let taken_over = running && children.take_over()?;
     if running && !taken_over {
         instance.wait_for_subsystems(&node.state)?;
     }
-    let code = match start(node, sbd, &mut family, (sender, &receiver), taken_over) {
-        Ok(guard) => watch(node, &mut family, &receiver, guard),
+    let code = match start(node, sbd, &mut children, (sender, &receiver), taken_over) {
+        Ok(guard) => watch(node, &mut children, &receiver, guard),
         Err(error) => {
             if !boot_mark(node).is_set() {
-                family.release_messaging();
+                children.release_messaging();
             }
             Err(error)
         }
     };
     // After a failure this includes a messaging daemon: the other nodes fence one that leaves the ring at once.
-    family.kill_all();
+    children.kill_all();
     notify("STOPPING=1");
     code
 }
@@ -157,25 +157,25 @@ pub(super) fn run(
 fn start(
     node: &NodeSettings,
     sbd: Option<&Sbd>,
-    family: &mut Family,
+    children: &mut Children,
     (sender, receiver): (Sender<News>, &Receiver<News>),
     taken_over: bool,
 ) -> io::Result<Guard> {
     let for_signals = sender.clone();
     StopSignals::catch()?.forward(move || send_news(&for_signals, News::Stop))?;
     if !taken_over {
-        start_servers(node, family, receiver)?;
+        start_servers(node, children, receiver)?;
         sbd.map_or(Ok(()), |sbd| sbd::await_ping(sbd, node, receiver))?;
     }
     let guard = watchdog::guard(node, sbd, taken_over, sender.clone(), |mailbox| {
         Connection::open(&node.state, SubsystemId::Watchdog)?.wire(mailbox)
     })?;
     if !taken_over {
-        family.start(SubsystemId::Controller)?;
+        children.start(SubsystemId::Controller)?;
         // The watchdog is armed, so news must stay queued for `watch`.
-        wait_for(&family.marker(SubsystemId::Controller), || false)?;
+        wait_for(&children.marker(SubsystemId::Controller), || false)?;
     }
-    pulse::watch(node, sender.clone())?;
+    heartbeat::watch(node, sender.clone())?;
     logging::on_hangup(move || send_news(&sender, News::HangUp))?;
     notify("READY=1");
     log::info!("supervisor: node {} ({}) started", node.name, node.id);
@@ -185,21 +185,21 @@ fn start(
 /// Starts everything but the controller, so no resource starts yet.
 fn start_servers(
     node: &NodeSettings,
-    family: &mut Family,
+    children: &mut Children,
     news: &Receiver<News>,
 ) -> io::Result<()> {
-    if family.attach_messaging()? {
+    if children.attach_messaging()? {
         attribute_snapshot::discard(node);
         definitions::discard_remote(node);
     } else {
         let _ = std::fs::remove_file(socket::socket(&node.state));
-        family.start(SubsystemId::Messaging)?;
+        children.start(SubsystemId::Messaging)?;
         begun(news, &socket::socket(&node.state), is_listening)?;
     }
     for wave in WAVES {
-        wave.iter().try_for_each(|subsystem| family.start(*subsystem))?;
+        wave.iter().try_for_each(|subsystem| children.start(*subsystem))?;
         for subsystem in wave {
-            begun(news, &family.marker(*subsystem), Path::exists)?;
+            begun(news, &children.marker(*subsystem), Path::exists)?;
         }
     }
     Ok(())
@@ -246,7 +246,7 @@ fn wait_for(path: &Path, mut is_cancelled: impl FnMut() -> bool) -> io::Result<(
 
 fn watch(
     node: &NodeSettings,
-    family: &mut Family,
+    children: &mut Children,
     receiver: &Receiver<News>,
     guard: Guard,
 ) -> io::Result<u8> {
@@ -261,17 +261,17 @@ fn watch(
             News::Stop => {
                 stopping = true;
                 log::info!("Node was shut down by a signal");
-                family.signal(SubsystemId::Controller, Signal::TERM);
+                children.signal(SubsystemId::Controller, Signal::TERM);
             }
             News::HangUp => {
                 logging::follow(node);
-                for subsystem in family.subsystems() {
-                    family.signal(subsystem, Signal::HUP);
+                for subsystem in children.subsystems() {
+                    children.signal(subsystem, Signal::HUP);
                 }
             }
             News::Hangs(subsystem) => {
                 log::error!("supervisor: {subsystem} is unresponsive to health checks; killing it");
-                family.signal(subsystem, Signal::KILL);
+                children.signal(subsystem, Signal::KILL);
             }
             News::Ended(SubsystemId::Controller, Ending::Done) => {
                 if !guard.release() {
@@ -279,10 +279,10 @@ fn watch(
                 }
                 for news in deferred {
                     if let News::Ended(subsystem, _) = news {
-                        family.forget(subsystem);
+                        children.forget(subsystem);
                     }
                 }
-                let code = stop_rest(family, receiver);
+                let code = stop_rest(children, receiver);
                 if code == 0 {
                     boot_mark(node).clear();
                 }
@@ -305,7 +305,7 @@ fn watch(
                 return Ok(PANIC);
             }
             News::Ended(subsystem, _) => {
-                family.forget(subsystem);
+                children.forget(subsystem);
                 let Some(pause) = restarts.entry(subsystem).or_default().add(began.elapsed())
                 else {
                     log::error!(
@@ -314,13 +314,13 @@ fn watch(
                     return Ok(1);
                 };
                 for dependant in dependants(subsystem) {
-                    family.signal(*dependant, Signal::KILL);
+                    children.signal(*dependant, Signal::KILL);
                 }
                 log::warn!("supervisor: restarting {subsystem}");
                 thread::sleep(pause);
-                let there = family.marker(subsystem);
+                let there = children.marker(subsystem);
                 let _ = std::fs::remove_file(&there);
-                family.start(subsystem)?;
+                children.start(subsystem)?;
                 // A subsystem also exits when it loses messaging, and that exit may be noticed first.
                 let started = wait_for(&there, || {
                     deferred.extend(receiver.try_iter());
@@ -331,7 +331,7 @@ fn watch(
                 }
                 if stopping && subsystem == SubsystemId::Controller {
                     // The former one was told to move everything away.
-                    family.signal(subsystem, Signal::TERM);
+                    children.signal(subsystem, Signal::TERM);
                 }
             }
         }
@@ -344,18 +344,18 @@ fn fails_fast() -> bool {
 }
 
 /// Stops what is left after the controller, in order.
-fn stop_rest(family: &mut Family, receiver: &Receiver<News>) -> u8 {
+fn stop_rest(children: &mut Children, receiver: &Receiver<News>) -> u8 {
     let mut ended = BTreeSet::new();
-    family.forget(SubsystemId::Controller);
-    family.release_messaging();
-    let running = family.subsystems();
+    children.forget(SubsystemId::Controller);
+    children.release_messaging();
+    let running = children.subsystems();
     let rest = ORDER.into_iter().rev().chain([SubsystemId::Messaging]);
     for subsystem in rest.filter(|subsystem| running.contains(subsystem)) {
-        family.signal(subsystem, Signal::TERM);
+        children.signal(subsystem, Signal::TERM);
         while !ended.contains(&subsystem) {
-            match receiver.recv_timeout(patience(subsystem)) {
+            match receiver.recv_timeout(wait_limit(subsystem)) {
                 Ok(News::Ended(other, _)) => {
-                    family.forget(other);
+                    children.forget(other);
                     ended.insert(other);
                 }
                 Ok(_) => {}

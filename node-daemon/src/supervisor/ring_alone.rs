@@ -10,14 +10,14 @@ use std::time::Duration;
 use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_messages::SubsystemId;
-use cluster_node::wiring::precedence;
-use cluster_subsystems::messaging::driver::{RingLoop, Wish};
+use cluster_node::wiring::priority;
+use cluster_subsystems::messaging::driver::{RingLoop, SupervisorRequest};
 use cluster_subsystems::transport::clock::Clock;
 use cluster_subsystems::transport::{Mail, Mailboxes, socket};
 use rustix::process::{Signal, kill_process};
 
 use super::instance::{self, Instance};
-use super::{PANIC, boot_mark, family, notify, status, stop_envelope};
+use super::{PANIC, boot_mark, children, notify, status, stop_envelope};
 use crate::logging;
 use crate::signals::StopSignals;
 
@@ -39,7 +39,7 @@ pub(super) fn run(node: &NodeSettings, wait_for_node: bool) -> io::Result<u8> {
     let was_diskless = is_diskless();
     let code = serve(node)?;
     let runtime = cluster_configuration::directories::runtime(&node.state, &node.ipc);
-    family::write_status(&node.state, &runtime, true, SubsystemId::Messaging, code);
+    children::write_status(&node.state, &runtime, true, SubsystemId::Messaging, code);
     // systemd stops sbd together with this unit, and sbd then disarms the watchdog on which the other nodes rely.
     if code == 0 && (was_diskless || is_diskless()) && boot_mark(node).is_set() {
         log::error!("messaging: stopped without a clean shutdown of the resources; self-fencing");
@@ -83,13 +83,13 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
         node.name,
         node.id
     );
-    // The others take a node for dead that does not get to answer for the token time-out.
-    precedence::take(SubsystemId::Messaging, node);
+    // The others take a node for dead that does not get to answer for the token timeout.
+    priority::take(SubsystemId::Messaging, node);
     let state = node.state.clone();
-    let tell = move |wish| match (wish, instance::supervisor(&state)) {
-        (Wish::FollowLog, Ok(supervisor)) => signal(supervisor, Signal::HUP),
-        (Wish::FollowLog, Err(_)) => {}
-        (Wish::ShutDown, _) => stop(),
+    let tell = move |request| match (request, instance::supervisor(&state)) {
+        (SupervisorRequest::FollowLog, Ok(supervisor)) => signal(supervisor, Signal::HUP),
+        (SupervisorRequest::FollowLog, Err(_)) => {}
+        (SupervisorRequest::ShutDown, _) => stop(),
     };
     let ending = ring.telling(Box::new(tell)).run(&mailboxes).map_err(io::Error::other)?;
     notify("STOPPING=1");

@@ -42,7 +42,7 @@ impl Log for Chronicle {
             println!("{:12.6} node{node} {}", now.as_secs_f64(), record.args());
         }
         // No simulated configuration has orderings that form a circle.
-        assert!(!record.target().ends_with("passes::circles"), "a circle: {}", record.args());
+        assert!(!record.target().ends_with("passes::cycles"), "a cycle: {}", record.args());
     }
 
     fn flush(&self) {}

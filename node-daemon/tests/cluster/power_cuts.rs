@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use cib_model::Document;
 use cib_model::patch::{AttributeOrder, Patch};
 use cluster_messages::SharedPatch;
-use cluster_subsystems::cib::{Certificate, Loaded, Store};
+use cluster_subsystems::cib::{Loaded, QuorateVersion, Store};
 
 use crate::world::{Disk, VirtualStore};
 
@@ -33,8 +33,8 @@ pub fn history(seed: u64) {
             epoch += 1;
             let new = numbered(epoch);
             let patch = Patch::between(&document, &new, AttributeOrder::Significant).unwrap();
-            let certificate = Certificate { ring: epoch, version: [0; 3] };
-            store.save(&Arc::new(new.clone()), &SharedPatch::new(patch), certificate);
+            let quorate_version = QuorateVersion { ring: epoch, version: [0; 3] };
+            store.save(&Arc::new(new.clone()), &SharedPatch::new(patch), quorate_version);
             document = new;
             if random.bool() {
                 disk.lock().unwrap().sync();

@@ -214,7 +214,7 @@ pub fn with_init_defaults(xml: &str) -> String {
     cib.to_xml()
 }
 
-/// A story under way.
+/// A story in flight.
 pub struct Scene {
     pub world: World,
     mark: usize,
@@ -222,7 +222,7 @@ pub struct Scene {
 }
 
 /// Longest time in which a cluster must come to rest.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 /// Tells a story with several orders of events, or with the one of `CLUSTER_SEED`, in all detail.
 pub fn each_seed(story: impl Fn(u64)) {
@@ -246,7 +246,7 @@ impl Scene {
 
     /// Waits for a condition, at most as long as a cluster may need to come to rest.
     pub fn until(&mut self, what: &str, condition: impl FnMut(&World) -> bool) {
-        let end = self.world.now + PATIENCE;
+        let end = self.world.now + WAIT_LIMIT;
         let met = self.world.run_until(end, condition);
         assert!(met, "{what} does not come:\n{}{}", self.world.states(), self.report());
     }

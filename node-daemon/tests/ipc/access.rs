@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use nix::unistd::{Group, Uid, User};
 
-use super::{Cib, Client, Endpoint, Node, PATIENCE};
+use super::{Cib, Client, Endpoint, Node, WAIT_LIMIT};
 
 /// A user of this machine while the test runs.
 struct Member(User);
@@ -23,7 +23,7 @@ impl Member {
         // Process ids do not tell runs apart: each may have a namespace of its own for them.
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
         let name = format!("understudy{:x}", now.as_nanos());
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_LIMIT;
         // Another who changes the users of this machine may hold the lock.
         loop {
             let mut useradd = Command::new("useradd");
@@ -142,7 +142,7 @@ fn no_user_can_lock_root_out() {
                 (0..4200).map(|_| UnixStream::connect(&socket).unwrap()).collect();
             // The node closes the oldest of them. On a busy host, the backlog takes longer than a handshake may.
             let mut evicted = &idle[4000];
-            evicted.set_read_timeout(Some(PATIENCE)).unwrap();
+            evicted.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
             std::io::copy(&mut evicted, &mut std::io::sink()).unwrap();
             let error = Client::connect(&place, Endpoint::CibWrite).unwrap_err();
             assert!(format!("{error:?}").contains(refusal), "{error:?}");

@@ -17,7 +17,7 @@ use cluster_ipc::Endpoint;
 use cluster_ipc::client::{Client, ClientError};
 use node::Node;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 struct Cib {
     client: Client,
@@ -28,7 +28,7 @@ impl Cib {
     fn open(node: &Node, endpoint: Endpoint) -> Cib {
         let mut client = Client::connect(&node.place(), endpoint).unwrap();
         let register = r#"<cib_command t="cib" cib_op="register" cib_clientname="test"/>"#;
-        let reply = Document::parse(&client.ask(register, PATIENCE).unwrap()).unwrap();
+        let reply = Document::parse(&client.ask(register, WAIT_LIMIT).unwrap()).unwrap();
         assert_eq!(reply.root().attribute("cib_op"), Some("register"));
         assert!(reply.root().attribute("cib_clientid").is_some());
         Cib { client, call: 1 }
@@ -46,7 +46,7 @@ impl Cib {
         let text = format!(
             r#"<cib_command t="cib" cib_op="{operation}" cib_section="{section}" cib_callid="{call}" cib_callopt="4096">{data}</cib_command>"#
         );
-        let reply = Document::parse(&self.client.ask(&text, PATIENCE).unwrap()).unwrap();
+        let reply = Document::parse(&self.client.ask(&text, WAIT_LIMIT).unwrap()).unwrap();
         assert_eq!(reply.root().attribute("cib_callid"), Some(call.to_string().as_str()));
         (reply.root().attribute("cib_rc").unwrap().to_owned(), reply)
     }
@@ -57,7 +57,7 @@ fn what_is_written_is_read_and_told_to_those_who_listen() {
     let node = Node::start("write");
     let mut listener = Cib::open(&node, Endpoint::CibRead);
     let notify = r#"<cib-callback cib_op="cib_notify" cib_notify_type="cib_diff_notify" cib_notify_activate="1"/>"#;
-    let ack = Document::parse(&listener.client.ask(notify, PATIENCE).unwrap()).unwrap();
+    let ack = Document::parse(&listener.client.ask(notify, WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!((ack.root().name(), ack.root().attribute("status")), ("ack", Some("0")));
 
     let mut writer = Cib::open(&node, Endpoint::CibWrite);
@@ -71,7 +71,7 @@ fn what_is_written_is_read_and_told_to_those_who_listen() {
     assert_eq!(writer.call("cib_query", "bogus", "").0, "-6");
     assert_eq!(writer.call("cib_nonsense", "nodes", "").0, "-22");
 
-    let event = Document::parse(&listener.client.event(PATIENCE).unwrap()).unwrap();
+    let event = Document::parse(&listener.client.event(WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!(event.root().attribute("subt"), Some("cib_diff_notify"));
     assert!(event.root().descendants().any(|e| e.name() == "diff"));
     assert_eq!(listener.call("cib_create", "nodes", r#"<node id="2" uname="node2"/>"#).0, "-13");
@@ -120,9 +120,9 @@ fn long_messages_travel_in_parts_both_ways() {
 fn supervisor_state(node: &Node) -> String {
     let mut client = Client::connect(&node.place(), Endpoint::Supervisor).unwrap();
     let ping = r#"<x t="crmd" subt="request" reference="r1" crm_task="ping" crm_sys_to="pacemakerd" crm_sys_from="1_test"/>"#;
-    let ack = Document::parse(&client.ask(ping, PATIENCE).unwrap()).unwrap();
+    let ack = Document::parse(&client.ask(ping, WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!(ack.root().attribute("status"), Some("112"));
-    let answer = Document::parse(&client.event(PATIENCE).unwrap()).unwrap();
+    let answer = Document::parse(&client.event(WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!(answer.root().attribute("reference"), Some("r1"));
     let ping = answer.root().descendants().find(|e| e.name() == "ping_response").unwrap();
     ping.attribute("pacemakerd_state").unwrap().to_owned()
@@ -210,10 +210,10 @@ fn bad_handshakes_are_ended_and_idle_clients_hold_up_nobody() {
 fn what_is_no_xml_is_answered_so_and_what_is_no_frame_ends_the_connection() {
     let node = Node::start("frames");
     let mut client = Client::connect(&node.place(), Endpoint::CibWrite).unwrap();
-    let ack = Document::parse(&client.ask("<unclosed", PATIENCE).unwrap()).unwrap();
+    let ack = Document::parse(&client.ask("<unclosed", WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!(ack.root().attribute("status"), Some("76"));
     let huge = format!("<x y=\"{}\"/>", "z".repeat(40 << 20));
-    let refused = client.ask(&huge, PATIENCE);
+    let refused = client.ask(&huge, WAIT_LIMIT);
     assert!(matches!(refused, Err(ClientError::Closed | ClientError::Io(_))), "{refused:?}");
     assert_eq!(Cib::open(&node, Endpoint::CibWrite).call("cib_query", "nodes", "").0, "0");
 }
@@ -226,7 +226,7 @@ fn a_client_that_does_not_read_is_dropped_and_others_are_served() {
     let mut silent = Cib::open(&node, Endpoint::CibRead);
     let notify =
         r#"<x cib_op="cib_notify" cib_notify_type="cib_diff_notify" cib_notify_activate="1"/>"#;
-    silent.client.ask(notify, PATIENCE).unwrap();
+    silent.client.ask(notify, WAIT_LIMIT).unwrap();
     let mut writer = Cib::open(&node, Endpoint::CibWrite);
     assert_eq!(writer.call("cib_create", "nodes", r#"<node id="1" uname="n"/>"#).0, "0");
     // The kernel keeps half a megabyte for it, the server 500 messages.
@@ -237,7 +237,7 @@ fn a_client_that_does_not_read_is_dropped_and_others_are_served() {
     }
     let mut received = 0;
     let end = loop {
-        match silent.client.event(PATIENCE) {
+        match silent.client.event(WAIT_LIMIT) {
             Ok(_) => received += 1,
             Err(error) => break error,
         }
@@ -259,7 +259,7 @@ fn clients_that_do_not_read_cannot_fill_the_memory_together() {
     let mut silent: Vec<Cib> = (0..8).map(|_| Cib::open(&node, Endpoint::CibRead)).collect();
     for client in &mut silent {
         for _ in 0..2 {
-            client.client.send(query, false, PATIENCE).unwrap();
+            client.client.send(query, false, WAIT_LIMIT).unwrap();
         }
         assert_eq!(cib.call("cib_query", "nodes", "").0, "0");
     }
@@ -294,7 +294,7 @@ fn connections_leave_nothing_behind() {
     drop(cib);
     drop(node);
     // Some of them may be those of tests beside this one, which end, too.
-    let end = Instant::now() + 2 * PATIENCE;
+    let end = Instant::now() + 2 * WAIT_LIMIT;
     while present().intersection(&made).next().is_some() && Instant::now() < end {
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -3,7 +3,7 @@
 use cib_model::Document;
 use cib_model::patch::Patch;
 
-use super::{Cib, Endpoint, Node, PATIENCE};
+use super::{Cib, Endpoint, Node, WAIT_LIMIT};
 
 const READ_NODES: &str = "<acl_permission id='p' kind='read' xpath='//nodes'/>";
 const ALL_BUT_PASSWORD: &str = "<acl_permission id='p' kind='read' xpath='/cib'/>\
@@ -45,7 +45,7 @@ impl Subscriber {
         let request = format!(
             "<c cib_op='cib_notify' cib_notify_type='cib_diff_notify' cib_notify_activate='1' cib_user='{user}'/>"
         );
-        cib.client.ask(&request, PATIENCE).unwrap();
+        cib.client.ask(&request, WAIT_LIMIT).unwrap();
         // The CIB manager answers in order, so after this it has seen the subscription.
         cib.call("cib_query", "nodes", "");
         Subscriber(cib)
@@ -55,14 +55,14 @@ impl Subscriber {
     fn until(&mut self, wanted: &str) -> String {
         let mut all = String::new();
         while !all.contains(wanted) {
-            all += &self.0.client.event(PATIENCE).unwrap();
+            all += &self.0.client.event(WAIT_LIMIT).unwrap();
         }
         all
     }
 
     fn query_as(&mut self, user: &str) -> Document {
         let request = format!("<c cib_op='cib_query' cib_callopt='4096' cib_user='{user}'/>");
-        let reply = Document::parse(&self.0.client.ask(&request, PATIENCE).unwrap()).unwrap();
+        let reply = Document::parse(&self.0.client.ask(&request, WAIT_LIMIT).unwrap()).unwrap();
         Document::from_subtree(reply.root().descendants().find(|it| it.name() == "cib").unwrap())
     }
 }

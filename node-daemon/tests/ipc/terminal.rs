@@ -14,7 +14,7 @@ use rustix::termios::{LocalModes, tcgetattr};
 
 use super::{Cib, Endpoint, Node};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 /// Makes the screen that was there before come back.
 const LEAVE: &str = "\x1b[?1049l";
 
@@ -62,7 +62,7 @@ impl Terminal {
 
     /// Waits until something is shown.
     fn shows(&self, text: &str) {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_LIMIT;
         while !self.screen.lock().unwrap().contains(text) {
             assert!(Instant::now() < end, "no {text:?} in {:?}", self.screen.lock().unwrap());
             std::thread::sleep(Duration::from_millis(10));
@@ -80,7 +80,7 @@ impl Terminal {
 
     /// Waits for the end; gives the code.
     fn ends(&mut self) -> Option<i32> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_LIMIT;
         loop {
             match self.child.try_wait().unwrap() {
                 Some(status) => return status.code(),

@@ -23,7 +23,7 @@ use crate::PROGRAM;
 use crate::bed::Bed;
 
 const AGENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../lrm/agents");
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_LIMIT: Duration = Duration::from_secs(30);
 
 /// The daemon; it is killed when a test fails.
 struct Daemon {
@@ -151,7 +151,7 @@ fn it_runs_a_monitor_early_when_a_process_exits() {
     let pairs = [("state", &state), (lrm::watch::SETTING, &pid_file)];
     let pairs = pairs.map(|(name, path)| (name, path.to_str().unwrap()));
     for (action, interval) in [("start", 0), ("monitor", 3_600_000)] {
-        let request = Request::once(id.clone(), Action::new(action).unwrap(), PATIENCE)
+        let request = Request::once(id.clone(), Action::new(action).unwrap(), WAIT_LIMIT)
             .every(Interval::from_millis(interval))
             .with(Parameters::from_pairs(pairs).unwrap());
         assert!(cluster.ask(Command::Execute(request)) > 0);
@@ -185,8 +185,9 @@ fn its_programs_reach_the_cluster() {
     let mut cluster = Cluster::connect(&daemon);
     let mut program = Client::connect(&daemon.place(), Endpoint::Attributes).unwrap();
     let asks = std::thread::spawn(move || {
-        let answer = program.ask(r#"<x t="attrd" task="query" attr_name="a"/>"#, PATIENCE).unwrap();
-        (answer, program.event(PATIENCE).unwrap())
+        let answer =
+            program.ask(r#"<x t="attrd" task="query" attr_name="a"/>"#, WAIT_LIMIT).unwrap();
+        (answer, program.event(WAIT_LIMIT).unwrap())
     });
     let ProxyMessage::Open { session, service: Service::Attributes } = cluster.proxied() else {
         panic!("no session")
@@ -206,7 +207,7 @@ fn its_programs_reach_the_cluster() {
 /// Asks a program's way of an executor; gives the code of the reply.
 fn order(program: &mut Client, command: Command) -> i32 {
     let text = Numbered::local(ClientMessage::Command(command)).to_xml();
-    let reply = program.ask(&text, PATIENCE).unwrap();
+    let reply = program.ask(&text, WAIT_LIMIT).unwrap();
     match Numbered::<ServerMessage>::from_xml(&reply).unwrap().message {
         ServerMessage::Reply(reply) => reply.code,
         other => panic!("{other:?}"),
@@ -230,7 +231,7 @@ fn drive_executor(place: &Place, scratch: &Path) {
         let request = Request::once(id.clone(), action, Duration::from_secs(20)).with(parameters);
         let call = order(&mut program, Command::Execute(request));
         let result = loop {
-            let event = program.event(PATIENCE).unwrap();
+            let event = program.event(WAIT_LIMIT).unwrap();
             if let ServerMessage::Notification(Notification::Completed(result)) =
                 Numbered::<ServerMessage>::from_xml(&event).unwrap().message
             {

@@ -13,11 +13,11 @@ pub(super) fn by_resource(actions: &[ActionStory]) -> BTreeMap<String, String> {
     for action in stuck.values().filter(|action| changes_role(&action.key)) {
         let Some(resource) = &action.resource else { continue };
         out.entry(resource.clone()).or_insert_with(|| {
-            let circle = circle(&stuck, action.number);
+            let cycle = cycle(&stuck, action.number);
             let mut names: BTreeSet<&str> =
-                circle.iter().filter_map(|wait| wait.constraint.as_deref()).collect();
+                cycle.iter().filter_map(|wait| wait.constraint.as_deref()).collect();
             if names.is_empty() {
-                names.extend(circle.iter().map(|wait| wait.key.as_str()));
+                names.extend(cycle.iter().map(|wait| wait.key.as_str()));
             }
             let names = Vec::from_iter(names).join(", ");
             format!("{} is blocked by an ordering cycle: {names}", action.key)
@@ -52,7 +52,7 @@ fn stuck(actions: &[ActionStory]) -> BTreeMap<u32, &ActionStory> {
 }
 
 /// Follows stuck inputs until one repeats.
-fn circle<'a>(stuck: &BTreeMap<u32, &'a ActionStory>, mut at: u32) -> Vec<&'a Wait> {
+fn cycle<'a>(stuck: &BTreeMap<u32, &'a ActionStory>, mut at: u32) -> Vec<&'a Wait> {
     let (mut path, mut seen) = (Vec::new(), BTreeMap::new());
     while let Some(wait) = stuck[&at].waits_for.iter().find(|wait| stuck.contains_key(&wait.action))
     {

@@ -57,7 +57,7 @@ fn place_replica(
     }
     if let (Some(child), Some(node), Some(inner)) = (replica.child, replica.node, inner) {
         bind_child(placement, child, node);
-        // The clone inside may be waiting for this very bundle, and must not begin anew.
+        // The clone inside may be waiting for this very bundle, and must not be placed again.
         let before = std::mem::replace(&mut placement.of_mut(inner).assigning, true);
         place_resource(placement, child, Wish { preferred: Some(node), last: wish.last });
         placement.of_mut(inner).assigning = before;

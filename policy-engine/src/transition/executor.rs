@@ -349,7 +349,7 @@ impl TransitionExecutor {
     /// The actions that will still be started if all succeed and there is no further abort.
     pub fn upcoming(&self) -> impl Iterator<Item = &GraphAction> {
         let mut steps = self.steps.clone();
-        let in_flight = self.under_way().map(|action| self.step_of[&action.head.id]);
+        let in_flight = self.in_flight().map(|action| self.step_of[&action.head.id]);
         let mut open: Vec<u32> = in_flight.chain(self.ready.iter().copied()).collect();
         let mut found = Vec::new();
         while let Some(i) = open.pop() {
@@ -371,8 +371,7 @@ impl TransitionExecutor {
     }
 
     /// The actions in flight: started, but without a result yet.
-    #[doc(alias = "in_flight")]
-    pub fn under_way(&self) -> impl Iterator<Item = &GraphAction> {
+    pub fn in_flight(&self) -> impl Iterator<Item = &GraphAction> {
         self.transition
             .synapses()
             .iter()

@@ -314,7 +314,7 @@ impl Election {
             Count::Recorded => {
                 self.voters.insert(from);
             }
-            Count::Better if self.active.len() > FEW && self.vote_is_under_way() => {}
+            Count::Better if self.active.len() > FEW && self.vote_is_in_flight() => {}
             Count::Better if self.may_object(now) => {
                 self.count_win(now);
                 self.last_loss = None;
@@ -373,7 +373,7 @@ impl Election {
     }
 
     /// This node's vote comes later in the order, and contests all that come before it.
-    fn vote_is_under_way(&self) -> bool {
+    fn vote_is_in_flight(&self) -> bool {
         self.deadline.is_some() && !self.voters.contains(&self.me.id)
     }
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 /// How long the others wait for the first vote.
-const PATIENCE: Duration = Duration::from_secs(1);
+const WAIT_LIMIT: Duration = Duration::from_secs(1);
 
 /// Lasts from the leader's departure until this node votes or agrees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -19,7 +19,7 @@ pub(super) struct Vacancy {
 
 impl Vacancy {
     pub(super) fn since(now: Duration) -> Vacancy {
-        Vacancy { until: now + PATIENCE, is_round_due: false }
+        Vacancy { until: now + WAIT_LIMIT, is_round_due: false }
     }
 
     pub(super) fn timeout(self) -> Option<Duration> {

@@ -18,7 +18,7 @@ pub(super) struct DeviceLink {
     pub(super) flags: DeviceFlags,
     /// Time at which the next poll is due at the latest.
     pub(super) deadline: Option<Duration>,
-    /// Identifies the registration that is under way.
+    /// Identifies the registration that is in flight.
     registering: Option<u64>,
 }
 

@@ -121,7 +121,7 @@ pub enum Output {
     Notice(Notice),
 }
 
-/// Requests under way at once; beyond it the answer is [`Refusal::TryAgain`].
+/// Requests in flight at once; beyond it the answer is [`Refusal::TryAgain`].
 const MAX_PENDING: usize = 64;
 
 /// The quorum state machine of one node, equivalent to corosync's votequorum.

@@ -39,7 +39,7 @@ impl Votes {
     }
 
     /// Sends a request into the order, to be answered when it comes back.
-    /// Its mark, unless too many are under way.
+    /// Its mark, unless too many are in flight.
     pub(super) fn submit(
         &mut self,
         token: u64,

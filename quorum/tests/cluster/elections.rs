@@ -100,7 +100,7 @@ impl Community {
         &mut self.controllers[number - 1]
     }
 
-    /// New views: messages under way still arrive before them.
+    /// New views: messages in flight still arrive before them.
     fn change(&mut self, groups: &[Vec<usize>]) {
         for group in groups {
             self.views += 1;

@@ -121,7 +121,7 @@ fn ask(manager: &mut Manager<Program>, operation: CibOperation, user: Option<&st
 fn three_nodes(pack_above: usize, interest: Interest) -> Manager<Program> {
     let settings = Settings { pack_above, ..Settings::new(NodeId::new(1).unwrap(), "n") };
     let cib = empty_cib(Schema::NEWEST, "3.20.5", 0);
-    let mut manager = Manager::new(settings, Program, cib, Certificate::default());
+    let mut manager = Manager::new(settings, Program, cib, QuorateVersion::default());
     manager.handle(Now::default(), Input::Disk { kept: u64::MAX, health: Health::Well });
     let history = resource("a", "7") + &resource("b", "7");
     let states = (1..=3).map(|node| modify(status(), &state(node, &history)));

@@ -21,7 +21,7 @@ const PING: u8 = 1;
 const PONG: u8 = 2;
 /// To be answered with the next ping the other way: where all is well, one datagram is ping and answer.
 const CALM_PING: u8 = 4;
-/// Silence is longer than the time-out, not as long.
+/// Silence is longer than the timeout, not as long.
 const TICK: Duration = Duration::from_millis(1);
 /// Kind, nonce, link, the sender's port for tokens on it. Both lengths exclude the final [`Standing`].
 const PONG_LENGTH: usize = 1 + 8 + 1 + 2;

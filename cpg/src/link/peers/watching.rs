@@ -40,7 +40,7 @@ impl PeerState {
         self.last_heard.filter(|_| !self.silent && !self.rests())
     }
 
-    /// When its next ping can go out. One that no time-out depends on waits for a place in the window.
+    /// When its next ping can go out. One that no timeout depends on waits for a place in the window.
     pub(super) fn next_ping(&self, window: &Window) -> Option<Time> {
         let due = self.paths.iter().map(Path::next_ping).min()?;
         Some(window.full_until().filter(|_| self.can_wait()).map_or(due, |free| free.max(due)))

@@ -121,7 +121,7 @@ impl World {
         self.tell_membership();
     }
 
-    /// Ends the fencer of a node; what it had under way is lost.
+    /// Ends the fencer of a node; what it had in flight is lost.
     pub fn crash(&mut self, name: &NodeName) {
         self.crash_quietly(name);
         self.tell_membership();

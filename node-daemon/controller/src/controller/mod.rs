@@ -269,7 +269,7 @@ impl Controller {
         }
     }
 
-    /// Handles one time-out. False if none is due.
+    /// Handles one timeout. False if none is due.
     fn next_timeout(&mut self) -> bool {
         let now = self.cx.now.elapsed;
         if self.role.poll_timeout().is_some_and(|at| at <= now) {

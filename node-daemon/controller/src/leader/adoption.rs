@@ -41,7 +41,7 @@ impl Leader {
                 action.head.router_node.as_deref().or(node(&action.head)) == Some(host)
             };
             run.adopted.as_ref().is_none_or(|adopted| {
-                !run.executor.under_way().any(is_here)
+                !run.executor.in_flight().any(is_here)
                     || pending.iter().any(|(key, _)| key == adopted)
             })
         });
@@ -49,7 +49,7 @@ impl Leader {
             let number = action.head.id;
             let is_awaited = self.runs().any(|run| {
                 run.has_key(&cx.uuid, &key)
-                    && run.executor.under_way().any(|action| action.head.id == number)
+                    && run.executor.in_flight().any(|action| action.head.id == number)
             });
             if is_awaited {
                 continue;

@@ -15,7 +15,7 @@ use policy_engine::transition::{ActionResource, GraphAction};
 
 use super::announcements::Announcements;
 use super::run::{base, fence_target, node, task};
-use super::schedule::PATIENCE;
+use super::schedule::WAIT_LIMIT;
 use super::stage::{Planning, Stage};
 use super::start_waits::may_wait;
 use super::{Leader, Timer};
@@ -152,7 +152,7 @@ impl Leader {
             .run
             .iter()
             .chain(&self.failover.overtaken)
-            .flat_map(|run| run.executor.under_way());
+            .flat_map(|run| run.executor.in_flight());
         let in_flight = actions
             .filter_map(|action| base(action).or(fence_target(action)))
             .map(str::to_owned)
@@ -160,7 +160,7 @@ impl Leader {
         let cib = SharedDocument::new(cib);
         if let Some(token) = self.ask_for_review(cx, &cib, Some(in_flight)) {
             self.healing.routine = Some((token, cib));
-            self.timers.arm(Timer::Reviewing, cx.now.elapsed + PATIENCE);
+            self.timers.arm(Timer::Reviewing, cx.now.elapsed + WAIT_LIMIT);
         }
     }
 

@@ -64,7 +64,7 @@ impl Leader {
         self.halt_transition();
         if !matches!(self.stage, Stage::Integration(_)) {
             self.enter(cx, Stage::Integration(Integration::new(cx)));
-            // The choice of the CIB begins anew, and theirs may be the best.
+            // The choice of the CIB restarts, and theirs may be the best.
             let waiting = cx.peers.iter().filter(|(_, peer)| peer.phase == Phase::Integrated);
             for node in waiting.map(|(node, _)| node).collect::<Vec<_>>() {
                 offer(cx, node);
@@ -239,10 +239,10 @@ impl Leader {
             updates.clear();
         }
         for node in &connected {
-            updates.push(removal_of_unheard_of(node, &under_way(node, &remote)));
+            updates.push(removal_of_unheard_of(node, &in_flight(node, &remote)));
         }
         remote.retain(|state| {
-            // The node that has the connection now may have recorded the end of what this one knows as under way.
+            // The node that has the connection now may have recorded the end of what this one knows as in flight.
             let node = state.root().attribute("uname").unwrap_or_default();
             let is_outdated = !connected.iter().any(|own| own == node)
                 && cx.remotes.host(node).is_some_and(|host| host != from);
@@ -370,8 +370,8 @@ pub(super) fn go_on_without_the_silent(cx: &mut Context) -> Next {
     if cx.peers.any_in(Phase::Integrated) { Next::Stay } else { Next::Elect }
 }
 
-/// Resources with an operation that is under way on a Pacemaker Remote node, of parts of `node_state` elements.
-fn under_way<'d>(node: &str, states: &'d [SharedDocument]) -> Vec<&'d str> {
+/// Resources with an operation that is in flight on a Pacemaker Remote node, of parts of `node_state` elements.
+fn in_flight<'d>(node: &str, states: &'d [SharedDocument]) -> Vec<&'d str> {
     let states = states.iter().map(|state| state.root());
     let there = states.filter(|state| state.attribute("uname") == Some(node));
     let operations = there.flat_map(|state| state.descendants());

@@ -113,7 +113,7 @@ pub(crate) struct Leader {
     pub joiner: Joiner,
     stage: Stage,
     join: Join,
-    /// The last transition. What is under way of it ends in whatever phase follows.
+    /// The last transition. What is in flight of it ends in whatever phase follows.
     run: Option<Run>,
     failover: overtaking::Failover,
     scores: promotion::ScoreCheck,
@@ -129,7 +129,7 @@ pub(crate) struct Leader {
     deleted_history: Vec<String>,
     timers: Timers<Timer>,
     /// Until when planning waits for attributes to come to the CIB.
-    patience: Option<Duration>,
+    wait_limit: Option<Duration>,
     /// A calculation is wanted as soon as it may be made.
     wanted: bool,
     /// When the next calculation would be due if they were made at an even pace.
@@ -169,7 +169,7 @@ impl Leader {
             cleanups: BTreeSet::new(),
             deleted_history: Vec::new(),
             timers: Timers::default(),
-            patience: None,
+            wait_limit: None,
             wanted: false,
             paced: cx.now.elapsed,
             told_quorum: None,
@@ -289,7 +289,7 @@ impl Leader {
             Stage::Finalization(_) => Some(cx.options.finalization_timeout),
             Stage::Planning(Planning::Gathering { .. }) => Some(schedule::TOLD_WITHIN),
             Stage::Planning(Planning::Reviewing { .. } | Planning::Calculating { .. }) => {
-                Some(schedule::PATIENCE)
+                Some(schedule::WAIT_LIMIT)
             }
             Stage::Idle => self.recheck_after(cx),
             Stage::Contested

@@ -58,7 +58,7 @@ impl Failover {
         let actions = self.overtaken.iter().flat_map(|run| {
             let uuid = run.adopted.as_ref().map_or(&cx.uuid, |key| &key.uuid);
             let has_same_configuration = cx.handover.has_same_configuration(uuid, run.id);
-            let actions = run.executor.under_way().chain(run.executor.upcoming());
+            let actions = run.executor.in_flight().chain(run.executor.upcoming());
             actions.filter(|action| base(action).or(fenced_guest(action)).is_some()).map(
                 move |action| Unfinished {
                     action: action.clone(),
@@ -94,7 +94,7 @@ impl Failover {
 impl Leader {
     fn is_delayed(&self) -> bool {
         let delays = |run: &Run| {
-            let delays_own_shutdown = run.shutdown && run.executor.under_way().any(may_wait);
+            let delays_own_shutdown = run.shutdown && run.executor.in_flight().any(may_wait);
             !run.is_over()
                 && !run.is_fencing()
                 && (run.is_aborted() || self.wanted || delays_own_shutdown)
@@ -106,7 +106,7 @@ impl Leader {
 
     /// The numbers of the actions in flight that any other work may overtake.
     fn yielding(&self, run: &Run) -> impl Iterator<Item = u32> {
-        let actions = run.executor.under_way();
+        let actions = run.executor.in_flight();
         actions
             .filter(|action| may_wait(action) || self.healing.is_part_of_retry(action))
             .map(|action| action.head.id)
@@ -127,7 +127,7 @@ impl Leader {
         let yielding = Vec::from_iter(self.yielding(&run));
         run.before_loss.extend(yielding);
         let slow: Vec<_> =
-            run.executor.under_way().map(|action| &*action.head.operation_key).collect();
+            run.executor.in_flight().map(|action| &*action.head.operation_key).collect();
         log::info!(
             "controller: scheduling without waiting for transition {} (in flight: {})",
             run.id,

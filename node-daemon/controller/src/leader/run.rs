@@ -334,7 +334,7 @@ impl<'b> Budget<'b> {
     pub fn new<'r>(runs: impl Iterator<Item = &'r Run>, ranks: &'b Ranks) -> Self {
         let mut budget = Budget { ranks, competitors: Default::default() };
         for run in runs {
-            for action in run.executor.under_way() {
+            for action in run.executor.in_flight() {
                 if !run.before_loss.contains(&action.head.id) || is_migration(action) {
                     budget.add(action);
                 }

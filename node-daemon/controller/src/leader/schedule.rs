@@ -26,7 +26,7 @@ use crate::context::{Call, Context};
 use crate::task::Task;
 
 /// How long the scheduler may take.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// How long to wait after quorum came back, for more nodes to come.
 pub(super) const QUORUM_GAINED: Duration = Duration::from_secs(5);
 /// Least time between calculations in the long run: changes that come one after the other are planned for
@@ -60,7 +60,7 @@ impl Leader {
         self.call_off_calculation();
     }
 
-    /// Answers to the calculation under way count no longer. False if there is none.
+    /// Answers to the calculation in flight count no longer. False if there is none.
     pub(super) fn call_off_calculation(&mut self) -> bool {
         let Stage::Planning(planning) = &mut self.stage else { return false };
         self.timers.cancel(&Timer::Stage);
@@ -96,7 +96,7 @@ impl Leader {
         self.wanted |= self.call_off_calculation();
     }
 
-    /// Begins a calculation if one is wanted, nothing of ours is under way and the ring is settled.
+    /// Begins a calculation if one is wanted, nothing of ours is in flight and the ring is settled.
     pub(super) fn calculate_if_wanted(&mut self, cx: &mut Context) {
         let may = cx.is_ring_settled() && self.stage.is_joined() && self.join.has_cib;
         let busy = cx.calls.any_awaited() || self.run.as_ref().is_some_and(|run| !run.is_over());
@@ -162,14 +162,14 @@ impl Leader {
             return self.want_calculation();
         }
         if !recent.are_in(&cib) {
-            let until = *self.patience.get_or_insert(cx.now.elapsed + WRITTEN_WITHIN);
+            let until = *self.wait_limit.get_or_insert(cx.now.elapsed + WRITTEN_WITHIN);
             if cx.now.elapsed < until {
                 log::debug!("controller: waiting for attributes to be written to the CIB");
                 self.want_calculation();
                 return self.timers.arm(Timer::Written, until);
             }
         }
-        self.patience = None;
+        self.wait_limit = None;
         if self.pause_for_trial(cx, &cib) {
             return;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cib_model::schema::Schema;
 use cluster_messages::recent::Recent;
-use cluster_messages::{Certificate, CibOperation, JoinGeneration, NodeId, SharedDocument};
+use cluster_messages::{CibOperation, JoinGeneration, NodeId, QuorateVersion, SharedDocument};
 use policy_engine::StartRules;
 
 use crate::context::{Call, Context, Phase};
@@ -47,7 +47,7 @@ impl Stage {
 pub(super) struct Integration {
     /// The ring in which the offers were made.
     ring: u64,
-    best: Option<(NodeId, (Certificate, [i64; 2]))>,
+    best: Option<(NodeId, (QuorateVersion, [i64; 2]))>,
 }
 
 impl Integration {
@@ -61,7 +61,7 @@ impl Integration {
         // Changes of the status that a node has made alone say nothing: between equals this node's CIB is taken. It
         // has run longest, and one that has begun anew since has forgotten what ran where.
         let [admin_epoch, epoch, _] = generation.version;
-        let rank = (generation.certificate, [admin_epoch, epoch]);
+        let rank = (generation.quorate_version, [admin_epoch, epoch]);
         if self.best.is_some_and(|(_, best)| rank < best || (rank == best && from != cx.me)) {
             return true;
         }

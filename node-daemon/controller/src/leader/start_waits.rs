@@ -137,7 +137,7 @@ impl StartWaits {
     pub(super) fn cancel(&mut self, cx: &mut Context, runs: &[Run], timers: &mut Timers<Timer>) {
         self.in_the_way.retain(|start| {
             runs.iter()
-                .flat_map(|run| run.executor.under_way())
+                .flat_map(|run| run.executor.in_flight())
                 .any(|action| action.head == start.head)
         });
         for start in &self.in_the_way {

@@ -110,7 +110,7 @@ impl Leader {
         }
     }
 
-    /// An action is over. False if it was not under way.
+    /// An action is over. False if it was not in flight.
     pub(super) fn confirm_action(&mut self, number: u32, failed: bool) -> bool {
         self.run.as_mut().is_some_and(|run| run.confirm(number, failed))
     }
@@ -120,7 +120,7 @@ impl Leader {
         self.abort(cx, INFINITY, CompletionAction::Restart, reason);
     }
 
-    /// Aborts the transition under way, or plans anew if there is none.
+    /// Aborts the transition in flight, or plans anew if there is none.
     pub(super) fn abort(
         &mut self,
         cx: &mut Context,
@@ -155,7 +155,7 @@ impl Leader {
         self.calculate_if_wanted(cx);
     }
 
-    /// Lets no more of the transition begin; what is under way ends.
+    /// Lets no more of the transition begin; what is in flight ends.
     pub(super) fn halt_transition(&mut self) {
         self.break_off(CompletionAction::Wait, "Peer halt");
     }
@@ -167,7 +167,7 @@ impl Leader {
 
     fn break_off(&mut self, completion: CompletionAction, reason: &str) {
         self.call_off_calculation();
-        self.patience = None;
+        self.wait_limit = None;
         self.failover.abort(reason);
         if let Some(run) = self.run.as_mut().filter(|run| !run.over) {
             run.executor.abort(INFINITY, completion, reason);
@@ -205,7 +205,7 @@ impl Leader {
             }
             Some(_) => {
                 log::info!("controller: {name} has left the cluster after a clean shutdown");
-                // Whatever else was under way there, a probe for instance, will not be heard of again.
+                // Whatever else was in flight there, a probe for instance, will not be heard of again.
                 self.fail_actions(&name, &xml_id);
             }
             None if planted(Mutation::ExpectLossOfAll) => {
@@ -339,7 +339,7 @@ impl Run {
     }
 
     fn fail_node(&mut self, name: &str, xml_id: &str) {
-        self.before_loss = self.executor.under_way().map(|action| action.head.id).collect();
+        self.before_loss = self.executor.in_flight().map(|action| action.head.id).collect();
         for number in self.executor.fail_node(name, xml_id) {
             self.release_job(number);
         }

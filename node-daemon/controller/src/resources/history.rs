@@ -115,7 +115,7 @@ impl Known {
     fn entries(&self) -> Vec<&Entry> {
         let settled = self.last_failure.iter().chain(&self.last).chain(self.recurring.values());
         let mut entries: Vec<&Entry> = settled.collect();
-        // An operation under way counts as such: nobody may take its resource for stopped.
+        // An operation in flight counts as such: nobody may take its resource for stopped.
         for pending in self.pending.values() {
             let id = id_of(pending);
             entries.retain(|entry| id_of(entry) != id);

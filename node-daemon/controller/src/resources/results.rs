@@ -54,8 +54,8 @@ impl Resources {
             ExecutorEvent::NotCancelled { resource, action, interval_ms } => {
                 self.forget_recurring(cx, place, &resource, &action, interval_ms);
             }
-            ExecutorEvent::Recalled { ended, under_way } => {
-                self.recalled(&ended, under_way);
+            ExecutorEvent::Recalled { ended, in_flight } => {
+                self.recalled(&ended, in_flight);
             }
             // A step of the join, which says nothing of resources.
             ExecutorEvent::Echo(_) => {}
@@ -75,7 +75,7 @@ impl Resources {
     }
 
     /// What an earlier controller of this node had executed.
-    fn recalled(&mut self, ends: &[OperationEnd], under_way: Vec<(ExecutorPlace, Acceptance)>) {
+    fn recalled(&mut self, ends: &[OperationEnd], in_flight: Vec<(ExecutorPlace, Acceptance)>) {
         for end in ends {
             let key = key_of(end);
             let known = self.places.of(&ExecutorPlace::Here).entry(end.resource.clone());
@@ -95,7 +95,7 @@ impl Resources {
             }
             self.remember(&ExecutorPlace::Here, end, &key);
         }
-        for (place, accepted) in under_way {
+        for (place, accepted) in in_flight {
             if !default_monitors::is_accepted(&accepted) {
                 self.places.begun(&place, accepted);
             } else if let Some(known) = self.places.known(&place, &accepted.resource) {

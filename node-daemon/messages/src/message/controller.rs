@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorum::election::Candidate;
 use serde::{Deserialize, Serialize};
 
-use crate::{Certificate, NodeId, SharedDocument};
+use crate::{NodeId, QuorateVersion, SharedDocument};
 
 /// An election ballot, as the XML attributes of Pacemaker's vote message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub fn candidate(me: NodeId, name: &str, timeout: Duration) -> Candidate {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinGeneration {
     /// The last quorate version of the CIB. A CIB that a majority agreed on outranks any version made by a minority.
-    pub certificate: Certificate,
+    pub quorate_version: QuorateVersion,
     /// `admin_epoch`, `epoch`, `num_updates`; compared in that order.
     pub version: [i64; 3],
     /// The schema that the joining node's CIB conforms to (`validate-with`).

@@ -142,7 +142,7 @@ pub enum ExecutorEvent {
         ended: Vec<OperationEnd>,
         /// The pending operations, each with the node on which it runs. Operations on Pacemaker Remote nodes will get
         /// no result, because the executor drops those connections when it answers.
-        under_way: Vec<(ExecutorPlace, Acceptance)>,
+        in_flight: Vec<(ExecutorPlace, Acceptance)>,
     },
     /// The echo of an [`ExecutorRequest::Echo`] barrier: all earlier requests have been acknowledged.
     Echo(u32),

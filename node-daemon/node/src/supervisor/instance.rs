@@ -18,7 +18,7 @@ const MESSAGING: &str = "messaging.lock";
 /// Locked by all subsystems together.
 const SUBSYSTEMS: &str = "subsystems.lock";
 /// How long subsystems of a dead supervisor may take to end.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_LIMIT: Duration = Duration::from_secs(10);
 /// How often to look.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -91,7 +91,7 @@ impl Instance {
     /// [`io::ErrorKind::AddrInUse`] when they are still running after the timeout.
     pub fn wait_for_subsystems(&self, state: &Path) -> io::Result<()> {
         let subsystems = open(state, SUBSYSTEMS)?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + WAIT_LIMIT;
         while !try_lock(&subsystems, FlockOperation::NonBlockingLockExclusive)? {
             if Instant::now() > end {
                 let text = format!(

@@ -82,8 +82,8 @@ pub fn boot_mark(node: &NodeSettings) -> BootMark {
 }
 
 /// How long a subsystem may take to end once it is told to. The executor waits for alerts that run, which have
-/// time-outs of their own.
-pub fn patience(subsystem: SubsystemId) -> Duration {
+/// timeouts of their own.
+pub fn wait_limit(subsystem: SubsystemId) -> Duration {
     Duration::from_secs(if subsystem == SubsystemId::Executor { 120 } else { 10 })
 }
 

@@ -14,13 +14,13 @@ use cluster_types::threads::inherit;
 use super::instance::{self, Instance};
 use super::watchdog::{self, Guard};
 use super::{
-    DISCONNECTED, News, ORDER, PANIC, boot_mark, patience, send_news, status, stop_envelope,
+    DISCONNECTED, News, ORDER, PANIC, boot_mark, send_news, status, stop_envelope, wait_limit,
 };
 use crate::wiring::event_loop::EventLoop;
-use crate::wiring::ring::{CallHandler, RingLoop, Wish};
+use crate::wiring::ring::{CallHandler, RingLoop, SupervisorRequest};
 use crate::wiring::{
     Agents, Clock, Mail, Mailboxes, NodeSettings, Outbox, attribute_snapshot, definitions,
-    precedence, subsystems,
+    priority, subsystems,
 };
 
 /// Takes a state directory for a node that runs its own messaging.
@@ -41,7 +41,7 @@ pub fn start_ring(
     node: &NodeSettings,
     clock: Clock,
     news: &Sender<News>,
-    tell: Box<dyn Fn(Wish) + Send>,
+    tell: Box<dyn Fn(SupervisorRequest) + Send>,
 ) -> io::Result<Arc<Mailboxes>> {
     Spawner { news: news.clone(), cause: Arc::default() }.ring(node, clock, tell, None)
 }
@@ -82,7 +82,7 @@ impl Spawner {
         &self,
         node: &NodeSettings,
         clock: Clock,
-        tell: Box<dyn Fn(Wish) + Send>,
+        tell: Box<dyn Fn(SupervisorRequest) + Send>,
         calls: Option<CallHandler>,
     ) -> io::Result<Arc<Mailboxes>> {
         cluster_subsystems::transport::make_private(&node.state)?;
@@ -95,8 +95,8 @@ impl Spawner {
         let (mailboxes, node) = (Mailboxes::new(node.id), node.clone());
         mailboxes.open_messaging(ring.mailbox());
         self.spawn(SubsystemId::Messaging, &mailboxes, move |mailboxes| {
-            // The others take a node for dead that does not get to answer for the token time-out.
-            precedence::take(SubsystemId::Messaging, &node);
+            // The others take a node for dead that does not get to answer for the token timeout.
+            priority::take(SubsystemId::Messaging, &node);
             ring.run(mailboxes).map_err(|error| io::Error::other(error.to_string()))
         })?;
         Ok(mailboxes)
@@ -136,9 +136,9 @@ impl Threads {
         let (clock, (agents, calls)) = (Clock::start(), program.unzip());
         let (news, receiver) = channel();
         let spawner = Spawner { news: news.clone(), cause: Arc::default() };
-        let tell = move |wish| match wish {
-            Wish::FollowLog => {} // it is the same process
-            Wish::ShutDown => send_news(&news, News::Stop),
+        let tell = move |request| match request {
+            SupervisorRequest::FollowLog => {} // it is the same process
+            SupervisorRequest::ShutDown => send_news(&news, News::Stop),
         };
         let mailboxes = spawner.ring(node, clock, Box::new(tell), calls)?;
         let mut threads = Threads { node: node.clone(), mailboxes, spawner, receiver, guard: None };
@@ -240,7 +240,7 @@ impl Threads {
                 self.mailboxes.post(stop_envelope(self.node.id, subsystem));
             }
             while !ended.contains(&subsystem) {
-                match self.receiver.recv_timeout(patience(subsystem)) {
+                match self.receiver.recv_timeout(wait_limit(subsystem)) {
                     Ok(News::Ended(other, _)) => drop(ended.insert(other)),
                     Ok(News::Abort) => return Err(Failure { status: 1, cause: None }),
                     Ok(News::Stop | News::HangUp | News::Hangs(_)) => {}

@@ -11,8 +11,8 @@ use cluster_subsystems::transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailb
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::absence::{self, Absence};
 use super::ring::health;
+use super::stall::{self, StallDetector};
 use super::{Clock, NodeSettings};
 
 /// Wakes the loop when mail arrives.
@@ -55,7 +55,7 @@ pub struct EventLoop {
     inbox: Inbox,
     mailbox: Mailbox,
     incoming: Option<Incoming>,
-    absence: Option<Absence>,
+    stall: Option<StallDetector>,
     running: Option<Sender<()>>,
 }
 
@@ -115,7 +115,7 @@ impl EventLoop {
             inbox,
             mailbox: mailbox.drained(),
             incoming: None,
-            absence: None,
+            stall: None,
             running: None,
         })
     }
@@ -131,8 +131,8 @@ impl EventLoop {
 
     /// Restarts the subsystem after a stall longer than the tolerance, because its state and pending actions are stale.
     #[must_use]
-    pub(super) fn minding_absence(self, node: NodeSettings) -> EventLoop {
-        EventLoop { absence: Some(Absence::longer_than(move || node.tolerance_now())), ..self }
+    pub(super) fn detecting_stalls(self, node: NodeSettings) -> EventLoop {
+        EventLoop { stall: Some(StallDetector::longer_than(move || node.tolerance_now())), ..self }
     }
 
     /// Sends a message once the subsystem is ready for clients.
@@ -162,7 +162,7 @@ impl EventLoop {
         outbox: &dyn Outbox,
         mut subsystem: S,
     ) -> io::Result<Ending> {
-        let EventLoop { mut poll, inbox, mailbox, incoming, mut absence, running } = self;
+        let EventLoop { mut poll, inbox, mailbox, incoming, mut stall, running } = self;
         // In a process of its own nobody may have another mailbox: its end must not look like the end of all mail.
         let _own = incoming.is_some().then_some(mailbox);
         let mut sources = Sources { inbox, incoming };
@@ -189,16 +189,15 @@ impl EventLoop {
                 _ if more => Some(Duration::ZERO),
                 at => at.map(|at| at.saturating_sub(clock.now().elapsed)),
             };
-            let wait = match &mut absence {
-                Some(absence) => Some(absence.sleep(absence::now(), wait)),
+            let wait = match &mut stall {
+                Some(stall) => Some(stall.sleep(stall::now(), wait)),
                 None => wait,
             };
             match poll.poll(&mut events, wait) {
                 Err(error) if error.kind() != io::ErrorKind::Interrupted => return Err(error),
                 _ => {}
             }
-            if let Some(absent) = absence.as_ref().and_then(|absence| absence.woken(absence::now()))
-            {
+            if let Some(absent) = stall.as_ref().and_then(|stall| stall.woken(stall::now())) {
                 log::error!("{}: process stalled for {absent:.1?}; restarting", from.subsystem);
                 return Ok(Ending::Failed);
             }

@@ -4,7 +4,6 @@
 //! settings. [`ring`] is the loop that communicates with other nodes. Transport within the node is in the crate
 //! [`cluster_subsystems::transport`].
 
-mod absence;
 pub(crate) mod activity;
 pub mod attribute_snapshot;
 pub mod definitions;
@@ -12,7 +11,8 @@ pub mod event_loop;
 mod executor;
 mod fence_agents;
 mod health_checks;
-pub mod precedence;
+pub mod priority;
+mod stall;
 pub mod subsystems;
 
 use std::collections::BTreeMap;

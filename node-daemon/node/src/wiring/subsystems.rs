@@ -33,9 +33,7 @@ use super::activity::Activity;
 use super::event_loop::{EventLoop, FIRST_TOKEN, PolledSubsystem};
 use super::executor::Executor;
 use super::fence_agents::AllAgents;
-use super::{
-    Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, precedence,
-};
+use super::{Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, priority};
 
 impl PolledSubsystem for CibManager {}
 impl PolledSubsystem for Attributes {}
@@ -105,11 +103,11 @@ pub(crate) fn run_with(
 ) -> io::Result<Ending> {
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
-    precedence::take(subsystem, node);
+    priority::take(subsystem, node);
     let inside = match subsystem {
         // The others only answer.
         SubsystemId::Controller | SubsystemId::Executor | SubsystemId::Fencer => {
-            inside.minding_absence(node.clone())
+            inside.detecting_stalls(node.clone())
         }
         _ => inside,
     };

@@ -1,8 +1,8 @@
 //! The on-disk CIB journal: the changes since the last full write of the CIB.
 //!
-//! The header identifies the base CIB by its digest and holds its [`Certificate`]. Each record holds
-//! a patch with its length and digest, and the certificate of the resulting CIB. A record torn by a crash is therefore
-//! detected, and ends the journal. A record without a patch only updates the certificate.
+//! The header identifies the base CIB by its digest and holds its [`QuorateVersion`]. Each record holds
+//! a patch with its length and digest, and the last quorate version of the resulting CIB. A record torn by a crash is therefore
+//! detected, and ends the journal. A record without a patch only updates the last quorate version.
 //!
 //! Two fixed-size files are used alternately. The journal for a new full CIB is created before that CIB replaces the
 //! old one, so whichever CIB survives a crash has its journal. Overwriting allocated blocks bypasses the file system's
@@ -14,7 +14,7 @@ use std::io::{self, Write};
 
 use cib_model::patch::{Change, Patch};
 use cib_model::{Document, digest};
-use cluster_messages::Certificate;
+use cluster_messages::QuorateVersion;
 use cluster_messages::mutation::{Mutation, planted};
 
 use super::directory::{Directory, OpenFile};
@@ -34,33 +34,33 @@ pub struct Record {
     /// The patch, empty if there is none.
     patch: String,
     /// That of the CIB after it.
-    certificate: Certificate,
+    quorate_version: QuorateVersion,
 }
 
 impl Record {
     /// Creates the journal record for a CIB patch, leaving out status changes; `None` if the patch cannot be applied to
     /// a CIB without a status section.
-    pub fn of(patch: &Patch, certificate: Certificate) -> Option<Record> {
-        Some(Record { patch: without_status(patch)?, certificate })
+    pub fn of(patch: &Patch, quorate_version: QuorateVersion) -> Option<Record> {
+        Some(Record { patch: without_status(patch)?, quorate_version })
     }
 
-    /// A record that updates only the CIB's [`Certificate`].
-    pub fn certified(certificate: Certificate) -> Record {
-        Record { patch: String::new(), certificate }
+    /// A record that updates only the CIB's [`QuorateVersion`].
+    pub fn certified(quorate_version: QuorateVersion) -> Record {
+        Record { patch: String::new(), quorate_version }
     }
 
     fn write(&self, salt: &str, bytes: &mut Vec<u8>) -> io::Result<()> {
-        let Record { patch, certificate } = self;
-        let sum = sum(salt, patch, &certificate.to_string());
-        writeln!(bytes, "{} {sum} {certificate}", patch.len())?;
+        let Record { patch, quorate_version } = self;
+        let sum = sum(salt, patch, &quorate_version.to_string());
+        writeln!(bytes, "{} {sum} {quorate_version}", patch.len())?;
         bytes.extend_from_slice(patch.as_bytes());
         bytes.push(b'\n');
         Ok(())
     }
 }
 
-fn sum(salt: &str, patch: &str, certificate: &str) -> String {
-    digest::md5_hex(format!("{salt} {certificate} {patch}"))
+fn sum(salt: &str, patch: &str, quorate_version: &str) -> String {
+    digest::md5_hex(format!("{salt} {quorate_version} {patch}"))
 }
 
 /// Identifies a CIB journal: which of the two alternating journal files it uses, and its sequence number.
@@ -89,7 +89,7 @@ impl<F: OpenFile> Journal<F> {
     pub fn begin(
         directory: &impl Directory<File = F>,
         base: &Document,
-        certificate: Certificate,
+        quorate_version: QuorateVersion,
         before: Turn,
     ) -> io::Result<(Self, Turn)> {
         let turn = Turn { file: 1 - before.file, number: before.number + 1 };
@@ -101,7 +101,7 @@ impl<F: OpenFile> Journal<F> {
             directory.sync()?;
         }
         let salt = format!("{:016x}", fastrand::u64(..));
-        let header = format!("{}{} {salt} {certificate}\n", header(base), turn.number);
+        let header = format!("{}{} {salt} {quorate_version}\n", header(base), turn.number);
         file.write(header.as_bytes(), 0)?;
         file.sync()?;
         Ok((Journal { file, end: header.len(), salt }, turn))
@@ -133,7 +133,7 @@ impl<F: OpenFile> Journal<F> {
     }
 }
 
-/// How a journal that continues `base` begins; its number, its salt and the certificate follow.
+/// How a journal that continues `base` begins; its number, its salt and the last quorate version follow.
 fn header(base: &Document) -> String {
     format!("{MAGIC} {} ", digest::on_disk(base.root()))
 }
@@ -176,7 +176,7 @@ fn lean(change: &Change) -> Change {
 struct Found {
     turn: Turn,
     salt: String,
-    certificate: Certificate,
+    quorate_version: QuorateVersion,
     records: Vec<u8>,
 }
 
@@ -214,13 +214,13 @@ fn continued(bytes: &[u8], header: &str, file: usize) -> Option<Found> {
     let mut words = head.split(' ');
     let number = words.next()?.parse().ok()?;
     let salt = words.next()?.to_owned();
-    let certificate = words.next()?.parse().ok()?;
-    Some(Found { turn: Turn { file, number }, salt, certificate, records: records.to_vec() })
+    let quorate_version = words.next()?.parse().ok()?;
+    Some(Found { turn: Turn { file, number }, salt, quorate_version, records: records.to_vec() })
 }
 
 /// Applies the readable records of the journal in `directory` to the CIB `base`. Returns the resulting CIB, its
-/// [`Certificate`], and the journal's identity.
-pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certificate, Turn) {
+/// [`QuorateVersion`], and the journal's identity.
+pub fn replay(directory: &impl Directory, base: Document) -> (Document, QuorateVersion, Turn) {
     let files = [0, 1].map(|file| read(directory, file).unwrap_or_default());
     let highest = files.iter().filter_map(|bytes| number(bytes)).max().unwrap_or(0);
     let header = header(&base);
@@ -233,14 +233,14 @@ pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certific
                 directory.path().join("cib.xml").display()
             );
         }
-        return (base, Certificate::default(), Turn { file: 0, number: highest });
+        return (base, QuorateVersion::default(), Turn { file: 0, number: highest });
     };
     let turn = Turn { number: highest, ..found.turn };
-    let (mut document, mut certificate) = (base, found.certificate);
+    let (mut document, mut quorate_version) = (base, found.quorate_version);
     let mut rest = &found.records[..];
     while let Some((record, behind)) = next(rest, &found.salt) {
         match applied(&record.patch, &document) {
-            Ok(changed) => (document, certificate) = (changed, record.certificate),
+            Ok(changed) => (document, quorate_version) = (changed, record.quorate_version),
             Err(error) => {
                 let name = NAMES[turn.file];
                 log::error!(
@@ -253,7 +253,7 @@ pub fn replay(directory: &impl Directory, base: Document) -> (Document, Certific
     }
     let root = document.root_id();
     document.set_attribute(root, "num_updates", "0");
-    (document, certificate, turn)
+    (document, quorate_version, turn)
 }
 
 /// Both journals, for a reader that only lists versions.
@@ -291,15 +291,15 @@ fn line(bytes: &[u8]) -> Option<(&str, &[u8])> {
 fn next<'b>(bytes: &'b [u8], salt: &str) -> Option<(Record, &'b [u8])> {
     let (head, behind) = line(bytes)?;
     let mut words = head.split(' ');
-    let (length, expected, certificate) = (words.next()?, words.next()?, words.next()?);
+    let (length, expected, quorate_version) = (words.next()?, words.next()?, words.next()?);
     let length: usize = length.parse().ok()?;
     let patch = std::str::from_utf8(behind.get(..length)?).ok()?;
     let behind = behind[length..].strip_prefix(b"\n")?;
-    if sum(salt, patch, certificate) != expected && !planted(Mutation::TrustTornRecord) {
+    if sum(salt, patch, quorate_version) != expected && !planted(Mutation::TrustTornRecord) {
         return None;
     }
-    let certificate = certificate.parse().ok()?;
-    Some((Record { patch: patch.to_owned(), certificate }, behind))
+    let quorate_version = quorate_version.parse().ok()?;
+    Some((Record { patch: patch.to_owned(), quorate_version }, behind))
 }
 
 fn applied(text: &str, document: &Document) -> Result<Document, String> {

@@ -11,7 +11,7 @@ mod lookups;
 mod store;
 mod writer;
 
-pub use cib_model::manager::{Certificate, LocalChanges, MAX_UNDER_WAY, NoCertificate};
+pub use cib_model::manager::{InvalidQuorateVersion, LocalChanges, MAX_IN_FLIGHT, QuorateVersion};
 pub use directory::{Directory, OpenFile, SystemDirectory};
 pub use host::{GroupsOf, concerns_one_node};
 pub use journal::Record;
@@ -56,28 +56,28 @@ impl std::fmt::Debug for CibManager {
 impl CibManager {
     /// Creates the CIB manager of node `me`, and loads the CIB from `store`.
     pub fn new(me: NodeId, name: &str, mut store: Box<dyn Store>, schema: &str) -> CibManager {
-        let (document, certificate) = match store.load() {
-            Loaded::Found(document, _) if planted(Mutation::ForgetCertificate) => {
-                (document, Certificate::default())
+        let (document, quorate_version) = match store.load() {
+            Loaded::Found(document, _) if planted(Mutation::ForgetQuorateVersion) => {
+                (document, QuorateVersion::default())
             }
-            Loaded::Found(document, certificate) => (document, certificate),
-            Loaded::Nothing => (apply::empty(schema), Certificate::default()),
+            Loaded::Found(document, quorate_version) => (document, quorate_version),
+            Loaded::Nothing => (apply::empty(schema), QuorateVersion::default()),
             Loaded::Unusable(error) => {
                 log::error!(
                     "cib: no usable CIB on disk: {error}; starting empty until the CIB is synced from the cluster"
                 );
-                (apply::empty(schema), Certificate::default())
+                (apply::empty(schema), QuorateVersion::default())
             }
         };
         let mut settings = Settings::new(me, name);
-        settings.disk_timeout = writer::PATIENCE;
+        settings.disk_timeout = writer::WAIT_LIMIT;
         let host = host::Node {
             groups_of: |_| Vec::new(),
             groups: None,
             watchdog: None,
             newest_schema: Schema::NEWEST,
         };
-        let mut manager = Manager::new(settings, host, document, certificate);
+        let mut manager = Manager::new(settings, host, document, quorate_version);
         manager.protect_local_changes(store.load_local_changes().as_ref());
         CibManager {
             me,
@@ -174,13 +174,13 @@ impl CibManager {
             Output::Answer(client, answer) => out.reply(client, answer),
             Output::Changed(client, changed) => out.here(client.subsystem, changed),
             Output::Outdated(client) => out.here(client.subsystem, CibOutdated),
-            Output::Save { document, patch, certificate } => match patch {
+            Output::Save { document, patch, quorate_version } => match patch {
                 Some(patch) => {
                     self.write_deadline =
-                        Some(now.elapsed + writer::PATIENCE + Duration::from_secs(1));
-                    self.store.save(&document, &patch, certificate);
+                        Some(now.elapsed + writer::WAIT_LIMIT + Duration::from_secs(1));
+                    self.store.save(&document, &patch, quorate_version);
                 }
-                None => self.store.certify(&document, certificate),
+                None => self.store.certify(&document, quorate_version),
             },
             Output::Flush => {
                 self.store.announce();

@@ -9,7 +9,7 @@ pub use cib_model::manager::Health;
 use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
 use cluster_messages::mutation::{Mutation, planted};
-use cluster_messages::{Certificate, SharedPatch};
+use cluster_messages::{QuorateVersion, SharedPatch};
 
 use super::directory::{Directory, OpenFile, SystemDirectory};
 use super::journal::{self, Journal, Journals, Record, Turn};
@@ -51,8 +51,8 @@ pub enum LoadError {
 /// The result of loading the CIB from a store.
 #[derive(Debug)]
 pub enum Loaded {
-    /// The stored CIB and its [`Certificate`].
-    Found(Document, Certificate),
+    /// The stored CIB and its [`QuorateVersion`].
+    Found(Document, QuorateVersion),
     /// There is no file: the node has never had a CIB.
     Nothing,
     /// CIB files exist, but none is usable.
@@ -65,10 +65,15 @@ pub trait Store: Send {
     fn load(&mut self) -> Loaded;
 
     /// Starts persisting a CIB, without its status section. `patch` is the difference from the previous CIB.
-    fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate);
+    fn save(
+        &mut self,
+        document: &Arc<Document>,
+        patch: &SharedPatch,
+        quorate_version: QuorateVersion,
+    );
 
-    /// Starts persisting a new [`Certificate`] for the most recently saved CIB.
-    fn certify(&mut self, document: &Arc<Document>, certificate: Certificate);
+    /// Starts persisting a new [`QuorateVersion`] for the most recently saved CIB.
+    fn certify(&mut self, document: &Arc<Document>, quorate_version: QuorateVersion);
 
     /// The number of calls to [`Store::save`] and [`Store::certify`] whose data is durable.
     fn kept(&self) -> u64;
@@ -303,9 +308,9 @@ impl<D: Directory> CibFiles<D> {
     pub fn load(&mut self) -> Loaded {
         match self.load_whole() {
             Loaded::Found(document, _) => {
-                let (document, certificate, turn) = journal::replay(&self.directory, document);
+                let (document, quorate_version, turn) = journal::replay(&self.directory, document);
                 self.turn = Some(turn);
-                Loaded::Found(document, certificate)
+                Loaded::Found(document, quorate_version)
             }
             other => {
                 self.turn = Some(Turn::default());
@@ -315,7 +320,7 @@ impl<D: Directory> CibFiles<D> {
     }
 
     fn load_whole(&mut self) -> Loaded {
-        let found = |document| Loaded::Found(document, Certificate::default());
+        let found = |document| Loaded::Found(document, QuorateVersion::default());
         let error = match self.read("cib.xml") {
             Ok(Some(document)) => return found(document),
             Ok(None) => None,
@@ -421,22 +426,30 @@ impl<D: Directory> CibFiles<D> {
         io::Error::new(error.kind(), format!("{}: {error}", self.directory.path().display()))
     }
 
-    /// Durably writes the full CIB, without its status section, and its [`Certificate`]. Starts an
+    /// Durably writes the full CIB, without its status section, and its [`QuorateVersion`]. Starts an
     /// empty journal.
     ///
     /// # Errors
     /// When the write may not be durable. The previously stored CIB remains intact.
-    pub fn write_whole(&mut self, document: &Document, certificate: Certificate) -> io::Result<()> {
+    pub fn write_whole(
+        &mut self,
+        document: &Document,
+        quorate_version: QuorateVersion,
+    ) -> io::Result<()> {
         let mut kept = document.clone();
         let root = kept.root_id();
         if let Some(status) = kept.root().child("status").map(cib_model::Element::id) {
             kept.remove(status);
         }
         kept.set_attribute(root, "num_updates", "0");
-        self.write_lean(&kept, certificate).map_err(|error| self.named(&error))
+        self.write_lean(&kept, quorate_version).map_err(|error| self.named(&error))
     }
 
-    fn write_lean(&mut self, document: &Document, certificate: Certificate) -> io::Result<()> {
+    fn write_lean(
+        &mut self,
+        document: &Document,
+        quorate_version: QuorateVersion,
+    ) -> io::Result<()> {
         if self.turn.is_none() {
             self.load();
         }
@@ -452,7 +465,7 @@ impl<D: Directory> CibFiles<D> {
         if too_early {
             self.replace(document)?;
         }
-        let (journal, turn) = Journal::begin(&self.directory, document, certificate, before)?;
+        let (journal, turn) = Journal::begin(&self.directory, document, quorate_version, before)?;
         if !too_early {
             self.replace(document)?;
         }
@@ -496,7 +509,7 @@ mod tests {
         let mut files = CibFiles::new(&directory).unwrap();
         assert!(matches!(files.load(), Loaded::Nothing));
         for number in [1, 2] {
-            files.write_whole(&numbered(number), Certificate::default()).unwrap();
+            files.write_whole(&numbered(number), QuorateVersion::default()).unwrap();
         }
         assert_eq!(epoch(&mut files).as_deref(), Some("2"));
         let text = fs::read_to_string(directory.join("cib.xml")).unwrap();
@@ -506,8 +519,8 @@ mod tests {
         fs::remove_dir_all(directory).unwrap();
     }
 
-    fn certificate(ring: u32) -> Certificate {
-        Certificate { ring: ring.into(), version: [0, 0, 0] }
+    fn quorate_version(ring: u32) -> QuorateVersion {
+        QuorateVersion { ring: ring.into(), version: [0, 0, 0] }
     }
 
     fn step(from: u32) -> (Arc<Document>, Patch) {
@@ -520,10 +533,10 @@ mod tests {
     fn a_torn_journal_is_good_up_to_the_tear_and_one_of_another_cib_is_none() {
         let directory = scratch("journal");
         let mut files = CibFiles::new(&directory).unwrap();
-        files.write_whole(&numbered(1), Certificate::default()).unwrap();
+        files.write_whole(&numbered(1), QuorateVersion::default()).unwrap();
         let mut records: Vec<Record> =
-            (1..4).map(|from| Record::of(&step(from).1, certificate(from)).unwrap()).collect();
-        records.push(Record::certified(certificate(9)));
+            (1..4).map(|from| Record::of(&step(from).1, quorate_version(from)).unwrap()).collect();
+        records.push(Record::certified(quorate_version(9)));
         assert!(files.append(&records).unwrap());
         // The first whole CIB's journal is the second file, of which most is empty.
         let path = directory.join("cib.journal.2");
@@ -532,19 +545,20 @@ mod tests {
         let mut found = std::collections::BTreeSet::new();
         for length in 0..=bytes.len() {
             fs::write(&path, &bytes[..length]).unwrap();
-            let Loaded::Found(document, certificate) = CibFiles::new(&directory).unwrap().load()
+            let Loaded::Found(document, quorate_version) =
+                CibFiles::new(&directory).unwrap().load()
             else {
                 panic!("nothing with {length} bytes of the journal");
             };
             let epoch = document.root().attribute("epoch").unwrap().to_owned();
-            found.insert((epoch, certificate.ring));
+            found.insert((epoch, quorate_version.ring));
         }
         let expected = [("1", 0), ("2", 1), ("3", 2), ("4", 3), ("4", 9)];
         assert_eq!(found, expected.map(|(epoch, ring)| (epoch.to_owned(), ring)).into());
         fs::write(&path, &bytes).unwrap();
         assert_eq!(epoch(&mut CibFiles::new(&directory).unwrap()).as_deref(), Some("4"));
         // As after a crash between the whole CIB and its new journal.
-        files.write_whole(&numbered(9), Certificate::default()).unwrap();
+        files.write_whole(&numbered(9), QuorateVersion::default()).unwrap();
         fs::write(&path, &bytes).unwrap();
         assert_eq!(epoch(&mut CibFiles::new(&directory).unwrap()).as_deref(), Some("9"));
         fs::remove_dir_all(directory).unwrap();
@@ -563,10 +577,10 @@ mod tests {
             );
             Document::parse(&text).unwrap()
         };
-        (1..=120).for_each(|it| files.write_whole(&version(it), certificate(1)).unwrap());
+        (1..=120).for_each(|it| files.write_whole(&version(it), quorate_version(1)).unwrap());
         let patch =
             Patch::between(&version(120), &version(121), AttributeOrder::Significant).unwrap();
-        assert!(files.append(&[Record::of(&patch, certificate(1)).unwrap()]).unwrap());
+        assert!(files.append(&[Record::of(&patch, quorate_version(1)).unwrap()]).unwrap());
         fs::write(directory.path().join("cib-2.raw"), "<cib").unwrap();
         let (found, damaged) = CibFiles::versions(directory.path()).unwrap();
         let mut epochs = Vec::from_iter(
@@ -580,9 +594,9 @@ mod tests {
     fn a_crash_between_the_renames_loses_nothing() {
         let directory = scratch("renames");
         let mut files = CibFiles::new(&directory).unwrap();
-        files.write_whole(&numbered(1), Certificate::default()).unwrap();
+        files.write_whole(&numbered(1), QuorateVersion::default()).unwrap();
         let old_digest = fs::read(directory.join("cib.xml.sig")).unwrap();
-        files.write_whole(&numbered(2), Certificate::default()).unwrap();
+        files.write_whole(&numbered(2), QuorateVersion::default()).unwrap();
         fs::rename(directory.join("cib.xml.sig"), directory.join("cib.new.sig")).unwrap();
         fs::write(directory.join("cib.xml.sig"), old_digest).unwrap();
         assert_eq!(epoch(&mut files).as_deref(), Some("2"));
@@ -594,13 +608,13 @@ mod tests {
         let directory = scratch("full");
         let mut files = CibFiles::new(&directory).unwrap();
         for number in 1..4 {
-            files.write_whole(&numbered(number), Certificate::default()).unwrap();
+            files.write_whole(&numbered(number), QuorateVersion::default()).unwrap();
         }
         let read = |name: &str| fs::read_to_string(directory.join(name)).unwrap();
         let before = ["cib.xml", "cib.xml.sig", "cib.last", "cib-1.raw", "cib-2.raw"].map(read);
         for name in ["cib.new", "cib.new.sig"] {
             std::os::unix::fs::symlink("/dev/full", directory.join(name)).unwrap();
-            let error = files.write_whole(&numbered(9), certificate(9)).unwrap_err();
+            let error = files.write_whole(&numbered(9), quorate_version(9)).unwrap_err();
             assert_eq!(error.kind(), io::ErrorKind::StorageFull);
             assert!(!directory.join(name).exists(), "it takes up room");
             let after = ["cib.xml", "cib.xml.sig", "cib.last", "cib-1.raw", "cib-2.raw"].map(read);
@@ -608,11 +622,11 @@ mod tests {
         }
         // The journal goes on.
         let (_, patch) = step(3);
-        assert!(files.append(&[Record::of(&patch, certificate(4)).unwrap()]).unwrap());
+        assert!(files.append(&[Record::of(&patch, quorate_version(4)).unwrap()]).unwrap());
         assert_eq!(epoch(&mut CibFiles::new(&directory).unwrap()).as_deref(), Some("4"));
         // A former version that cannot be kept does not keep the new one from being written.
         std::os::unix::fs::symlink("/dev/full", directory.join("cib.last.new")).unwrap();
-        files.write_whole(&numbered(5), Certificate::default()).unwrap();
+        files.write_whole(&numbered(5), QuorateVersion::default()).unwrap();
         assert_eq!((epoch(&mut files).as_deref(), &*read("cib.last")), (Some("5"), &*before[2]));
         fs::remove_dir_all(directory).unwrap();
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use cib_model::Document;
 use cib_model::manager::LocalChanges;
 use cib_model::patch::versioned;
-use cluster_messages::{Certificate, SharedPatch};
+use cluster_messages::{QuorateVersion, SharedPatch};
 use cluster_types::threads::inherit;
 
 use super::journal::Record;
@@ -27,7 +27,7 @@ const REMINDER: Duration = Duration::from_secs(60);
 /// written.
 const RESERVE: usize = 256 << 10;
 /// A disk that takes longer for one write counts as one that fails.
-pub(super) const PATIENCE: Duration = Duration::from_secs(15);
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(15);
 
 /// A store that writes on a background thread, and batches changes that arrive while the disk is busy. A change is
 /// appended to the journal immediately if a request waits for it, and after a short delay otherwise. The full CIB is
@@ -61,8 +61,8 @@ type Observer = Box<dyn Fn(&Document) + Send + Sync>;
 
 /// What has become of the CIB since it was written last.
 enum Step {
-    Changed(SharedPatch, Certificate),
-    Certified(Certificate),
+    Changed(SharedPatch, QuorateVersion),
+    Certified(QuorateVersion),
     /// The disk has missed some.
     Missed,
 }
@@ -71,8 +71,8 @@ impl Step {
     /// What goes to the journal; nothing for what only the whole CIB can tell.
     fn record(&self) -> Option<Record> {
         match self {
-            Step::Changed(patch, certificate) => Record::of(patch, *certificate),
-            Step::Certified(certificate) => Some(Record::certified(*certificate)),
+            Step::Changed(patch, quorate_version) => Record::of(patch, *quorate_version),
+            Step::Certified(quorate_version) => Some(Record::certified(*quorate_version)),
             Step::Missed => None,
         }
     }
@@ -82,8 +82,8 @@ impl Step {
 struct Work {
     steps: Vec<Step>,
     /// The CIB before all of them, if it is known.
-    base: Option<(Arc<Document>, Certificate)>,
-    latest: (Arc<Document>, Certificate),
+    base: Option<(Arc<Document>, QuorateVersion)>,
+    latest: (Arc<Document>, QuorateVersion),
     /// How many steps there have ever been.
     given: u64,
 }
@@ -102,10 +102,10 @@ impl Work {
         if self.steps.iter().any(|step| matches!(step, Step::Missed)) {
             return None;
         }
-        let (document, certificate) = &self.latest;
+        let (document, quorate_version) = &self.latest;
         let record = match versioned(&base, document) {
-            Some(patch) => Record::of(&patch, *certificate)?,
-            None => Record::certified(*certificate),
+            Some(patch) => Record::of(&patch, *quorate_version)?,
+            None => Record::certified(*quorate_version),
         };
         Some(vec![record])
     }
@@ -119,9 +119,9 @@ struct State {
     /// When the first of them came.
     since: Option<Instant>,
     /// The CIB before all of them, if it is known.
-    base: Option<(Arc<Document>, Certificate)>,
+    base: Option<(Arc<Document>, QuorateVersion)>,
     /// The CIB after all of them.
-    latest: Option<(Arc<Document>, Certificate)>,
+    latest: Option<(Arc<Document>, QuorateVersion)>,
     /// How many there were.
     given: u64,
     /// How many of them are durable.
@@ -130,7 +130,7 @@ struct State {
     awaited: u64,
     closing: bool,
     health: Health,
-    /// When the write that is under way began.
+    /// When the write that is in flight began.
     writes_since: Option<Instant>,
 }
 
@@ -178,10 +178,10 @@ impl BackgroundStore {
         Ok(BackgroundStore { found, local_changes, asleep: false, shared, thread: Some(thread) })
     }
 
-    fn keep(&mut self, document: &Arc<Document>, step: Step, certificate: Certificate) {
+    fn keep(&mut self, document: &Arc<Document>, step: Step, quorate_version: QuorateVersion) {
         let mut state = self.shared.lock();
         state.given += 1;
-        let before = state.latest.replace((document.clone(), certificate));
+        let before = state.latest.replace((document.clone(), quorate_version));
         if state.health == Health::Failing {
             state.waiting = vec![Step::Missed];
             return;
@@ -298,9 +298,9 @@ impl<T: Fn()> Writer<T> {
     fn write(&mut self, work: &mut Work) -> Written {
         // Only a full write leaves a backup, and `rollback` needs the versions before and after each `apply`.
         let needs_backups = self.overdue.is_none() && work.is_apply();
-        if let Some((base, certificate)) =
+        if let Some((base, quorate_version)) =
             work.base.as_ref().filter(|_| needs_backups && self.whole_at.is_some())
-            && let Err(error) = self.files.write_whole(base, *certificate)
+            && let Err(error) = self.files.write_whole(base, *quorate_version)
         {
             log::warn!("cib: failed to back up the CIB before a change: {error}");
         }
@@ -313,8 +313,8 @@ impl<T: Fn()> Writer<T> {
             self.whole_at = Some(Instant::now() + pause);
             return Written { kept: true, failure: None };
         }
-        let (document, certificate) = &work.latest;
-        if let Err(error) = self.files.write_whole(document, *certificate) {
+        let (document, quorate_version) = &work.latest;
+        if let Err(error) = self.files.write_whole(document, *quorate_version) {
             self.whole_at = Some(Instant::now() + self.retry);
             let kept = is_appended
                 || work.steps.is_empty()
@@ -361,7 +361,7 @@ impl<T: Fn()> Writer<T> {
         let mut state = self.shared.lock();
         let began = state.writes_since.take();
         let mut news = std::mem::replace(&mut state.health, health) != health;
-        news |= began.is_some_and(|began| began.elapsed() > PATIENCE);
+        news |= began.is_some_and(|began| began.elapsed() > WAIT_LIMIT);
         if kept {
             news |= state.awaited > state.kept;
             state.kept = work.given;
@@ -386,12 +386,17 @@ impl Store for BackgroundStore {
         self.found.take().unwrap_or(Loaded::Nothing)
     }
 
-    fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate) {
-        self.keep(document, Step::Changed(patch.clone(), certificate), certificate);
+    fn save(
+        &mut self,
+        document: &Arc<Document>,
+        patch: &SharedPatch,
+        quorate_version: QuorateVersion,
+    ) {
+        self.keep(document, Step::Changed(patch.clone(), quorate_version), quorate_version);
     }
 
-    fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
-        self.keep(document, Step::Certified(certificate), certificate);
+    fn certify(&mut self, document: &Arc<Document>, quorate_version: QuorateVersion) {
+        self.keep(document, Step::Certified(quorate_version), quorate_version);
     }
 
     fn load_local_changes(&mut self) -> Option<Document> {
@@ -408,7 +413,7 @@ impl Store for BackgroundStore {
 
     fn health(&self) -> Health {
         let state = self.shared.lock();
-        let hangs = state.writes_since.is_some_and(|began| began.elapsed() > PATIENCE);
+        let hangs = state.writes_since.is_some_and(|began| began.elapsed() > WAIT_LIMIT);
         if hangs { Health::Failing } else { state.health }
     }
 
@@ -465,7 +470,7 @@ mod tests {
     fn step(store: &mut BackgroundStore, from: u32) {
         let (old, new) = (numbered(from), numbered(from + 1));
         let patch = Patch::between(&old, &new, AttributeOrder::Significant).unwrap();
-        store.save(&Arc::new(new), &SharedPatch::new(patch), Certificate::default());
+        store.save(&Arc::new(new), &SharedPatch::new(patch), QuorateVersion::default());
         store.announce();
         store.begin();
     }
@@ -502,7 +507,7 @@ mod tests {
         for number in 1..4 {
             let (old, new) = (numbered(number), numbered(number + 1));
             let patch = Patch::between(&old, &new, AttributeOrder::Significant).unwrap();
-            store.save(&Arc::new(new), &SharedPatch::new(patch), Certificate::default());
+            store.save(&Arc::new(new), &SharedPatch::new(patch), QuorateVersion::default());
         }
         store.announce();
         store.begin();
@@ -530,7 +535,7 @@ mod tests {
             let node = new.append_element(nodes, "node");
             new.set_attribute(node, "id", &epoch.to_string());
             let patch = Patch::between(&old, &new, AttributeOrder::Significant).unwrap();
-            store.save(&Arc::new(new.clone()), &SharedPatch::new(patch), Certificate::default());
+            store.save(&Arc::new(new.clone()), &SharedPatch::new(patch), QuorateVersion::default());
             store.announce();
             store.begin();
             while store.kept() < u64::from(epoch) {
@@ -600,7 +605,7 @@ mod tests {
             let (old, new) = (sized(last), sized(last + 1));
             assert!(last < 10, "the journal has no end");
             let patch = Patch::between(&old, &new, AttributeOrder::Significant).unwrap();
-            store.save(&Arc::new(new), &SharedPatch::new(patch), Certificate::default());
+            store.save(&Arc::new(new), &SharedPatch::new(patch), QuorateVersion::default());
             store.announce();
             store.begin();
             last += 1;

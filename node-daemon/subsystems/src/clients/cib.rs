@@ -31,7 +31,7 @@ const DENIED: i32 = -13;
 const NOT_PERMITTED: i32 = -1;
 const NOT_SUPPORTED: i32 = -93;
 
-/// A call under way, as its answer names it.
+/// A call in flight, as its answer names it.
 #[derive(Debug, Clone)]
 pub(super) struct Call {
     operation: String,

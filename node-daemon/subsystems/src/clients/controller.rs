@@ -13,7 +13,7 @@ use super::session::SessionId;
 use super::tag::Tag;
 use super::{Clients, Kind};
 
-/// A request under way, with what its answer repeats.
+/// A request in flight, with what its answer repeats.
 #[derive(Debug, Clone)]
 pub(super) struct Call {
     request: Request,
@@ -213,7 +213,7 @@ impl Clients {
         let of_supervisor =
             self.pending.get(&token).is_some_and(|p| matches!(p.kind, Kind::Supervisor(_)));
         if let (true, ControllerAnswer::State { state, .. }) = (of_supervisor, &answer) {
-            self.patience.retain(|(_, waiting)| *waiting != token);
+            self.wait_limit.retain(|(_, waiting)| *waiting != token);
             return self.supervisor_state(now, token, Some(state));
         }
         let Some(pending) = self.answered(token) else { return };

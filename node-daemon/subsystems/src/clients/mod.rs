@@ -100,7 +100,7 @@ pub struct Clients {
     /// Why the CIB manager must check changes before they are multicast.
     cib_restriction: Option<CibError>,
     /// Until when questions after the supervisor's state wait for the controller.
-    patience: VecDeque<(Duration, u64)>,
+    wait_limit: VecDeque<(Duration, u64)>,
     actions: VecDeque<Action>,
     relay: relay::Relay,
     sbd: sbd::Handshake,
@@ -122,7 +122,7 @@ impl Clients {
             next_session: 1,
             subscriptions: Subscriptions::default(),
             cib_restriction: Some(CibError::NotConnected),
-            patience: VecDeque::new(),
+            wait_limit: VecDeque::new(),
             actions: VecDeque::new(),
             relay: relay::Relay::new(false),
             sbd: sbd::Handshake::default(),
@@ -265,15 +265,15 @@ impl Clients {
 
     /// The deadline for the next call of `handle_timeout`.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.patience.front().map(|(at, _)| *at).into_iter().chain(self.sbd.exit_at()).min()
+        self.wait_limit.front().map(|(at, _)| *at).into_iter().chain(self.sbd.exit_at()).min()
     }
 
     /// Answers pending client queries for the supervisor's state when the controller has not responded in time.
     pub fn handle_timeout(&mut self, now: Now) {
-        while let Some((at, token)) = self.patience.front().copied()
+        while let Some((at, token)) = self.wait_limit.front().copied()
             && at <= now.elapsed
         {
-            self.patience.pop_front();
+            self.wait_limit.pop_front();
             self.supervisor_state(now, token, None);
         }
     }

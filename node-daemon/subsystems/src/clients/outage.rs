@@ -164,7 +164,7 @@ mod tests {
             Action::Send { frames, .. } => String::from_utf8_lossy(&frames.concat()).into_owned(),
             Action::Close(_) => "closed".to_owned(),
         });
-        let proxied = clients.answers.drain(..).filter_map(|answer| match answer {
+        let proxied = clients.relay.answers.drain(..).filter_map(|answer| match answer {
             RelayAnswer::Respond { text, .. } | RelayAnswer::Tell { text, .. } => Some(text.0),
             _ => None,
         });

@@ -24,7 +24,7 @@ pub(super) struct Relay {
     /// The proxied clients, by the executor's numbers.
     proxies: BTreeMap<u64, SessionId>,
     /// To proxied clients.
-    answers: VecDeque<RelayAnswer>,
+    pub(super) answers: VecDeque<RelayAnswer>,
 }
 
 impl Relay {

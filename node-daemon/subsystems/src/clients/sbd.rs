@@ -74,7 +74,7 @@ mod tests {
     use cluster_ipc::frame::Layout;
     use cluster_messages::{Address, Body, Envelope, NodeId, SubsystemId, Target, ToClients};
 
-    use super::super::{Access, Action, Message};
+    use super::super::{Access, Action, Clients, Message};
     use super::*;
 
     fn deliver(clients: &mut Clients, body: impl Into<Body>) -> Option<Ending> {

@@ -14,7 +14,7 @@ use super::tag::Tag;
 use super::{Clients, Kind};
 
 /// How long the controller may take to say how it is, before it counts as not there yet.
-const PATIENCE: Duration = Duration::from_secs(2);
+const WAIT_LIMIT: Duration = Duration::from_secs(2);
 
 impl Clients {
     /// Handles a stop request.
@@ -51,7 +51,7 @@ impl Clients {
                     return self.supervisor_state(now, token, None);
                 }
                 // The controller is the last to start and the first to stop.
-                self.patience.push_back((now.elapsed + PATIENCE, token));
+                self.wait_limit.push_back((now.elapsed + WAIT_LIMIT, token));
                 return out
                     .here(SubsystemId::Controller, ControllerRequest::Ping { token, node: None });
             }

@@ -29,7 +29,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// With less time left than this nothing more is tried.
 const TOO_LATE: Duration = Duration::from_secs(3);
 /// How long a connection may take if the start has no timeout.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 const LOST: &str = "Lost connection to remote executor";
 
@@ -314,7 +314,7 @@ impl Connections {
             }
             (action @ ("start" | "migrate_from"), phase) => {
                 let moved = action == "migrate_from";
-                let timeout = if timeout.is_zero() { PATIENCE } else { timeout };
+                let timeout = if timeout.is_zero() { WAIT_LIMIT } else { timeout };
                 let (server, port) = destination(node, &parameters);
                 let until = now.elapsed + timeout;
                 let opening = Opening { run, moved, server, port, until, again: None };
@@ -441,7 +441,7 @@ impl Connections {
         let Some(connection) = self.table.get_mut(node) else { return };
         let phase = std::mem::replace(&mut connection.phase, Phase::Closed { lost: true });
         self.told.push_back(Told::News(node.to_owned(), RemoteNews::Lost));
-        // A monitor under way is told once, and so before it ends.
+        // A monitor in flight is told once, and so before it ends.
         self.hurry(now, node);
         if let Phase::Open { asked, .. } = phase {
             for run in asked {

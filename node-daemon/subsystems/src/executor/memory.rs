@@ -12,25 +12,25 @@ use lrm::outcome::ExecStatus;
 pub struct Memory {
     ended: Vec<OperationEnd>,
     /// By place, resource and key.
-    under_way: BTreeMap<(ExecutorPlace, String, String), Acceptance>,
+    in_flight: BTreeMap<(ExecutorPlace, String, String), Acceptance>,
 }
 
 impl Memory {
     /// Records that the executor has accepted an operation, which is now pending.
     pub fn begun(&mut self, place: &ExecutorPlace, operation: &Operation, accepted: &Acceptance) {
         let id = (place.clone(), operation.resource.clone(), operation.key.clone());
-        self.under_way.insert(id, accepted.clone());
+        self.in_flight.insert(id, accepted.clone());
     }
 
     /// Records that an accepted operation failed to start.
     pub fn refused(&mut self, place: &ExecutorPlace, operation: &Operation) {
         let id = (place.clone(), operation.resource.clone(), operation.key.clone());
-        self.under_way.remove(&id);
+        self.in_flight.remove(&id);
     }
 
     /// Records a completed operation. A local result replaces the results that it makes obsolete.
     pub fn ended(&mut self, place: &ExecutorPlace, end: &OperationEnd) {
-        self.under_way.remove(&(place.clone(), end.resource.clone(), end.key.clone()));
+        self.in_flight.remove(&(place.clone(), end.resource.clone(), end.key.clone()));
         if *place != ExecutorPlace::Here || !history::is_recordable(&end.action) || end.deleted {
             return;
         }
@@ -66,7 +66,7 @@ impl Memory {
     pub fn disconnected(&mut self, node: &str) {
         let there =
             |place: &ExecutorPlace| matches!(place, ExecutorPlace::Remote(at) if at == node);
-        self.under_way.retain(|(place, _, _), _| !there(place));
+        self.in_flight.retain(|(place, _, _), _| !there(place));
     }
 
     /// Returns the recorded operations for a restarted controller. Pacemaker Remote nodes that are no longer
@@ -80,10 +80,10 @@ impl Memory {
             ExecutorPlace::Here => true,
             ExecutorPlace::Remote(node) => connected(node),
         };
-        let known = self.under_way.iter().filter(|((place, _, _), _)| counts(place));
-        let under_way = known.map(|((place, _, _), accepted)| (place.clone(), accepted.clone()));
-        let under_way = under_way.collect();
-        self.under_way.retain(|(place, _, _), _| *place == ExecutorPlace::Here);
-        (self.ended.clone(), under_way)
+        let known = self.in_flight.iter().filter(|((place, _, _), _)| counts(place));
+        let in_flight = known.map(|((place, _, _), accepted)| (place.clone(), accepted.clone()));
+        let in_flight = in_flight.collect();
+        self.in_flight.retain(|(place, _, _), _| *place == ExecutorPlace::Here);
+        (self.ended.clone(), in_flight)
     }
 }

@@ -12,9 +12,9 @@ mod memory;
 mod metadata;
 mod network;
 mod programs;
+mod proxied_clients;
 mod remote;
 mod slow;
-mod visitors;
 
 pub use links::{LinkEvent, LinkOrder, Links, NoLinks};
 pub use local::{LocalExecutor, RealExecutor};
@@ -47,7 +47,7 @@ use self::gate::{Asked, Gate};
 use self::memory::Memory;
 use self::metadata::Agents;
 use self::programs::Programs;
-use self::visitors::Visitors;
+use self::proxied_clients::ProxiedClients;
 
 /// The only client: the controller.
 const CONTROLLER: ClientId = ClientId(1);
@@ -67,7 +67,7 @@ pub struct ExecutorSubsystem<E> {
     next_fence: u64,
     programs: Programs,
     checks: Checks,
-    visitors: Visitors,
+    proxied_clients: ProxiedClients,
     /// As last reported to the controller.
     dead_links: BTreeMap<String, String>,
     stuck_agents: BTreeMap<String, String>,
@@ -95,7 +95,7 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
             next_fence: 1,
             programs: Programs::new(Now::default()),
             checks: Checks::default(),
-            visitors: Visitors::default(),
+            proxied_clients: ProxiedClients::default(),
             dead_links: BTreeMap::new(),
             stuck_agents: BTreeMap::new(),
             stopping: false,
@@ -280,12 +280,12 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
             (_, ExecutorRequest::Alert(run)) => self.alert(now, run),
             (_, ExecutorRequest::Recall) => {
                 let connected = |node: &str| self.connections.is_open(node);
-                let (ended, under_way) = self.memory.recall(connected);
-                // Whoever begins anew knows of no connection, and has them made again.
+                let (ended, in_flight) = self.memory.recall(connected);
+                // A restarted controller knows of no connection, and opens them again.
                 self.connections.forget_all(now);
                 self.dead_links.clear();
                 self.stuck_agents.clear();
-                out.here(SubsystemId::Controller, ExecutorEvent::Recalled { ended, under_way });
+                out.here(SubsystemId::Controller, ExecutorEvent::Recalled { ended, in_flight });
             }
             (_, ExecutorRequest::Echo(round)) => {
                 out.here(SubsystemId::Controller, ExecutorEvent::Echo(round));
@@ -534,7 +534,7 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
             self.dead_links.clone_from(&dead_links);
             out.send(ToController::DeadLinks(dead_links));
         }
-        self.visitors.see_off(|node| self.connections.is_open(node), out);
+        self.proxied_clients.see_off(|node| self.connections.is_open(node), out);
         self.programs.answer(out);
         if self.stopping && self.local.alerts_running() == 0 {
             out.end(Ending::Done);
@@ -585,13 +585,13 @@ impl<E: LocalExecutor> Subsystem for ExecutorSubsystem<E> {
         match body {
             Body::ToExecutor(message) => self.message(now, message, out),
             Body::RelayAnswer(answer) if subsystem == SubsystemId::Clients => {
-                if let Some((node, message)) = self.visitors.answer(answer) {
+                if let Some((node, message)) = self.proxied_clients.answer(answer) {
                     self.connections.tell_program(now, &node, message);
                 }
             }
             Body::RelayedClient(word) if subsystem == SubsystemId::Clients => {
                 if word == RelayedClient::Began {
-                    for (node, message) in self.visitors.dismiss_all() {
+                    for (node, message) in self.proxied_clients.dismiss_all() {
                         self.connections.tell_program(now, &node, message);
                     }
                 }

@@ -102,7 +102,7 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
                 tell(&ExecutorPlace::Remote(node), event, out);
             }
             Told::Program(node, message) => {
-                if let Some(answer) = self.visitors.hear(&node, message, out) {
+                if let Some(answer) = self.proxied_clients.hear(&node, message, out) {
                     self.connections.tell_program(now, &node, answer);
                 }
             }

@@ -303,8 +303,8 @@ fn what_waits_for_its_agent_is_under_way() {
     let accepted = told(ExecutorRequest::Execute(operation("r", "start")));
     let [ExecutorEvent::Accepted(accepted)] = &accepted[..] else { panic!("{accepted:?}") };
     assert_eq!(told(ExecutorRequest::Echo(7)), [ExecutorEvent::Echo(7)]);
-    let under_way = vec![(ExecutorPlace::Here, accepted.clone())];
-    let recalled = ExecutorEvent::Recalled { ended: Vec::new(), under_way };
+    let in_flight = vec![(ExecutorPlace::Here, accepted.clone())];
+    let recalled = ExecutorEvent::Recalled { ended: Vec::new(), in_flight };
     assert_eq!(told(ExecutorRequest::Recall), [recalled]);
     assert_eq!(subsystem.done(), [""; 0]);
 }

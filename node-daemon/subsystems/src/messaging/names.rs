@@ -8,7 +8,7 @@ use cluster_messages::{NodeId, NodeName};
 /// Before a name, among the votes' messages, none of which looks like it.
 const TELLS: &[u8] = b"the name of this node is ";
 /// How long a ring waits for names.
-const PATIENCE: Duration = Duration::from_secs(2);
+const WAIT_LIMIT: Duration = Duration::from_secs(2);
 /// Most bytes of a name.
 const LONGEST: usize = 255;
 
@@ -34,7 +34,7 @@ impl Names {
 
     /// Called when nodes join the ring. Returns the message that announces this node's name, if it is unnamed.
     pub fn greet(&mut self, now: Duration) -> Option<Vec<u8>> {
-        self.until = Some(now + PATIENCE);
+        self.until = Some(now + WAIT_LIMIT);
         self.own.as_ref().map(|own| [TELLS, own.as_bytes()].concat())
     }
 
@@ -96,14 +96,14 @@ mod tests {
         assert_eq!(names.awaited(&ids), None, "before there is a ring");
         let greeting = names.greet(Duration::ZERO).unwrap();
         assert!(names.hear(ids[0], &greeting));
-        assert_eq!(names.awaited(&ids), Some(PATIENCE));
+        assert_eq!(names.awaited(&ids), Some(WAIT_LIMIT));
         assert_eq!(
             names.awaited(&[ids[0], ids[2]]),
             None,
             "one has told, one is in the configuration"
         );
         assert!(!names.hear(ids[1], b"a vote"));
-        names.give_up(PATIENCE);
+        names.give_up(WAIT_LIMIT);
         assert_eq!(names.awaited(&ids), None);
         let mut configured = ids.map(|id| NodeName { id, name: format!("node{id}") });
         names.complete(&mut configured);

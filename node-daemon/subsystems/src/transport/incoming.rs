@@ -47,7 +47,7 @@ impl Incoming {
         self.receive(RecvFlags::DONTWAIT)
     }
 
-    /// Waits for the next frame, at most for the read time-out of the stream.
+    /// Waits for the next frame, at most for the read timeout of the stream.
     pub(crate) fn wait_for_frame(&mut self) -> io::Result<&[u8]> {
         self.receive(RecvFlags::empty())?.ok_or_else(|| rustix::io::Errno::AGAIN.into())
     }

@@ -17,7 +17,7 @@ use raw::Raw;
 /// So many updates are a flood.
 const FLOOD: u64 = 1_000;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 fn alone() -> MutexGuard<'static, ()> {
     static ONE: Mutex<()> = Mutex::new(());
@@ -37,7 +37,7 @@ fn ask(client: &mut Client, call: u32) -> Duration {
     let query = format!(
         r#"<cib_command t="cib" cib_op="cib_query" cib_section="nodes" cib_callid="{call}" cib_callopt="4096"/>"#
     );
-    let reply = Document::parse(&client.ask(&query, PATIENCE).unwrap()).unwrap();
+    let reply = Document::parse(&client.ask(&query, WAIT_LIMIT).unwrap()).unwrap();
     assert_eq!(reply.root().attribute("cib_rc"), Some("0"));
     begun.elapsed()
 }
@@ -50,7 +50,7 @@ fn median(times: impl Iterator<Item = Duration>) -> Duration {
 
 fn writer(node: &Node) -> Client {
     let mut client = Client::connect(&node.place(), Endpoint::CibWrite).unwrap();
-    client.ask(r#"<c t="cib" cib_op="register" cib_clientname="test"/>"#, PATIENCE).unwrap();
+    client.ask(r#"<c t="cib" cib_op="register" cib_clientname="test"/>"#, WAIT_LIMIT).unwrap();
     client
 }
 
@@ -95,7 +95,7 @@ fn what_is_no_frame_ends_its_connection_and_no_other() {
         for frame in &frames {
             raw.send(frame);
         }
-        assert!(raw.is_closed_within(PATIENCE), "{what}: the connection goes on");
+        assert!(raw.is_closed_within(WAIT_LIMIT), "{what}: the connection goes on");
         ask(&mut client, 2 + index as u32);
     }
     for (what, frame) in raw::odd() {
@@ -119,7 +119,7 @@ fn questions_that_nobody_answers_are_bounded() {
     for _ in 0..1_100 {
         raw.send(&ping);
     }
-    assert!(raw.is_closed_within(PATIENCE), "1,100 questions are kept");
+    assert!(raw.is_closed_within(WAIT_LIMIT), "1,100 questions are kept");
     ask(&mut client, 2);
 }
 
@@ -136,7 +136,7 @@ fn unfinished_messages_of_many_clients_are_bounded() {
             break;
         }
     }
-    assert!(greedy.is_closed_within(PATIENCE), "100 MB in parts are taken");
+    assert!(greedy.is_closed_within(WAIT_LIMIT), "100 MB in parts are taken");
     let grown = memory().saturating_sub(before);
     assert!(grown < 96 << 10, "{grown} KiB");
     ask(&mut client, 2);
@@ -148,7 +148,7 @@ fn floods_of_updates_do_not_hold_up_others() {
     let node = Node::start("flood");
     let mut client = writer(&node);
     let create = r#"<c t="cib" cib_op="cib_create" cib_section="nodes" cib_callid="2" cib_callopt="4096"><cib_calldata><node id="1" uname="n"/></cib_calldata></c>"#;
-    client.ask(create, PATIENCE).unwrap();
+    client.ask(create, WAIT_LIMIT).unwrap();
     let before = memory();
     let stop = AtomicBool::new(false);
     let (place, stopped) = (node.place(), &stop);
@@ -182,7 +182,7 @@ fn floods_of_updates_do_not_hold_up_others() {
         let (begun, mut worst, mut call) = (Instant::now(), Duration::ZERO, 3);
         // Until it was a flood, which takes longer on a busy machine.
         while begun.elapsed() < Duration::from_secs(3)
-            || counter.load(Ordering::Relaxed) <= FLOOD && begun.elapsed() < PATIENCE
+            || counter.load(Ordering::Relaxed) <= FLOOD && begun.elapsed() < WAIT_LIMIT
         {
             worst = worst.max(ask(&mut client, call));
             call += 1;

@@ -14,7 +14,7 @@ use cluster_messages::{
     Address, Body, ControllerAnswer, ControllerRequest, Envelope, FenceAnswer, GroupView, NodeId,
     Now, Outputs, PeerListing, SharedPatch, Stable, Subsystem, SubsystemId, Target,
 };
-use cluster_subsystems::cib::{Certificate, CibManager, Loaded, Store};
+use cluster_subsystems::cib::{CibManager, Loaded, QuorateVersion, Store};
 use cluster_subsystems::clients::{MAX_MEMORY, Server};
 use mio::{Events, Poll};
 
@@ -25,9 +25,9 @@ impl Store for Memory {
         Loaded::Nothing
     }
 
-    fn save(&mut self, _: &Arc<Document>, _: &SharedPatch, _: Certificate) {}
+    fn save(&mut self, _: &Arc<Document>, _: &SharedPatch, _: QuorateVersion) {}
 
-    fn certify(&mut self, _: &Arc<Document>, _: Certificate) {}
+    fn certify(&mut self, _: &Arc<Document>, _: QuorateVersion) {}
 
     fn kept(&self) -> u64 {
         u64::MAX

@@ -210,7 +210,7 @@ fn a_node_that_a_later_dc_has_let_in_does_not_count_as_fenced() {
     );
 }
 
-/// The former host of the connection recorded `migrate_from` as under way again, and the plan left the target out.
+/// The former host of the connection recorded `migrate_from` as in flight again, and the plan left the target out.
 #[test]
 fn a_service_that_has_migrated_to_a_remote_node_is_not_started_again() {
     play(
@@ -302,7 +302,7 @@ fn a_service_that_is_arriving_from_a_fenced_node_is_stopped() {
     );
 }
 
-/// A clean-up had erased the stop that was under way, so the next DC took the node for gone in order.
+/// A clean-up had erased the stop that was in flight, so the next DC took the node for gone in order.
 #[test]
 fn a_leaving_dc_that_is_lost_after_a_clean_up_is_fenced() {
     play(
@@ -330,7 +330,7 @@ fn a_node_that_the_last_dc_has_expected_is_fenced_by_the_next() {
     );
 }
 
-/// The CIB of a restarted node replaced the one that showed its stop as under way.
+/// The CIB of a restarted node replaced the one that showed its stop as in flight.
 #[test]
 fn a_node_that_wanted_to_leave_and_that_the_cib_has_forgotten_is_fenced() {
     play(

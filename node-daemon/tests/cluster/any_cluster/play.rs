@@ -69,7 +69,7 @@ fn majority_left_alone(story: &Story, world: &World) -> Option<BTreeSet<NodeId>>
     (2 * well.len() > story.shape.nodes as usize).then_some(well)
 }
 
-/// Whether nothing has to run into a time-out of agents or connections first.
+/// Whether nothing has to run into a timeout of agents or connections first.
 fn recovery_is_unhindered(story: &Story) -> bool {
     let hinders = |fault: &Fault| {
         matches!(

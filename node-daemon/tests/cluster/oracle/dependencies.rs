@@ -9,7 +9,7 @@ pub struct Dependencies {
     /// The second runs only where the first does: it starts after it, and stops before it.
     pub rules: Vec<(&'static str, &'static str)>,
     /// From the end of a start to the end of a stop: plans take a service for running while another DC's stop of it
-    /// is under way, and that it has died they cannot know at once.
+    /// is in flight, and that it has died they cannot know at once.
     started: BTreeSet<(NodeId, String)>,
 }
 

@@ -336,7 +336,7 @@ fn a_node_whose_executor_crashes_while_it_leaves_goes_when_all_is_stopped() {
     });
 }
 
-/// A start is under way on the node that is told to leave, or everywhere when all are.
+/// A start is in flight on the node that is told to leave, or everywhere when all are.
 #[test]
 fn a_transition_under_way_is_ended_before_a_node_leaves() {
     each_seed(|seed| {

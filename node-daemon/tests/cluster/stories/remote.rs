@@ -321,7 +321,7 @@ fn in_maintenance_a_lost_connection_is_no_failure() {
 }
 
 /// Whoever plans anew has to reckon with what was ordered on a remote node, too, also if the CIB is not told of what
-/// is under way.
+/// is in flight.
 #[test]
 fn a_remote_node_that_is_fenced_in_maintenance_is_not_probed_for_ever() {
     each_seed(|seed| {

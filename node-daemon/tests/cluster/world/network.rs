@@ -8,7 +8,7 @@ use cluster_messages::NodeId;
 
 use super::{Event, World};
 
-/// The token time-out.
+/// The token timeout.
 const SILENCE: Duration = Duration::from_secs(1);
 
 impl World {

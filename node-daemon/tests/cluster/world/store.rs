@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use cib_model::Document;
 use cluster_messages::SharedPatch;
 use cluster_subsystems::cib::{
-    Certificate, CibFiles, Directory, Health, Loaded, LocalChanges, Record, Store,
+    CibFiles, Directory, Health, Loaded, LocalChanges, QuorateVersion, Record, Store,
 };
 use quorum::store::Persistent;
 
@@ -14,12 +14,12 @@ use super::file_system::FileSystem;
 /// More calls than writing a whole CIB takes.
 const CALLS: u32 = 28;
 
-/// The text of a configuration, and its certificate.
-type Version = (String, Certificate);
+/// The text of a configuration, and its last quorate version.
+type Version = (String, QuorateVersion);
 
-fn version(document: &Document, certificate: Certificate) -> Version {
+fn version(document: &Document, quorate_version: QuorateVersion) -> Version {
     let configuration = document.root().child("configuration").expect("a CIB");
-    (configuration.to_xml_compact(), certificate)
+    (configuration.to_xml_compact(), quorate_version)
 }
 
 /// What survives a crash of a node, and what is on its way there.
@@ -31,7 +31,7 @@ pub struct Disk {
     /// What a start may find: the last version that was called durable, and those given since.
     allowed: Vec<Version>,
     /// What the present store has not made durable yet, with the record for the journal if there can be one.
-    pending: Vec<(Arc<Document>, Certificate, Option<Record>)>,
+    pending: Vec<(Arc<Document>, QuorateVersion, Option<Record>)>,
     local_changes: Vec<LocalChanges>,
     /// The manager has stopped protecting its local changes, because a majority has them.
     pub(super) confirmed: bool,
@@ -69,8 +69,8 @@ impl Disk {
     }
 
     pub fn configure(&mut self, document: &Document) {
-        self.files.write_whole(document, Certificate::default()).unwrap();
-        self.allowed = vec![version(document, Certificate::default())];
+        self.files.write_whole(document, QuorateVersion::default()).unwrap();
+        self.allowed = vec![version(document, QuorateVersion::default())];
     }
 
     /// Stores the limit of the ring numbers, which needs no space and cannot tear. False if the disk fails.
@@ -107,7 +107,8 @@ impl Disk {
     }
 
     fn write(&mut self, may_fail: bool) {
-        let Some((document, certificate, _)) = self.pending.last().filter(|_| !self.full).cloned()
+        let Some((document, quorate_version, _)) =
+            self.pending.last().filter(|_| !self.full).cloned()
         else {
             return;
         };
@@ -123,7 +124,7 @@ impl Disk {
             self.local_changes.remove(0);
         }
         let appended = records.is_some_and(|records| self.files.append(&records).unwrap_or(false));
-        if appended || self.files.write_whole(&document, certificate).is_ok() {
+        if appended || self.files.write_whole(&document, quorate_version).is_ok() {
             self.kept += self.pending.drain(..).len() as u64;
             self.allowed.drain(..self.allowed.len() - 1);
         }
@@ -159,10 +160,15 @@ impl VirtualStore {
         VirtualStore(disk)
     }
 
-    fn keep(&self, document: &Arc<Document>, certificate: Certificate, record: Option<Record>) {
+    fn keep(
+        &self,
+        document: &Arc<Document>,
+        quorate_version: QuorateVersion,
+        record: Option<Record>,
+    ) {
         let mut disk = self.0.lock().unwrap();
-        disk.allowed.push(version(document, certificate));
-        disk.pending.push((document.clone(), certificate, record));
+        disk.allowed.push(version(document, quorate_version));
+        disk.pending.push((document.clone(), quorate_version, record));
     }
 }
 
@@ -171,8 +177,8 @@ impl Store for VirtualStore {
         let mut disk = self.0.lock().unwrap();
         let loaded = disk.files.load();
         let is_allowed = match &loaded {
-            Loaded::Found(document, certificate) => {
-                disk.allowed.contains(&version(document, *certificate))
+            Loaded::Found(document, quorate_version) => {
+                disk.allowed.contains(&version(document, *quorate_version))
             }
             _ => disk.allowed.is_empty(),
         };
@@ -180,12 +186,17 @@ impl Store for VirtualStore {
         loaded
     }
 
-    fn save(&mut self, document: &Arc<Document>, patch: &SharedPatch, certificate: Certificate) {
-        self.keep(document, certificate, Record::of(patch, certificate));
+    fn save(
+        &mut self,
+        document: &Arc<Document>,
+        patch: &SharedPatch,
+        quorate_version: QuorateVersion,
+    ) {
+        self.keep(document, quorate_version, Record::of(patch, quorate_version));
     }
 
-    fn certify(&mut self, document: &Arc<Document>, certificate: Certificate) {
-        self.keep(document, certificate, Some(Record::certified(certificate)));
+    fn certify(&mut self, document: &Arc<Document>, quorate_version: QuorateVersion) {
+        self.keep(document, quorate_version, Some(Record::certified(quorate_version)));
     }
 
     fn load_local_changes(&mut self) -> Option<Document> {

@@ -1,4 +1,4 @@
-//! Virtual time passes: envelopes, events and time-outs, one after the other.
+//! Virtual time passes: envelopes, events and timeouts, one after the other.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;

@@ -12,7 +12,7 @@ use cluster_lab::Machine;
 
 use crate::bed::{Bed, Cluster};
 
-/// Three nodes with a token time-out that an emulated processor can keep.
+/// Three nodes with a token timeout that an emulated processor can keep.
 fn patient_bed() -> Bed {
     Bed::three().token(5000)
 }

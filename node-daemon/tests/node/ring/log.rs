@@ -16,7 +16,7 @@ fn a_node_that_did_not_run_and_one_that_is_shut_down_say_so() {
     let node = bed.start(1);
     bed.until("a ring", || bed.is(1, 1, 1));
     node.signal(Signal::STOP);
-    std::thread::sleep(Duration::from_secs(1)); // longer than four fifths of the token time-out
+    std::thread::sleep(Duration::from_secs(1)); // longer than four fifths of the token timeout
     node.signal(Signal::CONT);
     bed.until("it says that it did not run", || {
         let log = bed.log(1);

@@ -279,7 +279,7 @@ fn clear(named: &str) -> Said {
         "totem" => Counters::Ring,
         "schedmiss" => Counters::Misses,
         "all" => Counters::All,
-        // There are no counters of clients that could begin anew.
+        // There are no client counters to reset.
         "ipc" => return printed(String::new()),
         _ => {
             let accepted = "'knet', 'totem', 'ipc', 'schedmiss' or 'all'";

@@ -46,7 +46,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
         Err(code) => return code,
     };
     out.quiet = command_line::given(&matches, "quiet");
-    let patience = text(&matches, "timeout")
+    let wait_limit = text(&matches, "timeout")
         .and_then(|text| cib_model::scalar::parse_interval_ms(text).ok())
         .filter(|ms| *ms > 0)
         .map_or(cluster_client::TIMEOUT, Duration::from_millis);
@@ -59,8 +59,8 @@ pub fn run(arguments: &[OsString]) -> u8 {
     let done = match command {
         Some("nodes") => Ok(nodes(&matches, &mut out)),
         Some("pacemakerd") => supervisor(&matches, &mut out),
-        Some("dc_lookup") => dc(patience, &mut out),
-        Some(_) => status(text(&matches, "status").unwrap_or_default(), patience, &mut out),
+        Some("dc_lookup") => dc(wait_limit, &mut out),
+        Some(_) => status(text(&matches, "status").unwrap_or_default(), wait_limit, &mut out),
         None => {
             out.error("crmadmin: Must specify a command option; see --help");
             return out.finish(exit::USAGE);
@@ -73,8 +73,8 @@ pub fn run(arguments: &[OsString]) -> u8 {
     out.finish(code)
 }
 
-fn dc(patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
-    let mut controller = local_node::controller("crmadmin")?.with_patience(patience);
+fn dc(wait_limit: Duration, out: &mut Output) -> Result<u8, ClientError> {
+    let mut controller = local_node::controller("crmadmin")?.with_wait_limit(wait_limit);
     let Some(dc) = controller.dc()? else {
         out.line("Designated Controller is: not yet elected");
         return Ok(NO_DC);
@@ -88,8 +88,8 @@ fn dc(patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
     Ok(exit::OK)
 }
 
-fn status(host: &str, patience: Duration, out: &mut Output) -> Result<u8, ClientError> {
-    let mut controller = local_node::controller("crmadmin")?.with_patience(patience);
+fn status(host: &str, wait_limit: Duration, out: &mut Output) -> Result<u8, ClientError> {
+    let mut controller = local_node::controller("crmadmin")?.with_wait_limit(wait_limit);
     let request = Request { system: "crmd", host: Some(host), ..Request::default() };
     let answer = controller.ask("ping", &request)?;
     let payload = payload(&answer);

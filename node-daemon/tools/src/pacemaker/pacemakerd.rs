@@ -12,7 +12,7 @@ use super::{exit, version};
 use crate::local_node;
 
 /// How long all services of a node may take to stop.
-const PATIENCE: Duration = Duration::from_secs(30 * 60);
+const WAIT_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 pub fn command() -> clap::Command {
     tool("pacemakerd", "Show the version, or stop the node; to start one, use `node-daemon run`")
@@ -31,7 +31,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     } else if given(&matches, "shutdown") {
         let place = Place::from_environment();
         let asked = Supervisor::connect(&place, "pacemakerd");
-        if let Err(error) = asked.and_then(|supervisor| supervisor.shut_down(PATIENCE)) {
+        if let Err(error) = asked.and_then(|supervisor| supervisor.shut_down(WAIT_LIMIT)) {
             eprintln!(
                 "pacemakerd: Could not request shutdown of existing Pacemaker instance: {error}"
             );

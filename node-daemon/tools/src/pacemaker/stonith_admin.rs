@@ -390,7 +390,7 @@ fn history(
 }
 
 fn show_history(events: &[FencingEvent], all: bool, out: &mut Output) {
-    // Unless all is asked for: what is under way, and the oldest success, as Pacemaker's tool shows
+    // Unless all is asked for: what is in flight, and the oldest success, as Pacemaker's tool shows
     // it.
     let success = events.iter().rposition(|event| event.state == State::Success);
     let shown: Vec<&FencingEvent> = events

@@ -187,7 +187,7 @@ fn handle_failure<'d>(
     }
 }
 
-/// Notes that an operation is under way, unless a newer failure shows that the entry was left over.
+/// Notes that an operation is in flight, unless a newer failure shows that the entry was left over.
 fn note_pending<'d>(cluster: &mut Cluster<'d>, reading: &mut Reading<'d>, entry: &Entry<'d>) {
     let (r, node) = (reading.resource, reading.node);
     if let Some(last) = reading.last_failure

@@ -1,8 +1,8 @@
 //! The checks behind `lint` and `advise`.
 
 mod agents;
-mod circles;
 mod constraints;
+mod cycles;
 mod fencing;
 mod finding;
 mod places;
@@ -127,7 +127,7 @@ fn structure(
     let mut out = places::check(cluster);
     out.extend(constraints::contradictions(configuration));
     out.extend(constraints::unknown_nodes(cluster));
-    out.extend(circles::check(configuration));
+    out.extend(cycles::check(configuration));
     out.extend(fencing::check(cluster, assumptions));
     out.extend(primitives::short_timeouts(cluster, advised));
     out

@@ -40,7 +40,7 @@ impl EmbeddedDevice {
     ) -> Result<EmbeddedDevice, NetDeviceError> {
         let poll = Poll::new()?;
         let waker = Waker::new(poll.registry(), WAKE)?;
-        // If a wake fails, the next time-out finds the result.
+        // If a wake fails, the next timeout finds the result.
         let wake = Arc::new(move || drop(waker.wake()));
         let device = NetDevice::new(settings, poll.registry(), CONNECTION, wake, tell)?;
         Ok(EmbeddedDevice {

@@ -1,6 +1,6 @@
 //! Every change that the DC makes to the scheduler's transition. The scheduler itself must give Pacemaker's result.
 
-mod circles;
+mod cycles;
 pub(super) mod precautions;
 pub(super) mod redefined;
 mod second_copies;
@@ -160,7 +160,7 @@ fn add_precautions(
     if cx.has_watchdog || cx.arms_watchdogs {
         precautions::start_devices_after_fencing(&mut transition);
     }
-    circles::untie(&mut transition);
+    cycles::untie(&mut transition);
     precautions::fence_first(&mut transition);
     (transition, is_followed)
 }

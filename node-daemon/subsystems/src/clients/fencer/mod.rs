@@ -31,7 +31,7 @@ const CLEAN_UP: u32 = 1 << 19;
 /// Past operations are to be compared with those of peers.
 const BROADCAST: u32 = 1 << 20;
 
-/// A call under way, as its answer names it.
+/// A call in flight, as its answer names it.
 #[derive(Debug, Clone)]
 pub(super) struct Call {
     operation: String,

@@ -9,7 +9,7 @@ use mio::Token;
 use quorum::votes::{Refusal, Request};
 
 use super::clients::CorosyncClients;
-use super::{RingError, RingLoop, Wish, reopened};
+use super::{RingError, RingLoop, SupervisorRequest, reopened};
 use crate::messaging::driver::logging;
 use crate::messaging::reload;
 use crate::messaging::services::map::Value;
@@ -77,12 +77,12 @@ impl RingLoop {
             }
             Order::ShutDown => {
                 self.answer(caller, &Answer::default());
-                (self.notify_supervisor)(Wish::ShutDown);
+                (self.notify_supervisor)(SupervisorRequest::ShutDown);
                 return Ok(());
             }
             Order::Kill(node) => self.kill(node),
             Order::ReopenLogs => {
-                (self.notify_supervisor)(Wish::FollowLog);
+                (self.notify_supervisor)(SupervisorRequest::FollowLog);
                 reopened(logging::configure(&self.running.node.cluster().logging))
             }
             Order::ClearCounters(counters) => {

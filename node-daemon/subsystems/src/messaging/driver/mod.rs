@@ -88,12 +88,12 @@ pub struct RingLoop {
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
-    notify_supervisor: Box<dyn Fn(Wish) + Send>,
+    notify_supervisor: Box<dyn Fn(SupervisorRequest) + Send>,
 }
 
 /// A request from messaging to the supervisor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wish {
+pub enum SupervisorRequest {
     /// A reload changed the logging configuration; the node's other processes must apply it.
     FollowLog,
     /// Shut the node down cleanly.
@@ -230,7 +230,7 @@ impl RingLoop {
 
     /// Sets the callback for requests to the supervisor.
     #[must_use]
-    pub fn telling(self, notify_supervisor: Box<dyn Fn(Wish) + Send>) -> RingLoop {
+    pub fn telling(self, notify_supervisor: Box<dyn Fn(SupervisorRequest) + Send>) -> RingLoop {
         RingLoop { notify_supervisor, ..self }
     }
 
@@ -317,7 +317,7 @@ impl RingLoop {
         if self.messaging.is_too_new() && !std::mem::replace(&mut self.is_outdated, true) {
             // During the start, the supervisor kills this process at once.
             log::logger().flush();
-            (self.notify_supervisor)(Wish::ShutDown);
+            (self.notify_supervisor)(SupervisorRequest::ShutDown);
         }
         let newer = self.driver.endpoint().node().protocol().newer_version();
         if let Some(newer) = newer.filter(|newer| !self.is_outdated && !self.recovers_to(*newer)) {
@@ -326,7 +326,7 @@ impl RingLoop {
             log::error!(
                 "Received config version ({newer}) is different than my config version ({own})! Exiting"
             );
-            (self.notify_supervisor)(Wish::ShutDown);
+            (self.notify_supervisor)(SupervisorRequest::ShutDown);
         }
     }
 

@@ -24,7 +24,7 @@ use crate::messaging::services::{
 /// The request by which a client says that it goes.
 const DISCONNECT: u32 = -3_i32 as u32;
 /// How long those who follow may take to say whether this node may stop, unless `cfg.shutdown_timeout` says otherwise.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WAIT_LIMIT: Duration = Duration::from_secs(5);
 
 /// Identifies a client of the IPC services. The embedding daemon assigns the numbers, and must not reuse them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -195,13 +195,13 @@ impl Services {
             Service::Votes => votes::Request::decode(&request)?
                 .map(|request| self.votes.request(client, request, self.status.as_ref(), out)),
             Service::Configuration => {
-                let patience = match self.map.configuration().get("cfg.shutdown_timeout") {
+                let wait_limit = match self.map.configuration().get("cfg.shutdown_timeout") {
                     Some(Value::U32(millis)) => Duration::from_millis((*millis).into()),
-                    _ => PATIENCE,
+                    _ => WAIT_LIMIT,
                 };
                 let now = time.since(Time::ZERO);
                 configuration::Request::decode(&request)?.map(|request| {
-                    self.configuration.request(client, request, (now, patience), out)
+                    self.configuration.request(client, request, (now, wait_limit), out)
                 })
             }
         };

@@ -27,7 +27,8 @@ impl View {
     /// Asks the node with this IPC directory; `None` if it does not answer.
     pub fn of(directory: &Path) -> Option<View> {
         let place = Place::Directory(directory.to_owned());
-        let mut controller = Controller::connect(&place, "demo").ok()?.with_patience(PING_TIMEOUT);
+        let mut controller =
+            Controller::connect(&place, "demo").ok()?.with_wait_limit(PING_TIMEOUT);
         let ping = controller::Request { system: "crmd", ..Default::default() };
         let answer = controller.ask("ping", &ping).ok()?;
         let state = controller::payload(&answer)?.attribute("crmd_state")?.to_owned();

@@ -182,7 +182,8 @@ fn grace_period(ring: &RingReport) -> Duration {
 fn remote_name() -> Result<String, Fault> {
     let request = Request { system: "crmd", ..Request::default() };
     let controller = Controller::connect(&Place::from_environment(), CLIENT);
-    let answer = controller.and_then(|it| it.with_patience(TIMEOUT).ask("node-info", &request))?;
+    let answer =
+        controller.and_then(|it| it.with_wait_limit(TIMEOUT).ask("node-info", &request))?;
     let node = payload(&answer).ok_or(Fault::UnknownNode)?;
     let is = |name| node.attribute(name) == Some("true");
     match node.attribute("uname") {

@@ -13,7 +13,7 @@ use super::{Look, View};
 use crate::fencing_events::{self, Detail, FencingEvent, State};
 
 /// How long the fencer may take: the rest of the status is there without it.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WAIT_LIMIT: Duration = Duration::from_secs(5);
 
 /// Past and pending fencing operations, or the error from fetching them.
 #[derive(Debug, Default)]
@@ -32,8 +32,10 @@ impl Fencing {
 
     /// Asks the fencer for past and pending operations.
     pub fn ask() -> Fencing {
-        let asked = Fencer::connect(&Place::from_environment(), "crm_mon", 120)
-            .and_then(|fencer| fencing_events::ask(&mut fencer.with_patience(PATIENCE), None, 0));
+        let asked =
+            Fencer::connect(&Place::from_environment(), "crm_mon", 120).and_then(|fencer| {
+                fencing_events::ask(&mut fencer.with_wait_limit(WAIT_LIMIT), None, 0)
+            });
         match asked {
             Ok((ended, events)) if ended.is_ok() => Fencing { events, error: None },
             Ok((ended, _)) => Fencing { events: Vec::new(), error: Some(ended.error().to_owned()) },

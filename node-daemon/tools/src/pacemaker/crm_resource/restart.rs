@@ -28,7 +28,7 @@ use crate::source::Failure;
 
 /// How long stopping and starting may take together, if nothing else is said, besides what operations may
 /// take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
 const ROLE: &str = MetaAttribute::TargetRole.name();
 /// Pacemaker's spelling for a restart. Other commands write `Stopped`.
@@ -74,7 +74,7 @@ fn names<'s>(units: &[Unit<'s>], shown: impl Fn(&Unit<'s>) -> bool) -> Vec<Strin
     units.iter().filter(|unit| shown(unit)).map(|unit| unit.name.to_owned()).collect()
 }
 
-/// What is active now and stays so, whatever is under way; and how long an operation may take.
+/// What is active now and stays so, whatever is in flight; and how long an operation may take.
 fn staying(work: &Work) -> (BTreeSet<String>, Duration) {
     let planned = policy_engine::plan(&work.current, source::now(), &Options::of(&work.current));
     let (mut stopping, mut starting) = (BTreeSet::new(), BTreeSet::new());
@@ -157,7 +157,7 @@ pub fn run(work: &mut Work, matches: &ArgMatches, resource: &str, out: &mut Outp
 fn timeout(matches: &ArgMatches, longest: Duration) -> Duration {
     let seconds =
         text(matches, "timeout").and_then(|t| t.trim_end_matches('s').parse::<u32>().ok());
-    seconds.map_or(PATIENCE + 2 * longest, |seconds| Duration::from_secs(seconds.into()))
+    seconds.map_or(WAIT_LIMIT + 2 * longest, |seconds| Duration::from_secs(seconds.into()))
 }
 
 fn instances_on<'w>(work: &'w Work, resource: &str, node: &str) -> Vec<&'w PrimitiveStatus> {
@@ -188,7 +188,7 @@ fn restart_instance(
         place: Place::from_environment(),
         environment: Default::default(),
         dry_run: false,
-        timeout: timeout(matches, timeouts.max().unwrap_or(PATIENCE)),
+        timeout: timeout(matches, timeouts.max().unwrap_or(WAIT_LIMIT)),
         confirm: &|| true,
         is_cancelled: &|| interrupt.has_arrived(),
     };

@@ -24,7 +24,7 @@ use self::recovery::Recovery;
 pub(super) use self::recovery::finish_installation;
 use self::workers::Workers;
 use super::device::Client;
-use super::{NodeSettings, RingError, RingLoop, Wish};
+use super::{NodeSettings, RingError, RingLoop, SupervisorRequest};
 use crate::messaging::DeviceChange;
 use crate::messaging::driver::logging;
 use crate::messaging::reload::{
@@ -382,7 +382,7 @@ impl RingLoop {
         self.messaging.reload(self.now(), node.node_names(), section, nodes, device);
         if changes_log(&changed) {
             match logging::configure(&cluster.logging) {
-                Ok(()) => (self.notify_supervisor)(Wish::FollowLog),
+                Ok(()) => (self.notify_supervisor)(SupervisorRequest::FollowLog),
                 Err(error) => errors.push(error.to_string()),
             }
         }

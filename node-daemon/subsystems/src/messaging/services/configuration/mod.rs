@@ -38,12 +38,12 @@ impl Configuration {
         self.conclude(outcome, out);
     }
 
-    /// `patience` is how long those who follow may take to answer when the node is to stop.
+    /// `wait_limit` is how long those who follow may take to answer when the node is to stop.
     pub(crate) fn request(
         &mut self,
         client: Client,
         request: Request,
-        (now, patience): (Duration, Duration),
+        (now, wait_limit): (Duration, Duration),
         out: &mut Outputs,
     ) {
         let Some(seat) = self.seats.get_mut(&client) else { return };
@@ -70,7 +70,7 @@ impl Configuration {
                 return self.conclude(outcome, out);
             }
             Request::Stop(how) => {
-                match self.stopping.begin(client, *how, now + patience) {
+                match self.stopping.begin(client, *how, now + wait_limit) {
                     Err(code) => out.answer(client, request.result(code)),
                     Ok(asked) => {
                         let told = u32::from(*how == Stop::Tell);

@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// See the [module](self).
-pub(super) struct Family {
+pub(super) struct Children {
     /// The file that the processes run, by its path.
     path: PathBuf,
     /// Whether they have the names of the classic daemons.
@@ -49,7 +49,7 @@ pub(super) struct Family {
     news: Sender<News>,
 }
 
-impl Family {
+impl Children {
     /// Creates an empty set. Subsystems will run this process's own executable with these arguments. With `is_classic`
     /// they get the process names of Pacemaker's daemons, which scripts and administrators look for.
     ///
@@ -61,8 +61,8 @@ impl Family {
         line: Vec<std::ffi::OsString>,
         is_classic: bool,
         news: Sender<News>,
-    ) -> io::Result<Family> {
-        Ok(Family {
+    ) -> io::Result<Children> {
+        Ok(Children {
             path: env::current_exe()?,
             is_classic,
             // Not by its path: there may be another program by the time a subsystem is started again, one that

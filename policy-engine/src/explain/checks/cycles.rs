@@ -37,7 +37,7 @@ pub(super) fn check(configuration: Element<'_>) -> Vec<Finding> {
     for order in constraints(configuration, "rsc_order") {
         ordering(order, &mut edges);
     }
-    circles(edges).into_iter().map(finding).collect()
+    cycles(edges).into_iter().map(finding).collect()
 }
 
 /// A whole begins before its parts and ends after them; members of a group follow each other.
@@ -100,7 +100,7 @@ fn ordering<'d>(order: Element<'d>, edges: &mut Vec<Edge<'d>>) {
 
 /// What is left when everything is taken away that nothing comes before, or nothing after; in pieces that hang
 /// together.
-fn circles(mut edges: Vec<Edge<'_>>) -> Vec<Vec<Edge<'_>>> {
+fn cycles(mut edges: Vec<Edge<'_>>) -> Vec<Vec<Edge<'_>>> {
     loop {
         let firsts: BTreeSet<Moment<'_>> = edges.iter().map(|edge| edge.first).collect();
         let thens: BTreeSet<Moment<'_>> = edges.iter().map(|edge| edge.then).collect();
@@ -129,9 +129,9 @@ fn circles(mut edges: Vec<Edge<'_>>) -> Vec<Vec<Edge<'_>>> {
     out
 }
 
-fn finding(circle: Vec<Edge<'_>>) -> Finding {
-    let constraints: BTreeSet<&str> = circle.iter().filter_map(|edge| edge.constraint).collect();
-    let ordered = circle.iter().filter(|edge| edge.constraint.is_some());
+fn finding(cycle: Vec<Edge<'_>>) -> Finding {
+    let constraints: BTreeSet<&str> = cycle.iter().filter_map(|edge| edge.constraint).collect();
+    let ordered = cycle.iter().filter(|edge| edge.constraint.is_some());
     let resources: BTreeSet<&str> =
         ordered.flat_map(|edge| [edge.first.resource(), edge.then.resource()]).collect();
     let list = |names: &BTreeSet<&str>| names.iter().copied().collect::<Vec<_>>().join(", ");

@@ -13,21 +13,20 @@ use crate::{Document, Element};
 /// with the cluster, and its last CIB version in that ring. The DC compares these values to choose the CIB during a
 /// join. Changes made while the node is partitioned without quorum do not raise the value. A node that has never joined
 /// a cluster has ring 0.
-#[doc(alias = "last quorate version")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Certificate {
+pub struct QuorateVersion {
     /// The ring's sequence number.
     pub ring: u64,
     /// `admin_epoch`, `epoch`, `num_updates`; compared in that order.
     pub version: [i64; 3],
 }
 
-impl Certificate {
+impl QuorateVersion {
     const ELEMENT: &str = "certificate";
 
     /// Records the version of `document` as in sync with the cluster in the quorate ring `ring`.
-    pub fn new(ring: u64, document: &Document) -> Certificate {
-        Certificate { ring, version: CibVersion::of(document.root(), 0).fields() }
+    pub fn new(ring: u64, document: &Document) -> QuorateVersion {
+        QuorateVersion { ring, version: CibVersion::of(document.root(), 0).fields() }
     }
 
     /// Appends this value to the document's root as a `certificate` element.
@@ -37,50 +36,50 @@ impl Certificate {
         document.set_attribute(element, "of", &self.to_string());
     }
 
-    /// Reads the value that [`Certificate::write`] stored under `element`. Returns the default (ring 0) if it is absent
+    /// Reads the value that [`QuorateVersion::write`] stored under `element`. Returns the default (ring 0) if it is absent
     /// or malformed.
-    pub fn read(element: Element<'_>) -> Certificate {
+    pub fn read(element: Element<'_>) -> QuorateVersion {
         let text = element.child(Self::ELEMENT).and_then(|child| child.attribute("of"));
         text.and_then(|text| text.parse().ok()).unwrap_or_default()
     }
 }
 
 /// As it is in a record on disk: `ring:admin_epoch.epoch.num_updates`.
-impl fmt::Display for Certificate {
+impl fmt::Display for QuorateVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [admin_epoch, epoch, num_updates] = self.version;
         write!(f, "{}:{admin_epoch}.{epoch}.{num_updates}", self.ring)
     }
 }
 
-/// Error for text that does not have the [`Certificate`] format, `ring:admin_epoch.epoch.num_updates`.
+/// Error for text that does not have the [`QuorateVersion`] format, `ring:admin_epoch.epoch.num_updates`.
 #[derive(Debug, thiserror::Error)]
 #[error("not of the form ring:admin_epoch.epoch.num_updates")]
-pub struct NoCertificate;
+pub struct InvalidQuorateVersion;
 
-impl FromStr for Certificate {
-    type Err = NoCertificate;
+impl FromStr for QuorateVersion {
+    type Err = InvalidQuorateVersion;
 
-    fn from_str(text: &str) -> Result<Certificate, NoCertificate> {
-        let (ring, version) = text.split_once(':').ok_or(NoCertificate)?;
-        let ring = ring.parse().map_err(|_| NoCertificate)?;
+    fn from_str(text: &str) -> Result<QuorateVersion, InvalidQuorateVersion> {
+        let (ring, version) = text.split_once(':').ok_or(InvalidQuorateVersion)?;
+        let ring = ring.parse().map_err(|_| InvalidQuorateVersion)?;
         let numbers: Result<Vec<i64>, _> = version.split('.').map(str::parse).collect();
-        let version = numbers.ok().and_then(|n| n.try_into().ok()).ok_or(NoCertificate)?;
-        Ok(Certificate { ring, version })
+        let version = numbers.ok().and_then(|n| n.try_into().ok()).ok_or(InvalidQuorateVersion)?;
+        Ok(QuorateVersion { ring, version })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Certificate;
+    use super::QuorateVersion;
 
     #[test]
-    fn a_certificate_is_read_as_written_and_nothing_else_is() {
-        let certificate = Certificate { ring: 12, version: [0, 7, 31] };
-        assert_eq!(certificate.to_string(), "12:0.7.31");
-        assert_eq!("12:0.7.31".parse::<Certificate>().unwrap(), certificate);
+    fn a_quorate_version_is_read_as_written_and_nothing_else_is() {
+        let quorate_version = QuorateVersion { ring: 12, version: [0, 7, 31] };
+        assert_eq!(quorate_version.to_string(), "12:0.7.31");
+        assert_eq!("12:0.7.31".parse::<QuorateVersion>().unwrap(), quorate_version);
         for wrong in ["", "12", "12:", "12:0.7", "12:0.7.31.1", "-1:0.7.31", "x:0.7.31"] {
-            assert!(wrong.parse::<Certificate>().is_err(), "{wrong}");
+            assert!(wrong.parse::<QuorateVersion>().is_err(), "{wrong}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::{News, send_news};
 /// Time between questions.
 const PACE: Duration = Duration::from_secs(2);
 /// Questions that may go unanswered in addition to the tolerance, so the other nodes exclude this one first.
-const PATIENCE: u32 = 5;
+const WAIT_LIMIT: u32 = 5;
 
 /// Whether an answer has come. The answers to all questions so far are taken.
 fn has_answered(incoming: &mut Incoming) -> io::Result<bool> {
@@ -43,7 +43,7 @@ pub(super) fn watch(node: &NodeSettings, news: Sender<News>) -> io::Result<()> {
         // Answers wait for the next question, so that this process is woken only once for both.
         while let Ok(answered) = has_answered(&mut incoming) {
             open = if answered { 0 } else { open };
-            if open > PATIENCE && PACE * (open - PATIENCE) >= node.tolerance_now() {
+            if open > WAIT_LIMIT && PACE * (open - WAIT_LIMIT) >= node.tolerance_now() {
                 send_news(&news, News::Hangs(SubsystemId::Messaging));
                 open = 0;
             }

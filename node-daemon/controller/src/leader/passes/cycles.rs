@@ -14,22 +14,22 @@ use crate::task::Task;
 pub(super) fn untie(transition: &mut Transition) {
     let actions = transition.synapses().iter().map(|step| &step.action);
     let remotes: BTreeSet<String> = actions.filter_map(connection).map(str::to_owned).collect();
-    let tied = if remotes.is_empty() { Vec::new() } else { circles(transition) };
+    let tied = if remotes.is_empty() { Vec::new() } else { cycles(transition) };
     if tied.is_empty() {
         return;
     }
-    for circle in tied {
+    for cycle in tied {
         for Synapse { action, inputs, .. } in transition.synapses_mut() {
-            if task(action) == Task::Stop && circle.contains(&action.head.id) {
+            if task(action) == Task::Stop && cycle.contains(&action.head.id) {
                 inputs.retain(|input| {
-                    !(circle.contains(&input.id) && is_dispensable(action, input, &remotes))
+                    !(cycle.contains(&input.id) && is_dispensable(action, input, &remotes))
                 });
             }
         }
     }
-    for circle in circles(transition) {
+    for cycle in cycles(transition) {
         let heads = transition.synapses().iter().map(|step| &step.action.head);
-        let keys = heads.filter(|head| circle.contains(&head.id)).map(|head| &*head.operation_key);
+        let keys = heads.filter(|head| cycle.contains(&head.id)).map(|head| &*head.operation_key);
         log::warn!(
             "controller: ordering cycle: these actions wait for each other and cannot run: {}",
             Vec::from_iter(keys).join(", ")
@@ -51,11 +51,11 @@ fn is_dispensable(stop: &GraphAction, input: &ActionRef, remotes: &BTreeSet<Stri
 }
 
 /// The numbers of the actions that wait for each other.
-fn circles(transition: &Transition) -> Vec<BTreeSet<u32>> {
+fn cycles(transition: &Transition) -> Vec<BTreeSet<u32>> {
     let steps = transition.synapses().iter();
     let waits =
         steps.flat_map(|step| step.inputs.iter().map(|input| (input.id, step.action.head.id)));
     let parts = kosaraju_scc(&DiGraph::<(), ()>::from_edges(waits)).into_iter();
-    let circles = parts.filter(|part| part.len() > 1);
-    circles.map(|circle| circle.iter().map(|node| node.index() as u32).collect()).collect()
+    let cycles = parts.filter(|part| part.len() > 1);
+    cycles.map(|cycle| cycle.iter().map(|node| node.index() as u32).collect()).collect()
 }

@@ -11,16 +11,16 @@ const SLEEP: Duration = Duration::from_secs(3);
 const LEAST: Duration = Duration::from_secs(2);
 
 /// Tells an absence from sleep.
-pub(super) struct Absence {
+pub(super) struct StallDetector {
     limit: Box<dyn Fn() -> Duration + Send + Sync>,
     due: Duration,
 }
 
-impl Absence {
+impl StallDetector {
     /// Detects stalls longer than `limit`, the time after which other nodes declare this one dead. It is called only
     /// after a stall.
-    pub fn longer_than(limit: impl Fn() -> Duration + Send + Sync + 'static) -> Absence {
-        Absence { limit: Box::new(limit), due: Duration::MAX }
+    pub fn longer_than(limit: impl Fn() -> Duration + Send + Sync + 'static) -> StallDetector {
+        StallDetector { limit: Box::new(limit), due: Duration::MAX }
     }
 
     /// Records that the loop is about to sleep for at most `wanted`; returns the permitted sleep time.
@@ -58,9 +58,9 @@ mod tests {
             (10, Some(0), 9, None),
             (10, Some(0), 11, Some(11)),
         ] {
-            let mut absence = Absence::longer_than(move || seconds(limit));
-            absence.sleep(seconds(100), wanted.map(seconds));
-            let found = absence.woken(seconds(100 + woken));
+            let mut stall = StallDetector::longer_than(move || seconds(limit));
+            stall.sleep(seconds(100), wanted.map(seconds));
+            let found = stall.woken(seconds(100 + woken));
             assert_eq!(found, absent.map(seconds), "{limit} {wanted:?} {woken}");
         }
     }

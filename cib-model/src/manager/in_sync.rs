@@ -13,7 +13,7 @@ use super::interface::Ring;
 
 /// What a manager knows of the others.
 #[derive(Default)]
-pub(super) struct Unity {
+pub(super) struct InSync {
     ring: u64,
     members: Vec<NodeId>,
     /// How many nodes the cluster has.
@@ -29,7 +29,7 @@ pub(super) struct Unity {
     requesters: BTreeSet<NodeId>,
 }
 
-impl Unity {
+impl InSync {
     /// The ring's sequence number; that of the last one while the verdict on a new one is not there.
     pub(super) fn ring(&self) -> u64 {
         self.ring
@@ -65,7 +65,7 @@ impl Unity {
         self.united = nodes;
     }
 
-    pub(super) fn is_united_with(&self, node: NodeId) -> bool {
+    pub(super) fn is_in_sync_with(&self, node: NodeId) -> bool {
         self.united.contains(&node)
     }
 
@@ -148,33 +148,33 @@ mod tests {
 
     #[test]
     fn a_ring_is_whole_once_all_in_it_have_what_was_sent_to_all() {
-        let mut unity = Unity::default();
-        assert!(!unity.is_open(), "without a cluster there is no join");
-        unity.take_ring(&ring(&[1, 2], true));
-        unity.take_view(&ids(&[1, 2]), &ids(&[]));
-        assert!(unity.is_open());
-        unity.unite(ids(&[1]).into_iter().collect());
-        assert!(unity.is_open());
-        unity.unite(ids(&[1, 2]).into_iter().collect());
-        assert!(unity.is_whole());
-        unity.take_ring(&ring(&[1, 2, 3], true));
-        assert!(unity.is_open(), "one has come");
-        unity.take_ring(&ring(&[1, 2], true));
-        unity.take_view(&ids(&[1, 2]), &ids(&[3]));
-        assert!(unity.is_whole(), "and is gone");
-        unity.take_view(&ids(&[1, 2]), &ids(&[2]));
-        assert!(unity.is_open(), "who left and came again is another");
-        unity.take_ring(&ring(&[1, 2], false));
-        assert!(!unity.is_open(), "a minority answers for itself");
+        let mut in_sync = InSync::default();
+        assert!(!in_sync.is_open(), "without a cluster there is no join");
+        in_sync.take_ring(&ring(&[1, 2], true));
+        in_sync.take_view(&ids(&[1, 2]), &ids(&[]));
+        assert!(in_sync.is_open());
+        in_sync.unite(ids(&[1]).into_iter().collect());
+        assert!(in_sync.is_open());
+        in_sync.unite(ids(&[1, 2]).into_iter().collect());
+        assert!(in_sync.is_whole());
+        in_sync.take_ring(&ring(&[1, 2, 3], true));
+        assert!(in_sync.is_open(), "one has come");
+        in_sync.take_ring(&ring(&[1, 2], true));
+        in_sync.take_view(&ids(&[1, 2]), &ids(&[3]));
+        assert!(in_sync.is_whole(), "and is gone");
+        in_sync.take_view(&ids(&[1, 2]), &ids(&[2]));
+        assert!(in_sync.is_open(), "who left and came again is another");
+        in_sync.take_ring(&ring(&[1, 2], false));
+        assert!(!in_sync.is_open(), "a minority answers for itself");
     }
 
     #[test]
     fn who_was_left_by_most_may_have_missed_what_they_did() {
         let all = || {
-            let mut unity = Unity::default();
-            unity.take_ring(&ring(&[1, 2, 3], true));
-            unity.unite(ids(&[1, 2, 3]).into_iter().collect());
-            unity
+            let mut in_sync = InSync::default();
+            in_sync.take_ring(&ring(&[1, 2, 3], true));
+            in_sync.unite(ids(&[1, 2, 3]).into_iter().collect());
+            in_sync
         };
         let mut left_behind = all();
         left_behind.take_view(&ids(&[3]), &ids(&[1, 2]));

@@ -23,10 +23,10 @@ enum Place {
 }
 
 /// Where `corosync.conf` wants the loop of a subsystem.
-fn place(wish: Scheduling<'_>, subsystem: SubsystemId) -> Place {
+fn place(scheduling: Scheduling<'_>, subsystem: SubsystemId) -> Place {
     match subsystem {
         SubsystemId::Clients | SubsystemId::Observer => Place::Ordinary,
-        _ if !wish.real_time => wish.nice().map_or(Place::Ordinary, Place::Nice),
+        _ if !scheduling.real_time => scheduling.nice().map_or(Place::Ordinary, Place::Nice),
         SubsystemId::Cib | SubsystemId::Scheduler => Place::Nice(CALCULATES),
         _ => Place::First,
     }
@@ -36,7 +36,7 @@ fn place(wish: Scheduling<'_>, subsystem: SubsystemId) -> Place {
 /// Without the right to do so it goes on as it is.
 pub fn take(subsystem: SubsystemId, node: &NodeSettings) {
     let done = match place(node.scheduling(), subsystem) {
-        Place::First => run_first().map(|precedence| format!("{precedence:?}")),
+        Place::First => run_first().map(|priority| format!("{priority:?}")),
         Place::Nice(nice) => run_as_nice(nice).map(|()| format!("nice value {nice}")),
         Place::Ordinary => return,
     };
@@ -58,19 +58,19 @@ mod tests {
 
     #[test]
     fn whoever_calculates_leaves_something_to_others() {
-        let wish = Scheduling { real_time: true, priority: Some("min") };
+        let scheduling = Scheduling { real_time: true, priority: Some("min") };
         for subsystem in [
             SubsystemId::Messaging,
             SubsystemId::Executor,
             SubsystemId::Controller,
             SubsystemId::Fencer,
         ] {
-            assert_eq!(place(wish, subsystem), Place::First);
+            assert_eq!(place(scheduling, subsystem), Place::First);
         }
         for subsystem in [SubsystemId::Cib, SubsystemId::Scheduler] {
-            assert_eq!(place(wish, subsystem), Place::Nice(-10));
+            assert_eq!(place(scheduling, subsystem), Place::Nice(-10));
         }
-        assert_eq!(place(wish, SubsystemId::Clients), Place::Ordinary);
+        assert_eq!(place(scheduling, SubsystemId::Clients), Place::Ordinary);
     }
 
     #[test]
@@ -83,9 +83,9 @@ mod tests {
             (Some("99"), Place::Ordinary),
             (Some("high"), Place::Ordinary),
         ] {
-            let wish = Scheduling { real_time: false, priority };
-            assert_eq!(super::place(wish, SubsystemId::Messaging), place, "{priority:?}");
-            assert_eq!(super::place(wish, SubsystemId::Scheduler), place, "{priority:?}");
+            let scheduling = Scheduling { real_time: false, priority };
+            assert_eq!(super::place(scheduling, SubsystemId::Messaging), place, "{priority:?}");
+            assert_eq!(super::place(scheduling, SubsystemId::Scheduler), place, "{priority:?}");
         }
     }
 }

@@ -11,7 +11,7 @@ use lrm::protocol::{Payload, ProxyMessage};
 const MOST: usize = 4_096;
 
 #[derive(Debug)]
-struct Visitor {
+struct ProxiedClient {
     /// Where it runs.
     node: String,
     /// What that node calls its session.
@@ -22,16 +22,21 @@ struct Visitor {
 
 /// See the [module](self).
 #[derive(Debug, Default)]
-pub(super) struct Visitors {
+pub(super) struct ProxiedClients {
     /// By the number that this node gave them.
-    table: BTreeMap<u64, Visitor>,
+    table: BTreeMap<u64, ProxiedClient>,
     last: u64,
 }
 
-impl Visitors {
+impl ProxiedClients {
     fn find(&self, node: &str, session: &str) -> Option<u64> {
-        let is_it = |visitor: &Visitor| visitor.node == node && visitor.session == session;
-        self.table.iter().find(|(_, visitor)| is_it(visitor)).map(|(client, _)| *client)
+        let is_it = |proxied_client: &ProxiedClient| {
+            proxied_client.node == node && proxied_client.session == session
+        };
+        self.table
+            .iter()
+            .find(|(_, proxied_client)| is_it(proxied_client))
+            .map(|(client, _)| *client)
     }
 
     /// Handles a message from a proxied client (a process on a Pacemaker Remote node that uses the cluster's daemons).
@@ -53,12 +58,12 @@ impl Visitors {
                 self.last += 1;
                 let client = self.last;
                 let endpoint = service.name().to_owned();
-                let visitor = Visitor {
+                let proxied_client = ProxiedClient {
                     node: node.to_owned(),
                     session,
                     unidentified: Some(endpoint.clone()),
                 };
-                self.table.insert(client, visitor);
+                self.table.insert(client, proxied_client);
                 let user = node.to_owned();
                 let arrival =
                     RelayedClient::Connected { client, endpoint, pid: 0, user, privileged: false };
@@ -70,8 +75,10 @@ impl Visitors {
                 else {
                     return Some(ProxyMessage::Close { session });
                 };
-                let endpoint =
-                    self.table.get_mut(&client).and_then(|visitor| visitor.unidentified.take());
+                let endpoint = self
+                    .table
+                    .get_mut(&client)
+                    .and_then(|proxied_client| proxied_client.unidentified.take());
                 // The remote daemon has this name from its kernel.
                 if let Some(endpoint) = endpoint.filter(|_| !user.is_empty()) {
                     let privileged = cib_model::acl::is_exempt(&user);
@@ -110,18 +117,18 @@ impl Visitors {
         Some(match answer {
             RelayAnswer::Began => return None,
             RelayAnswer::Respond { client, number, text } => {
-                let Visitor { node, session, .. } = self.table.get(&client)?;
+                let ProxiedClient { node, session, .. } = self.table.get(&client)?;
                 let id = u32::try_from(number).ok()?;
                 let (session, payload) = (session.clone(), payload(&text)?);
                 (node.clone(), ProxyMessage::Response { session, id, payload })
             }
             RelayAnswer::Tell { client, text } => {
-                let Visitor { node, session, .. } = self.table.get(&client)?;
+                let ProxiedClient { node, session, .. } = self.table.get(&client)?;
                 let (session, payload) = (session.clone(), payload(&text)?);
                 (node.clone(), ProxyMessage::Event { session, payload })
             }
             RelayAnswer::Dismiss { client } => {
-                let Visitor { node, session, .. } = self.table.remove(&client)?;
+                let ProxiedClient { node, session, .. } = self.table.remove(&client)?;
                 (node, ProxyMessage::Close { session })
             }
         })
@@ -130,13 +137,13 @@ impl Visitors {
     /// Closes all sessions, because the clients subsystem has restarted and lost them.
     pub fn dismiss_all(&mut self) -> impl Iterator<Item = (String, ProxyMessage)> {
         let all = std::mem::take(&mut self.table).into_values();
-        all.map(|Visitor { node, session, .. }| (node, ProxyMessage::Close { session }))
+        all.map(|ProxiedClient { node, session, .. }| (node, ProxyMessage::Close { session }))
     }
 
     /// Closes the sessions of clients whose remote node is no longer connected.
     pub fn see_off(&mut self, is_connected: impl Fn(&str) -> bool, out: &mut Outputs) {
-        self.table.retain(|client, visitor| {
-            let stays = is_connected(&visitor.node);
+        self.table.retain(|client, proxied_client| {
+            let stays = is_connected(&proxied_client.node);
             if !stays {
                 out.here(SubsystemId::Clients, RelayedClient::Gone { client: *client });
             }
@@ -174,11 +181,11 @@ mod tests {
 
     #[test]
     fn a_program_elsewhere_has_a_session_here() {
-        let (mut visitors, mut out) = (Visitors::default(), Outputs::default());
+        let (mut proxied_clients, mut out) = (ProxiedClients::default(), Outputs::default());
         let (session, service) = ("x".to_owned(), Service::Attributes);
         let open = ProxyMessage::Open { session: session.clone(), service };
-        assert_eq!(visitors.hear("r1", open.clone(), &mut out), None);
-        assert_eq!(visitors.hear("r2", open, &mut out), None);
+        assert_eq!(proxied_clients.hear("r1", open.clone(), &mut out), None);
+        assert_eq!(proxied_clients.hear("r2", open, &mut out), None);
         assert_eq!(said(&mut out), ["1 of r1 at attrd", "2 of r2 at attrd"]);
         let request = |session: &str| ProxyMessage::Request {
             session: session.to_owned(),
@@ -188,22 +195,22 @@ mod tests {
             flags: ProxyMessage::PROXIED | ProxyMessage::WANTS_RESPONSE,
             payload: Payload::new("<a/>").unwrap(),
         };
-        assert_eq!(visitors.hear("r2", request("x"), &mut out), None);
+        assert_eq!(proxied_clients.hear("r2", request("x"), &mut out), None);
         assert_eq!(said(&mut out), ["2 of u at attrd", "2 #7 0x200 <a/>"]);
         let closed = Some(ProxyMessage::Close { session: "y".to_owned() });
-        assert_eq!(visitors.hear("r2", request("y"), &mut out), closed);
+        assert_eq!(proxied_clients.hear("r2", request("y"), &mut out), closed);
 
         let text = HiddenText("<b/>".to_owned());
-        let answer = visitors.answer(RelayAnswer::Respond { client: 2, number: 7, text });
+        let answer = proxied_clients.answer(RelayAnswer::Respond { client: 2, number: 7, text });
         let payload = Payload::new("<b/>").unwrap();
         let response = ProxyMessage::Response { session: session.clone(), id: 7, payload };
         assert_eq!(answer, Some(("r2".to_owned(), response)));
 
-        visitors.see_off(|node| node == "r1", &mut out);
+        proxied_clients.see_off(|node| node == "r1", &mut out);
         assert_eq!(said(&mut out), ["2 gone"]);
         let close = ProxyMessage::Close { session };
-        assert_eq!(visitors.hear("r1", close.clone(), &mut out), Some(close.clone()));
+        assert_eq!(proxied_clients.hear("r1", close.clone(), &mut out), Some(close.clone()));
         assert_eq!(said(&mut out), ["1 gone"]);
-        assert_eq!(visitors.hear("r1", close, &mut out), None);
+        assert_eq!(proxied_clients.hear("r1", close, &mut out), None);
     }
 }
