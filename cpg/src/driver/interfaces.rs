@@ -1,8 +1,8 @@
 //! Tracks the local host's IP addresses, and handles links whose local address appears or disappears at run time.
 //!
-//! A unicast socket is bound even while its address is missing, and works whenever the address exists. Its port is
-//! therefore never closed, which peers would interpret as this process having exited. Multicast and link-local sockets
-//! are tied to a network interface: they are opened when the interface appears, and reopened if it is recreated.
+//! A unicast socket is bound even while its address is missing, and works whenever the address exists.
+//! Multicast and link-local sockets are tied to a network interface: they are opened when the interface appears, and
+//! reopened if it is recreated.
 
 use super::socket::{LinkBind, LinkSocket};
 use crate::time::Time;

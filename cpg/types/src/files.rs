@@ -1,7 +1,7 @@
 //! Atomic replacement of files: a reader sees the old content or the new, even after a crash.
 //!
 //! ```
-//! use crate::files::AtomicFile;
+//! use cluster_types::files::AtomicFile;
 //!
 //! let directory = tempfile::tempdir()?;
 //! AtomicFile::new(&directory.path().join("key")).mode(0o400).no_replace().write(b"secret")?;

@@ -22,6 +22,13 @@ const DAEMON: Rows = &[
     ("101", "This host must be rebooted."),
     ("102", "The connection to messaging was lost."),
 ];
+const REMOTE: Rows = &[
+    ("0", "The remote node shut down cleanly."),
+    ("1", "The remote node failed, and may be restarted."),
+    USAGE,
+    ("74", "Logging cannot be started."),
+    ("100", "A restart would fail again, or a node already uses this state directory."),
+];
 const PACEMAKER: Rows = &[
     SUCCESS,
     ("1", "An error that has no status of its own."),
@@ -207,7 +214,7 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Run a node in the foreground, with a detailed log", "run --log-level debug"),
             ("Run messaging and quorum only", "run --messaging-only"),
         ]),
-        "remote" => (DAEMON, &[REMOTE_KEY, VARIABLES, STATE, AGENTS], &[
+        "remote" => (REMOTE, &[REMOTE_KEY, VARIABLES, STATE, AGENTS], &[
             ("Accept connections on one address", "remote --address 192.0.2.7"),
         ]),
         _ => (USUAL, &[STATE], &[]),
@@ -251,7 +258,7 @@ pub(super) fn of_tool(name: &str) -> Entry {
     };
     let (exit_statuses, files): (Rows, Rows) = match name {
         "corosync" => (&[SUCCESS, ("1", "It was called without -t."), ("8", "The configuration cannot be used.")], &[CONF, KEY]),
-        "pacemaker-remoted" | "pacemaker_remoted" => (DAEMON, of_subcommand("remote").files),
+        "pacemaker-remoted" | "pacemaker_remoted" => (REMOTE, of_subcommand("remote").files),
         "cibsecret" => (PACEMAKER, &[("/var/lib/pacemaker/lrm/secrets/", "The secret parameters.")]),
         "crm_report" => (PACEMAKER, &[CONF, INPUTS]),
         "crm_shadow" => (PACEMAKER, &[("/var/lib/pacemaker/cib/shadow.NAME", "A copy of the CIB."), CIB_FILE]),
