@@ -110,6 +110,7 @@ pub const MANY_ATTEMPTS: u32 = 3;
 /// A process stall: a period in which the process was not scheduled.
 #[doc(alias = "stall")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ScheduleMiss {
     /// When the process resumed, in milliseconds since the Unix epoch.
     pub at_ms: u64,
@@ -173,6 +174,7 @@ pub enum PhaseName {
 /// A snapshot of a node's message sequence numbers on its current ring, for checking protocol invariants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
+#[non_exhaustive]
 pub struct OrderingState {
     pub ring: RingId,
     pub aru: u64,

@@ -5,6 +5,7 @@ use std::time::Duration;
 /// Counters of the ring protocol since startup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
+#[non_exhaustive]
 pub struct RingStatistics {
     pub orf_token_tx: u64,
     pub orf_token_rx: u64,

@@ -11,6 +11,7 @@ use std::time::Duration;
 /// An invalid setting that would make a node hang, panic or never send.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{name} is {value}; expected {accepted}")]
+#[non_exhaustive]
 pub struct UnusableValue {
     /// The name of the setting, for example `ring.payload`.
     pub name: String,

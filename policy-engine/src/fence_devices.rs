@@ -36,6 +36,7 @@ impl fmt::Debug for FenceDevice {
 
 /// All fence devices that a node may use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct FenceDevices {
     /// The devices, in the order in which resources are scheduled.
     pub devices: Vec<FenceDevice>,

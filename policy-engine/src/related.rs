@@ -35,6 +35,7 @@ pub fn followers(cib: &Document, now: DateTime) -> BTreeMap<String, Vec<String>>
 
 /// What must wait while an action of a primitive is in flight, if it may leave that primitive running.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct Conflicts {
     /// The resources that depend on it, with all else in their groups and clones. None of their actions may run.
     pub dependents: BTreeSet<String>,

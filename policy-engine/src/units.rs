@@ -24,6 +24,7 @@ pub enum Subject {
 
 /// A resource that has a unit, on one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Use {
     /// What names the unit.
     pub subject: Subject,

@@ -10,6 +10,7 @@ use crate::patch::{path_of, touched};
 /// Error for a change that the user's ACLs deny. The whole CIB operation fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("not permitted to {action} {path}")]
+#[non_exhaustive]
 pub struct Refusal {
     /// Kind of the refused change: `modify`, `delete`, `move` or `create`.
     pub action: &'static str,

@@ -37,6 +37,7 @@ impl Answer {
 
 /// The result of a query: the values of one attribute on the requested nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct QueryAnswer {
     /// Name of the attribute; none if there is no attribute of that name.
     pub name: Option<String>,

@@ -44,6 +44,7 @@ pub struct CibChange {
 
 /// An attribute change to report to alert agents.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct AttributeAlert {
     /// The name of the node.
     pub node: String,

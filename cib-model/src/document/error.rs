@@ -10,6 +10,7 @@ pub(crate) fn line_prefix(line: u32) -> String {
 /// Error for XML that is malformed, unsupported or over a limit. Displayed as `line L, column C: problem; remedy`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("line {line}, column {column}: {kind}")]
+#[non_exhaustive]
 pub struct ParseError {
     /// Line in the text, from 1.
     pub line: u32,

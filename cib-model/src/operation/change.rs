@@ -94,6 +94,7 @@ pub enum Change<'a> {
 /// Why a change cannot be made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{error}: {about}")]
+#[non_exhaustive]
 pub struct ChangeError {
     /// The error kind, which determines the error code sent to clients.
     pub error: OperationError,

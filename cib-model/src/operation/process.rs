@@ -44,6 +44,7 @@ impl Default for Context<'_> {
 
 /// Result of an operation.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Outcome {
     /// Success, or why the request was refused.
     pub result: Result<(), OperationError>,

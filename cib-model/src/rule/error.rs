@@ -9,6 +9,7 @@ use crate::scalar::IntervalError;
 /// A rule or condition that cannot be evaluated, and so is never satisfied.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{}<{element}> '{id}': {kind}", crate::document::line_prefix(*line))]
+#[non_exhaustive]
 pub struct RuleError {
     /// Line of the element, 0 if it was not read from a text.
     pub line: u32,

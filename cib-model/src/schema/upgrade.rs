@@ -12,6 +12,7 @@ pub const VALIDATION_DISABLED: &str = "Schema validation of configuration is dis
 
 /// The result of a schema upgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct UpgradeReport {
     /// The schema in `validate-with` before the upgrade.
     pub from: Schema,
@@ -90,6 +91,7 @@ pub enum WalkError {
 
 /// The result of [`upgrade_to`]: how far the upgrade got, and why it stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Walk {
     /// The original schema, the schema reached, and notes on the changes.
     pub report: UpgradeReport,

@@ -7,6 +7,7 @@ use crate::schema_version::SchemaSet;
 
 /// One validation error: a schema violation, a duplicate id or a dangling reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Finding {
     /// Line of the element in the text it was read from.
     pub line: u32,

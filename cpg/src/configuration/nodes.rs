@@ -49,6 +49,7 @@ pub struct LocalHost {
 
 /// One entry of the node list.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ConfiguredNode {
     /// Position in the list, from 0.
     pub position: usize,

@@ -11,6 +11,7 @@ const SMALLEST_HOLD: u64 = 14;
 /// The effective Totem timing options. Times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
+#[non_exhaustive]
 pub struct TotemTiming {
     pub token: u64,
     pub token_warning: u64,

@@ -15,6 +15,7 @@ const EVENT: usize = 64;
 #[error(
     "CPG client disconnected for reading too slowly: {waiting} bytes are queued (limit {limit})"
 )]
+#[non_exhaustive]
 pub struct Overrun {
     /// Queued bytes that the client has not read yet.
     pub waiting: usize,

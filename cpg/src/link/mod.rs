@@ -101,6 +101,7 @@ impl Probing {
 
 /// A rejected datagram, for example from a node with a different key.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Refused {
     /// When the datagram was received.
     pub at: Time,

@@ -19,6 +19,7 @@ const LONGEST_BACK_OFF: Duration = Duration::from_secs(20);
 
 /// The state of one link to one node, as operators see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct LinkState {
     /// Number of the link, from 0.
     pub link: u8,

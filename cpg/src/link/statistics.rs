@@ -1,6 +1,7 @@
 /// Link layer counters since startup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
+#[non_exhaustive]
 pub struct LinkStatistics {
     pub datagrams_tx: u64,
     pub bytes_tx: u64,

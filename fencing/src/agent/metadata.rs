@@ -32,6 +32,7 @@ pub enum MetadataError {
 
 /// A parameter that an agent accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct AgentParameter {
     /// The parameter's name, as written to the agent's standard input.
     pub name: String,
@@ -50,6 +51,7 @@ pub struct AgentParameter {
 
 /// An action that an agent offers.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct AgentAction {
     /// The action's name, such as `off`.
     pub name: String,
@@ -63,6 +65,7 @@ pub struct AgentAction {
 
 /// Parsed metadata of an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
 pub struct Metadata {
     /// Name the agent gives itself.
     pub name: String,

@@ -40,6 +40,7 @@ pub struct RunId(pub u64);
 
 /// A fence agent invocation: agent, action, parameters and timeout.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct AgentRun {
     /// The run id, to be returned with the result.
     pub run: RunId,
@@ -77,6 +78,7 @@ pub struct CallId {
 
 /// One line for the log. No line holds a device parameter.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct LogLine {
     /// The log level.
     pub level: log::Level,

@@ -21,6 +21,7 @@ const LEAST_WAIT: Duration = Duration::from_secs(3);
 /// ([`Feeder::resuming`](crate::watchdog::Feeder::resuming)), so restarts add no time. The remaining margin, a
 /// twentieth of the watchdog timeout, lets the node detect the loss of quorum and complete a feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct FeedingPlan {
     /// The timeout to set on the device: four fifths of the watchdog timeout, in whole seconds.
     pub device: Duration,

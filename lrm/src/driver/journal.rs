@@ -30,6 +30,7 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An agent that an earlier executor left running.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Orphan {
     /// The agent's process id, which is also its process group id.
     pub pid: u32,

@@ -140,6 +140,7 @@ pub enum Unregistered {
 
 /// A recurring operation, as returned by [`Executor::recurring`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Recurring {
     /// The resource that the operation acts on.
     pub resource: ResourceId,

@@ -71,6 +71,7 @@ pub enum Reload {
 
 /// The parsed metadata of a resource agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct AgentMetadata {
     /// The name that the agent gives itself.
     pub name: String,
@@ -90,6 +91,7 @@ pub struct AgentMetadata {
 
 /// A parameter that an agent accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Parameter {
     /// The parameter name, without the `OCF_RESKEY_` prefix.
     pub name: String,
@@ -113,6 +115,7 @@ pub struct Parameter {
 
 /// An action that an agent advertises, with its recommended timeout and interval.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct ActionAdvice {
     /// Name of the action.
     pub name: String,

@@ -3,8 +3,9 @@
 use cib_model::Score;
 
 /// What happens without quorum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum NoQuorumPolicy {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum NoQuorumPolicy {
     /// Continue managing resources as if there were quorum.
     Ignore,
     /// Leave active resources running, but start no others.
@@ -16,6 +17,19 @@ pub(crate) enum NoQuorumPolicy {
     Demote,
     /// Fence all nodes in this partition.
     Fence,
+}
+
+impl NoQuorumPolicy {
+    /// The value of the option `no-quorum-policy`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            NoQuorumPolicy::Ignore => "ignore",
+            NoQuorumPolicy::Freeze => "freeze",
+            NoQuorumPolicy::Stop => "stop",
+            NoQuorumPolicy::Demote => "demote",
+            NoQuorumPolicy::Fence => "fence",
+        }
+    }
 }
 
 /// The `placement-strategy` option: how node capacity affects resource placement.

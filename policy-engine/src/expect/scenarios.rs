@@ -4,7 +4,6 @@ use super::Failures;
 use crate::cluster::Cluster;
 use crate::forecast::{Error, Event, Forecast, split};
 use crate::model::ids::NodeId;
-use crate::model::role::Role;
 use crate::simulate::faults::GENERIC_ERROR;
 use crate::survey::Fault;
 use crate::survey::faults::{domains, nodes_up, resource_faults};
@@ -60,7 +59,7 @@ impl Scenario {
             let places = state.after.running.entry(shown.clone()).or_default();
             if places.extract_if(.., |it| it.node == *node).count() > 0 {
                 let mut before = start.after.running.get(shown).into_iter().flatten();
-                if before.any(|it| it.node == *node && it.role == Role::Promoted.name()) {
+                if before.any(|it| it.node == *node && it.is_promoted()) {
                     state.basis.unknown.get_or_insert(format!(
                         "when {self}, no other instance is promoted unless its demotion succeeds"
                     ));

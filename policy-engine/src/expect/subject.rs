@@ -4,7 +4,6 @@ use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
 use crate::model::ids::ResourceId;
 use crate::model::impact::Damage;
-use crate::model::role::Role;
 use crate::simulate::{Place, Places};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -141,5 +140,5 @@ impl Member {
 }
 
 fn is_promoted(place: &Place) -> bool {
-    place.role == Role::Promoted.name()
+    place.is_promoted()
 }

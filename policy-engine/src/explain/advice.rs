@@ -28,6 +28,7 @@ use cib_model::{DateTime, Document};
 
 /// A warning about configuration that is valid but probably will not work as intended.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Advice {
     /// The category of the problem.
     pub topic: Topic,

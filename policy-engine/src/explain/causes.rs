@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The explanation of one action: whether it is scheduled, why, and which actions must complete before it.
 #[doc(alias = "action explanation")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct ActionStory {
     /// The action's number in the transition graph.
     pub number: u32,
@@ -62,6 +63,7 @@ pub enum Standing {
 /// One link in the chain of causes that explains an action.
 #[doc(alias = "cause")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Because {
     /// The kind of this cause.
     pub kind: Kind,
@@ -113,6 +115,7 @@ impl Kind {
 
 /// A prerequisite: an action that must complete before the explained action starts.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Wait {
     /// The prerequisite action's number in the transition graph.
     pub action: u32,

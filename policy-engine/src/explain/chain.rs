@@ -9,6 +9,7 @@ use cib_model::Score;
 
 /// One change to a resource's score on a node, with its source.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Contribution {
     /// The score before the change; `None` for the initial score.
     #[serde(serialize_with = "super::optional_score_as_number")]

@@ -4,6 +4,7 @@ use super::{ActionStory, Placement, Record, Standing};
 
 /// The scheduler's explanation for a requested resource or action.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Explanation {
     /// The placement of the requested resource, and of its instances or members.
     pub placements: Vec<Placement>,

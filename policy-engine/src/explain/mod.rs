@@ -67,6 +67,7 @@ use cib_model::{DateTime, Document};
 
 /// The explanations for all resources and actions of a plan. It owns its data and does not borrow the CIB.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Record {
     /// The placement of every resource. Groups, clones and bundles precede their members.
     pub placements: Vec<Placement>,

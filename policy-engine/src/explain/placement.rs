@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 
 /// Explains the node and role chosen for one resource or clone instance.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Placement {
     /// The resource id, including any clone instance number.
     pub resource: String,
@@ -79,6 +80,7 @@ pub enum Decision {
 /// A resource's score on one node: how the score was reached, and whether the node was chosen.
 #[doc(alias = "node score")]
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct NodeStory {
     /// The name of the node, such as `node1`.
     pub node: String,

@@ -10,6 +10,7 @@ use cib_model::Score;
 
 /// Explains why a clone instance is or is not promoted.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Promotion {
     /// The node that the instance is assigned to, if any.
     pub node: Option<String>,
@@ -28,6 +29,7 @@ pub struct Promotion {
 
 /// One change to a clone instance's promotion priority, with its source.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct RankContribution {
     /// The promotion priority after the change.
     #[serde(serialize_with = "super::score_as_number")]

@@ -11,6 +11,7 @@ use crate::placement::trace::RankCause;
 
 /// The source of a score change or placement note, such as a constraint or stickiness.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Source {
     /// Kind of origin, as one word: `location`, `colocation`, `stickiness`, ...
     pub kind: &'static str,

@@ -6,6 +6,7 @@ use std::fmt::{self, Formatter};
 
 /// The actions of an [`Explanation`], grouped by cause.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Reasons<'e> {
     /// The nodes on which the resource is probed first, because it has no history there.
     pub probed: Vec<&'e str>,
@@ -15,6 +16,7 @@ pub struct Reasons<'e> {
 
 /// Actions with the same cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Reason<'e> {
     /// The actions. They are either all scheduled or all blocked.
     pub actions: Vec<&'e ActionStory>,

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 /// The decisions of one transition, with their root causes.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct Replay {
     /// Fencing and shutdown.
     pub nodes: Vec<NodeLine>,

@@ -4,7 +4,6 @@ use super::{Basis, Condition, Error, Event, Forecast, Place, Places, State, Topi
 use crate::cluster::Cluster;
 use crate::cluster::options::NoQuorumPolicy;
 use crate::model::impact::{Instance, LeftRunning};
-use crate::model::role::Role;
 use crate::simulate;
 use crate::simulate::membership::{has_quorum, members};
 use std::sync::Arc;
@@ -151,7 +150,7 @@ fn find_second_copies(cluster: &Cluster<'_>, side: &mut Forecast, other: &Foreca
     basis.damage.left_running.retain(|id, LeftRunning { node, cause, peers }| {
         let promoted = |places: &Places| {
             let mut all = places.running.get(id).into_iter().flatten();
-            all.find(|place| place.node == *node).map(|place| place.role == Role::Promoted.name())
+            all.find(|place| place.node == *node).map(|place| place.is_promoted())
         };
         let is_released = gives_up && promoted(&other.after) != promoted(&other.before);
         if is_released && after.nodes_of(id).iter().any(|node| !peers.contains(*node)) {
@@ -195,8 +194,7 @@ fn taken_over_early<'f>(cluster: &Cluster<'_>, side: &'f Forecast) -> Option<&'f
 
 /// A resource that has more instances, or more promoted ones, than before.
 fn duplicated<'p>(cluster: &Cluster<'_>, before: &Places, after: &'p Places) -> Option<&'p str> {
-    let promoted =
-        |places: &[Place]| places.iter().filter(|it| it.role == Role::Promoted.name()).count();
+    let promoted = |places: &[Place]| places.iter().filter(|it| it.is_promoted()).count();
     let (id, _) = after.running.iter().find(|(id, is)| {
         let was = before.running.get(*id).map_or(&[][..], Vec::as_slice);
         (is.len() > was.len().max(1) || promoted(is) > promoted(was).max(1))

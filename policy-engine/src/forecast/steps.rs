@@ -31,6 +31,7 @@ pub struct Options {
 
 /// The transitions of a step.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct Execution {
     /// Their summaries and executed actions.
     pub rounds: Vec<Round>,
@@ -52,6 +53,7 @@ impl Execution {
 
 /// What a step means for the services.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct Assessment {
     /// With what it assumes about agents, and the result for each service.
     pub basis: Basis,

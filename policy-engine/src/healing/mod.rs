@@ -98,6 +98,7 @@ pub enum Occasion<'m> {
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Review {
     pub steps: Vec<Step>,
     /// When to review again even if nothing changes, on the clock of [`Moment::elapsed`].

@@ -23,6 +23,7 @@ pub enum Level {
 
 /// A message for the log, or for the output of a check.
 #[derive(Debug, Clone, serde::Serialize)]
+#[non_exhaustive]
 pub struct Message {
     /// The severity of the message.
     pub level: Level,

@@ -61,6 +61,7 @@ impl Options {
 /// It serializes `transition`, `summary` and `scores` as `simulate --output-as json` does. The transition has the
 /// resources' parameters, including passwords.
 #[derive(Debug, Clone, serde::Serialize)]
+#[non_exhaustive]
 pub struct Plan {
     /// The transition graph: the actions to execute and their ordering.
     pub transition: Transition,

@@ -10,6 +10,7 @@ use cib_model::{DateTime, Document, Element};
 
 /// A digest with the parameters it covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Digest {
     /// The MD5 digest, in hexadecimal.
     pub hash: String,
@@ -19,6 +20,7 @@ pub struct Digest {
 
 /// Digests of one operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct OperationDigests {
     /// The name of the operation, such as `monitor`.
     pub task: String,

@@ -22,7 +22,7 @@ use super::snapshot::Snapshot;
 use super::status::{self, Display};
 use super::text::Entry;
 use crate::cluster::node::NodeKind;
-use crate::cluster::options::NoQuorumPolicy;
+pub use crate::cluster::options::NoQuorumPolicy;
 use crate::cluster::situation::Situation;
 use crate::cluster::{Cluster, Switches};
 use crate::model::notes::Message;
@@ -33,6 +33,7 @@ use serde::Serialize;
 
 /// The cluster status that a monitoring tool such as `crm_mon` displays.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct Monitored {
     /// Options and counts that concern the whole cluster.
     pub facts: Facts,
@@ -50,6 +51,7 @@ pub struct Monitored {
 
 /// The one-line status of a primitive.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct PrimitiveLine {
     /// Full id of the instance.
     pub id: String,
@@ -61,6 +63,7 @@ pub struct PrimitiveLine {
 
 /// The cluster-wide summary: DC, quorum, resource counts and key options.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Facts {
     /// The designated controller, if one is known.
     pub dc: Option<DcFacts>,
@@ -83,7 +86,7 @@ pub struct Facts {
     /// `symmetric-cluster`: resources may run on all nodes unless a constraint forbids it.
     pub symmetric: bool,
     /// `no-quorum-policy` in effect.
-    pub no_quorum_policy: &'static str,
+    pub no_quorum_policy: NoQuorumPolicy,
     /// `maintenance-mode`: the cluster does not start, stop or monitor any resource.
     pub maintenance_mode: bool,
     /// `stop-all-resources`: all managed resources are stopped.
@@ -94,6 +97,7 @@ pub struct Facts {
 
 /// The identity of the designated controller (DC).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct DcFacts {
     /// The DC's node name (`uname`).
     pub name: String,
@@ -103,6 +107,7 @@ pub struct DcFacts {
 
 /// The additional status sections: node attributes, operation history, failures, tickets and bans.
 #[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
 pub struct Details {
     /// Attributes of online nodes.
     pub node_attributes: Vec<(String, Vec<NodeAttribute>)>,
@@ -118,6 +123,7 @@ pub struct Details {
 
 /// A permanent or transient attribute of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct NodeAttribute {
     /// Name of the attribute.
     pub name: String,
@@ -130,6 +136,7 @@ pub struct NodeAttribute {
 
 /// Recorded operations of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct NodeHistory {
     /// Name of the node.
     pub node: String,
@@ -139,6 +146,7 @@ pub struct NodeHistory {
 
 /// Recorded operations of a resource on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct ResourceHistory {
     /// Id of the resource.
     pub id: String,
@@ -159,6 +167,7 @@ pub struct ResourceHistory {
 
 /// One entry of a resource's operation history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct PastOperation {
     /// The call id that the executor assigned to the operation.
     pub call: String,
@@ -182,6 +191,7 @@ pub struct PastOperation {
 
 /// A failed operation: attributes of its history entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Failure {
     /// Operation key, like `web_monitor_10000`.
     pub op_key: String,
@@ -231,6 +241,7 @@ pub fn failed_resource(failure: &Failure) -> &str {
 
 /// State of a ticket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct TicketStatus {
     /// Id of the ticket.
     pub id: String,
@@ -244,6 +255,7 @@ pub struct TicketStatus {
 
 /// A location constraint with a negative score for a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Ban {
     /// Id of the constraint.
     pub id: String,
@@ -339,13 +351,7 @@ fn facts(cluster: &Cluster<'_>) -> Facts {
         fencing_enabled: options.fencing_enabled,
         fencing_timeout: options.fencing_timeout.clone(),
         symmetric: options.symmetric,
-        no_quorum_policy: match options.no_quorum_policy {
-            NoQuorumPolicy::Ignore => "ignore",
-            NoQuorumPolicy::Freeze => "freeze",
-            NoQuorumPolicy::Stop => "stop",
-            NoQuorumPolicy::Demote => "demote",
-            NoQuorumPolicy::Fence => "fence",
-        },
+        no_quorum_policy: options.no_quorum_policy,
         maintenance_mode: options.maintenance_mode,
         stop_all_resources: options.stop_all_resources,
         priority_fencing_delay_ms: options.priority_fencing_delay_ms,

@@ -19,6 +19,7 @@ const MAX_EDGES: usize = 60;
 
 /// The definition of a resource, and its place among the others.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct Profile {
     /// The resource itself, or the first instance of each primitive in it.
     pub primitives: Vec<Primitive>,
@@ -28,6 +29,7 @@ pub struct Profile {
 
 /// A primitive with its effective parameters, secret ones included.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Primitive {
     /// Without an instance number.
     pub id: String,
@@ -39,6 +41,7 @@ pub struct Primitive {
 
 /// What a resource depends on and what depends on it, directly or not. Sets, tags and templates are resolved.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Graph {
     /// The top-level resource that contains the requested one.
     pub subject: String,
@@ -52,6 +55,7 @@ pub struct Graph {
 
 /// A constraint between two top-level resources.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Edge {
     /// `order`, `together` or `apart`.
     pub kind: &'static str,

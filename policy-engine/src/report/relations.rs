@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 /// A resource's score on one node from a location constraint.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Located {
     /// Id of the constraint or of its rule.
     pub id: String,
@@ -23,6 +24,7 @@ pub struct Located {
 
 /// A colocation constraint, with the further constraints of the resource at its other end.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Colocated {
     /// Id of the constraint.
     pub id: String,
@@ -44,6 +46,7 @@ pub struct Colocated {
 
 /// The location and colocation constraints that affect one resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Relations {
     /// Id of the resource.
     pub resource: String,

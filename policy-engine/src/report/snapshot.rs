@@ -10,6 +10,7 @@ use serde::Serialize;
 
 /// The status of all nodes and resources.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Snapshot {
     /// The status of each node, in display order.
     pub nodes: Vec<NodeStatus>,
@@ -19,6 +20,7 @@ pub struct Snapshot {
 
 /// The status of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct NodeStatus {
     /// The node's name (`uname`).
     pub name: String,
@@ -62,6 +64,7 @@ pub struct NodeStatus {
 
 /// Properties of resources of all kinds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct ResourceFacts {
     /// The resource id, including any clone instance number.
     pub id: String,
@@ -125,6 +128,7 @@ pub enum ResourceStatus {
 
 /// A primitive, or one instance of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct PrimitiveStatus {
     /// Properties that all resources have.
     #[serde(flatten)]

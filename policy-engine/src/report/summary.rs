@@ -29,6 +29,7 @@ impl std::fmt::Display for NodeTask {
 
 /// A node that is fenced or shut down.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct NodeLine {
     /// What happens to the node.
     #[serde(serialize_with = "super::step::as_text")]
@@ -64,6 +65,7 @@ pub struct ResourceLine {
 
 /// The transition summary: the node and resource changes that a transition makes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
 pub struct Summary {
     /// Fencing and shutdown of nodes.
     pub nodes: Vec<NodeLine>,

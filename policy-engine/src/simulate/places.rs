@@ -3,21 +3,31 @@
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
-use crate::model::role::Role;
+use crate::model::role::Role as Recorded;
+use crate::status::Role;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// Where an instance is active, and in which role.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
 pub struct Place {
     /// The name of the node.
     pub node: String,
-    /// Role: `Started`, `Unpromoted` or `Promoted`.
-    pub role: &'static str,
+    /// Never [`Role::Stopped`].
+    pub role: Role,
+}
+
+impl Place {
+    /// Whether the instance has the promoted role.
+    pub fn is_promoted(&self) -> bool {
+        self.role == Role::Promoted
+    }
 }
 
 /// A node whose active resources need more than its capacity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Overload {
     /// The name of the node.
     pub node: String,
@@ -32,6 +42,7 @@ pub struct Overload {
 /// The placement of all resources at one point in a simulation.
 #[doc(alias = "placement")]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Places {
     /// The active instances on online nodes, by resource id. The instances of an anonymous clone share one id. An
     /// inactive resource has an empty list.
@@ -67,9 +78,12 @@ impl Places {
                         lost.push(n.name.to_string());
                         continue;
                     }
-                    let role =
-                        if r.current_role < Role::Started { Role::Started } else { r.current_role };
-                    places.push(Place { node: n.name.to_string(), role: role.name() });
+                    let role = match r.current_role {
+                        Recorded::Promoted => Role::Promoted,
+                        Recorded::Unpromoted => Role::Unpromoted,
+                        _ => Role::Started,
+                    };
+                    places.push(Place { node: n.name.to_string(), role });
                     for (name, value) in &r.utilization {
                         *loads[node.index()].entry(name).or_default() += amount(value);
                     }

@@ -98,6 +98,7 @@ pub enum End {
 
 /// Documents that can be saved after a run.
 #[derive(Debug, Clone, Default)]
+#[non_exhaustive]
 pub struct Artifacts {
     /// The CIB after injections.
     pub input: Option<Arc<Document>>,
@@ -111,6 +112,7 @@ pub struct Artifacts {
 
 /// Output and result of a run.
 #[derive(Debug, Clone)]
+#[non_exhaustive]
 pub struct SimulationReport {
     /// The text that `crm_simulate` prints on standard output.
     pub text: String,
@@ -126,6 +128,7 @@ pub struct SimulationReport {
 
 /// Results of a run as data.
 #[derive(Debug, Clone, Default, serde::Serialize)]
+#[non_exhaustive]
 pub struct RunData {
     /// Status before the run.
     #[serde(skip_serializing_if = "Option::is_none")]

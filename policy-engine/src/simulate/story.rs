@@ -84,6 +84,7 @@ impl Ending {
 
 /// One transition of a simulation.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Round {
     /// The transition summary.
     pub summary: Summary,

@@ -33,7 +33,7 @@ pub struct Idle {
 impl Idle {
     fn is_so_in(&self, places: &Places) -> bool {
         let mut active = self.instances.iter().filter_map(|id| places.running.get(id)).flatten();
-        !active.any(|place| !self.unpromoted || place.role == Role::Promoted.name())
+        !active.any(|place| !self.unpromoted || place.is_promoted())
     }
 }
 

@@ -4,9 +4,8 @@ use super::services::{Service, Services};
 use crate::explain::Record;
 use crate::model::basis::Basis;
 use crate::model::impact::{Affected, Damage, Impact};
-use crate::model::role::Role;
 use crate::simulate::damage::listed;
-use crate::simulate::{Ending, Place, Places, Round, Step};
+use crate::simulate::{Ending, Places, Round, Step};
 use crate::status::Status;
 use crate::transition::FenceTask;
 use cib_model::{DateTime, Document};
@@ -155,12 +154,13 @@ struct Instance<'c> {
 
 /// The instances that work.
 fn working<'c>(service: &Service<'c>, places: &'c Places, damage: &Damage) -> Vec<Instance<'c>> {
-    let all =
-        service.members.iter().flat_map(|name| {
-            places.running.get(name).into_iter().flatten().map(move |Place { node, role }| {
-                Instance { name, node, is_promoted: *role == Role::Promoted.name() }
-            })
-        });
+    let all = service.members.iter().flat_map(|name| {
+        places.running.get(name).into_iter().flatten().map(move |place| Instance {
+            name,
+            node: &place.node,
+            is_promoted: place.is_promoted(),
+        })
+    });
     all.filter(|instance| !damage.is_broken(instance.name, instance.node)).collect()
 }
 

@@ -71,6 +71,7 @@ const MAX_REASONS: usize = 4;
 
 /// The results of a survey: the baseline state, and the outcome of each failure scenario.
 #[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     /// The placement that every scenario starts from: the current state, after any actions that were already due.
     pub baseline: Places,

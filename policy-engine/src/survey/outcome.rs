@@ -6,6 +6,7 @@ use serde::Serialize;
 
 /// The result of one scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Outcome {
     /// The simulated failures.
     pub scenario: Scenario,
@@ -38,6 +39,7 @@ pub struct Outcome {
 
 /// A resource with fewer active instances than before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Fewer {
     /// The id of the resource.
     pub resource: String,
@@ -49,6 +51,7 @@ pub struct Fewer {
 
 /// A resource whose nodes or roles changed in a scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub struct Move {
     /// The id of the resource.
     pub resource: String,

@@ -1,7 +1,6 @@
 //! What a primary needs of its replicas, as agents report it in node attributes.
 
 use crate::cluster::published::transient;
-use crate::model::role::Role;
 use crate::simulate::Places;
 use cib_model::Document;
 use std::collections::BTreeMap;
@@ -67,5 +66,5 @@ impl Replication {
 
 fn primary<'p>(id: &str, places: &'p Places) -> Option<&'p str> {
     let mut all = places.running.get(id)?.iter();
-    all.find(|place| place.role == Role::Promoted.name()).map(|place| place.node.as_str())
+    all.find(|place| place.is_promoted()).map(|place| place.node.as_str())
 }

@@ -7,7 +7,6 @@ use crate::cluster::restrictions::Restrictions;
 use crate::cluster::situation::Situation;
 use crate::lint::{Code, Suppression};
 use crate::model::ids::{NodeId, ResourceId};
-use crate::model::role::Role;
 use crate::simulate::Places;
 use crate::simulate::damage::file_system_type;
 use cib_model::Score;
@@ -165,7 +164,7 @@ impl Services {
 
 fn count(places: &Places, id: &str, promoted: bool) -> usize {
     let instances = places.running.get(id).into_iter().flatten();
-    instances.filter(|place| !promoted || place.role == Role::Promoted.name()).count()
+    instances.filter(|place| !promoted || place.is_promoted()).count()
 }
 
 fn leaves<'c>(cluster: &'c Cluster<'_>) -> impl Iterator<Item = ResourceId> + 'c {

@@ -72,6 +72,7 @@ pub enum Progress {
 
 /// The number of a transition's steps (synapses) in each state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
 pub struct Tally {
     /// The number of steps that completed with the expected result.
     pub complete: usize,

@@ -9,6 +9,7 @@ use cib_model::Element;
 /// Error for XML that is not a valid transition graph.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {element}: expected {expected}")]
+#[non_exhaustive]
 pub struct GraphError {
     /// Line of the element, from 1.
     pub line: u32,

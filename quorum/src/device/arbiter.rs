@@ -44,6 +44,7 @@ pub struct Sighting {
 
 /// The arbiter's decision for one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Answer {
     /// The ring to which the decision applies.
     pub ring: RingId,

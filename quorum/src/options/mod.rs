@@ -26,6 +26,7 @@ pub struct Entry<'a> {
 /// An invalid value in the `quorum` section of corosync.conf.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: quorum.{key}: '{value}' is not accepted, expected {accepted}")]
+#[non_exhaustive]
 pub struct OptionError {
     /// Line in the file.
     pub line: u32,

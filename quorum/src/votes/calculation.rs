@@ -109,6 +109,7 @@ pub enum Mandate {
 #[doc(alias = "QuorumState")]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
 pub struct Verdict {
     /// The expected votes: the total when all nodes are present.
     pub expected: u32,

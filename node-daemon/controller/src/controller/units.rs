@@ -17,7 +17,7 @@ impl Controller {
         let by_node = units_by_node(configuration, self.cx.date(), &self.cx.name);
         let mut remote = BTreeMap::from_iter(by_node.into_iter().map(|(node, uses)| {
             let mut units = ManagedUnits::default();
-            for Use { subject, is_exclusive, is_managed } in uses {
+            for Use { subject, is_exclusive, is_managed, .. } in uses {
                 let access = match (is_exclusive, is_managed) {
                     (true, true) => Access::Claim,
                     (true, false) => Access::ByHand,

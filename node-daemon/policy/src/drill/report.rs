@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The result of one drill.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Report {
     /// The start of the drill, in seconds since 1970.
     pub time: i64,
@@ -24,6 +25,7 @@ pub struct Report {
 
 /// What would happen if one node died.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Failure {
     /// The node that dies.
     pub node: String,
@@ -39,6 +41,7 @@ pub struct Failure {
 
 /// The recovery of one resource.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Takeover {
     /// The id of the primitive.
     pub resource: String,
@@ -92,6 +95,7 @@ impl Verdict {
 
 /// The reason for a verdict, or with [`Verdict::Ok`] an effect on a service that is no fault.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Finding {
     /// Its consequence.
     pub verdict: Verdict,

@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use policy_engine::forecast::Basis;
 use policy_engine::report::snapshot::ResourceStatus;
 use policy_engine::simulate::{Ending, Places};
+use policy_engine::status::Role;
 use policy_engine::transition::{ActionKind, GraphAction, Synapse, Transition};
 
 use crate::{Affected, Edit, Error, Event, Impact, Prediction, Simulation};
-
-const PROMOTED: &str = "Promoted";
 
 /// A configured primitive. The instances of an anonymous clone are one.
 #[derive(Debug, Clone, Default)]
@@ -150,7 +149,8 @@ impl<'p> Baseline<'p> {
             for synapse in transition.synapses() {
                 let Some((resource, node)) = activation(&synapse.action) else { continue };
                 let (was, is) = (role(before, resource, node), role(after, resource, node));
-                let is_new = is.is_some() && (was.is_none() || is == Some(PROMOTED) && was != is);
+                let is_new =
+                    is.is_some() && (was.is_none() || is == Some(Role::Promoted) && was != is);
                 if !is_new || self.primitives.get(resource).is_none_or(Primitive::is_fence_device) {
                     continue;
                 }
@@ -184,7 +184,7 @@ fn lost(end: &Prediction) -> Vec<(String, String)> {
     explained.collect()
 }
 
-fn role(places: &Places, resource: &str, node: &str) -> Option<&'static str> {
+fn role(places: &Places, resource: &str, node: &str) -> Option<Role> {
     Some(places.running.get(resource)?.iter().find(|place| place.node == node)?.role)
 }
 

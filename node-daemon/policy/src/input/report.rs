@@ -27,6 +27,7 @@ const MAX_NODES: usize = 64;
 /// Length of a chain of links.
 const MAX_LINKS: usize = 8;
 
+#[non_exhaustive]
 pub struct Report {
     /// Sorted by time, and never empty: a report of a quiet period has its CIBs here.
     pub inputs: Vec<Input>,
@@ -40,6 +41,7 @@ pub struct Report {
     pub warnings: Vec<String>,
 }
 
+#[non_exhaustive]
 pub struct CorosyncConf {
     pub name: String,
     pub votes: Result<Votes, votes::Error>,

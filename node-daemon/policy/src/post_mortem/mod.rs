@@ -79,6 +79,7 @@ fn redactor<'s>(
 
 /// A change in the input, a decision, or a deviation from the decisions.
 #[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
 pub struct Item {
     pub kind: String,
     pub text: String,

@@ -147,7 +147,7 @@ impl Prediction {
 
     /// Those of them on which it is promoted.
     pub fn primaries_of(&self, resource: &str) -> Vec<&str> {
-        self.nodes_where(resource, |place| place.role == "Promoted")
+        self.nodes_where(resource, |place| place.is_promoted())
     }
 
     /// A sentence on why a resource ends up where it does; `None` for an unknown id.

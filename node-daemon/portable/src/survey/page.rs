@@ -150,7 +150,7 @@ fn places(places: &[Place]) -> String {
         return "nowhere".to_owned();
     }
     let text = |p: &Place| match p.role {
-        "Started" => p.node.clone(),
+        policy_engine::status::Role::Started => p.node.clone(),
         role => format!("{} ({role})", p.node),
     };
     places.iter().map(text).collect::<Vec<_>>().join(", ")

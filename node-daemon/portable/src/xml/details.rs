@@ -14,7 +14,7 @@ pub fn node_attributes(details: &Details, out: &mut Document, root: ElementId) {
     let list = xml::element(out, root, "node_attributes", &[]);
     for (node, attributes) in &details.node_attributes {
         let node = xml::element(out, list, "node", &[("name", node)]);
-        for NodeAttribute { name, value, expected } in attributes {
+        for NodeAttribute { name, value, expected, .. } in attributes {
             let expected = expected.map(|expected| expected.to_string());
             let mut attributes = vec![("name", name.as_str()), ("value", value)];
             attributes.extend(expected.as_deref().map(|expected| ("expected", expected)));

@@ -3,6 +3,7 @@
 use cib_model::records::{Record, StartupReason, StartupWait};
 use cib_model::settings::hold::Holder;
 use cib_model::settings::{ClusterOption, Settings};
+use policy_engine::report::monitor::NoQuorumPolicy;
 use policy_engine::report::snapshot::NodeStatus;
 use policy_engine::status::{Node, NodeKind, NodeState};
 
@@ -110,7 +111,7 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
     };
     // The CIB may still have the quorum of an earlier membership.
     let quorate = facts.quorate && cluster.facts.membership.known().is_none_or(|it| it.quorate);
-    let needs_quorum = !quorate && facts.no_quorum_policy != "ignore";
+    let needs_quorum = !quorate && facts.no_quorum_policy != NoQuorumPolicy::Ignore;
     let progress = match (pending.is_empty(), needs_quorum) {
         (false, _) => " Fencing is in progress.",
         (true, true) => " This partition has no quorum.",

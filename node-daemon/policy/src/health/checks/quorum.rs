@@ -44,7 +44,8 @@ pub(super) fn check(membership: &Membership, facts: &Facts, out: &mut Vec<Findin
 pub(super) fn check_recorded(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     let facts = &cluster.status.facts;
     if cluster.facts.membership.known().is_none() && !facts.quorate {
-        let reason = format!("The CIB records it; no-quorum-policy is {}.", facts.no_quorum_policy);
+        let reason =
+            format!("The CIB records it; no-quorum-policy is {}.", facts.no_quorum_policy.as_str());
         out.push(no_quorum(reason).fix("Show the votes", &ring_status(cluster.facts.program)));
     }
 }

@@ -111,7 +111,7 @@ impl<'v> Planner<'v> {
         let (local, after) = (&self.view.membership.local, &from.forecast().after);
         let is_promoted = |node: &String| {
             let mut places = after.running.values().flatten();
-            places.any(|place| place.node == *node && place.role == "Promoted")
+            places.any(|place| place.node == *node && place.is_promoted())
         };
         let mut candidates: Vec<&String> = nodes.iter().collect();
         // An empty node goes first, so that the resources of the next one can move to a node that is done.
@@ -218,7 +218,7 @@ impl<'v> Planner<'v> {
             if let Some(key) = key.filter(|_| !places.is_empty()) {
                 let (running, promoted) = instances.entry(key.to_owned()).or_default();
                 *running += places.len();
-                *promoted += places.iter().filter(|place| place.role == "Promoted").count();
+                *promoted += places.iter().filter(|place| place.is_promoted()).count();
             }
         }
         instances

@@ -165,7 +165,7 @@ fn options(look: &Look, out: &mut Document, summary: ElementId) {
         ("fencing-enabled", fencing),
         ("fencing-timeout-ms", timeout.as_str()),
         ("symmetric-cluster", word(facts.symmetric)),
-        ("no-quorum-policy", facts.no_quorum_policy),
+        ("no-quorum-policy", facts.no_quorum_policy.as_str()),
         ("maintenance-mode", word(facts.maintenance_mode)),
         ("stop-all-resources", word(facts.stop_all_resources)),
         ("priority-fencing-delay-ms", &delay),

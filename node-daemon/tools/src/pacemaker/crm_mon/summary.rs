@@ -3,6 +3,7 @@
 use cib_model::Document;
 use cib_model::settings::ClusterOption;
 use policy_engine::report::monitor::Monitored;
+use policy_engine::report::monitor::NoQuorumPolicy;
 use policy_engine::report::tables::date;
 use policy_engine::report::text::Entry;
 
@@ -94,11 +95,11 @@ fn options(look: &Look) -> Vec<Entry> {
     let fencing = if facts.fencing_enabled { "enabled" } else { "disabled" };
     let symmetric = if facts.symmetric { "symmetric" } else { "asymmetric" };
     let policy = match facts.no_quorum_policy {
-        "freeze" => "Freeze resources",
-        "stop" => "Stop ALL resources",
-        "demote" => "Demote promotable resources and stop all other resources",
-        "ignore" => "Ignore",
-        _ => "Fence nodes in partition",
+        NoQuorumPolicy::Freeze => "Freeze resources",
+        NoQuorumPolicy::Stop => "Stop ALL resources",
+        NoQuorumPolicy::Demote => "Demote promotable resources and stop all other resources",
+        NoQuorumPolicy::Ignore => "Ignore",
+        NoQuorumPolicy::Fence => "Fence nodes in partition",
     };
     vec![
         Entry::item(format!("Fencing of failed nodes {fencing}")),

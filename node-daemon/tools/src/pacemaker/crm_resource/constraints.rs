@@ -41,7 +41,7 @@ fn elements(relations: &Relations, list: &mut Document) {
             list.set_attribute(made, key, value);
         }
     };
-    for Located { id, resource, node, score } in &relations.locations {
+    for Located { id, resource, node, score, .. } in &relations.locations {
         let score = score.to_string();
         add("rsc_location", &[("node", node), ("rsc", resource), ("id", id), ("score", &score)]);
     }
@@ -73,7 +73,7 @@ fn tell(relations: &Relations, level: usize, lines: &mut Lines) {
     if !relations.locations.is_empty() {
         lines.push((level, "Locations:".to_owned()));
     }
-    for Located { id, resource, node, score } in &relations.locations {
+    for Located { id, resource, node, score, .. } in &relations.locations {
         lines.push((level + 1, format!("Node {node} (score={score}, id={id}, rsc={resource})")));
     }
     let dependents = format!("Resources colocated with {name}:");

@@ -181,8 +181,9 @@ fn look(
     }
     let display = Display { inactive: true, rsc_only: true, ..Display::monitor() };
     let alone = monitor(&current, source::now(), &display);
-    let full = monitor(&current, source::now(), &Display { rsc_only: false, ..display });
-    Ok((cib, current, Monitored { sections: alone.sections, ..full }, alone.lines))
+    let mut full = monitor(&current, source::now(), &Display { rsc_only: false, ..display });
+    full.sections = alone.sections;
+    Ok((cib, current, full, alone.lines))
 }
 
 impl Work {

@@ -94,6 +94,7 @@ impl fmt::Display for Notice {
 
 /// The state of a connected node.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct NodeReport {
     /// The name of its cluster.
     pub cluster: String,

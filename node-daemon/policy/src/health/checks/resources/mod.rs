@@ -14,6 +14,7 @@ use cib_model::Score;
 use cib_model::settings::{MetaAttribute, Settings};
 use cluster_incident::refusal::RefusedAction;
 use policy_engine::explain::{Loss, Outcome, Source};
+use policy_engine::report::monitor::NoQuorumPolicy;
 use policy_engine::report::moves;
 use policy_engine::status::{Action, Instance, InstanceKind, NodeState, Resource, Role, State};
 use policy_engine::{Options, Plan, related_resources};
@@ -198,7 +199,7 @@ impl Checker<'_> {
             return Some(self.with_wait(finding(&reason), "Wait for it"));
         }
         let needs_quorum =
-            !facts.quorate && facts.no_quorum_policy != "ignore" && primitive.managed;
+            !facts.quorate && facts.no_quorum_policy != NoQuorumPolicy::Ignore && primitive.managed;
         needs_quorum.then(|| finding("It cannot start because the partition has no quorum."))
     }
 
