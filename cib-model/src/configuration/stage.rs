@@ -56,7 +56,8 @@ fn parameters(cib: &Document) -> BTreeMap<&str, BTreeSet<(&str, &str)>> {
     all.filter(|(_, pairs)| !pairs.is_empty()).collect()
 }
 
-/// [`retired`], with the options that are in force after the change.
+/// The primitives and bundles that `after` deletes or gives another agent, or whose agent and parameters it hands to
+/// another id. Fence devices are left out, because a stopped one cannot fence.
 pub fn retired_by(before: &Document, after: &Settings<'_>) -> BTreeSet<String> {
     let (leaves_running, after) =
         (!after.options().flag(ClusterOption::StopRemovedResources), after.cib());

@@ -46,8 +46,7 @@ pub(crate) use error::line_prefix;
 pub use error::{ParseError, ParseErrorKind};
 pub use guard::ParseLimits;
 pub use names::Name;
-pub(crate) use references::IdIndex;
-pub use references::{ReferenceError, References};
+pub use references::{IdIndex, ReferenceError, References};
 
 pub(crate) use kinship::Kinship;
 

@@ -7,7 +7,7 @@ use thiserror::Error;
 use super::{Document, Element, NodeId};
 
 /// All elements with an `id`, sorted for look-up. A snapshot: build it again after mutation.
-pub(crate) struct IdIndex<'d> {
+pub struct IdIndex<'d> {
     document: &'d Document,
     /// (id, element), by id and then in document order.
     entries: Vec<(&'d str, NodeId)>,
@@ -96,7 +96,7 @@ impl<'d> References<'d> {
     }
 
     /// The index of all ids of the document.
-    pub(crate) fn index(&self) -> &IdIndex<'d> {
+    pub fn index(&self) -> &IdIndex<'d> {
         self.index.get_or_init(|| IdIndex::build(self.document))
     }
 

@@ -31,8 +31,7 @@ pub(crate) use difference::touched;
 pub use error::{PatchError, PatchFailure};
 pub(crate) use growth::Growth;
 pub(crate) use path::{of as path_of, resolve};
-pub(crate) use versions::record;
-pub use versions::{bump, complete, versioned};
+pub use versions::{bump, complete, record, versioned};
 
 use crate::cib_version::CibVersion;
 use crate::document::Document;

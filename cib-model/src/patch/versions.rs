@@ -21,7 +21,7 @@ pub fn bump(document: &mut Document, configuration_changed: bool) {
 
 /// Creates the patch from `old` to `new` and raises the version of `new` accordingly. None if there
 /// is no change; the version stays the same then.
-pub(crate) fn record(old: &Document, new: &mut Document) -> Option<Patch> {
+pub fn record(old: &Document, new: &mut Document) -> Option<Patch> {
     complete(Patch::between(old, new, AttributeOrder::Significant)?, old, new)
 }
 

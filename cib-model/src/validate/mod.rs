@@ -19,7 +19,7 @@ use crate::document::Document;
 use crate::schema_version::{Schema, SchemaSet};
 
 /// The schemas that `document` validates against, regardless of its `validate-with`.
-pub(crate) fn conforming(document: &Document) -> SchemaSet {
+pub fn conforming(document: &Document) -> SchemaSet {
     SchemaSet::ALL.without(run(document, SchemaSet::ALL, false).violated)
 }
 

@@ -25,7 +25,7 @@ pub struct Overrun {
 
 /// A bounded queue of events for one connection.
 #[derive(Debug)]
-pub(crate) struct Inbox {
+pub struct Inbox {
     events: VecDeque<Event>,
     waiting: usize,
     limit: usize,

@@ -7,8 +7,7 @@ mod service;
 mod synchronisation;
 mod table;
 
-pub(crate) use inbox::Inbox;
-pub use inbox::{INBOX_BYTES, Overrun};
+pub use inbox::{INBOX_BYTES, Inbox, Overrun};
 pub(crate) use message::{GroupMessage, KeyStep};
 pub use service::{ClientId, Refusal};
 pub(crate) use service::{Groups, Submit};

@@ -7,7 +7,7 @@ use crate::secret::Parameters;
 
 /// Why a fence agent cannot be invoked with the given parameters.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum InvocationError {
+pub enum InvocationError {
     /// A parameter name or value contains a line break, or the name contains `=`. Fence agents read one `name=value`
     /// pair per line.
     #[error("parameter `{name}` does not fit on one line of the form name=value")]
@@ -53,7 +53,7 @@ pub fn build_parameters(
 
 /// The text for a fence agent's standard input. It contains secrets, so debug output hides it.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct StdinScript(String);
+pub struct StdinScript(String);
 
 impl StdinScript {
     /// Formats the parameters as one `name=value` line each, starting with `action`.

@@ -4,8 +4,7 @@ mod invocation;
 mod metadata;
 pub(crate) mod options;
 
-pub(crate) use invocation::StdinScript;
-pub use invocation::build_parameters;
+pub use invocation::{InvocationError, StdinScript, build_parameters};
 pub use metadata::{
     AgentAction, AgentParameter, MAX_METADATA, Metadata, MetadataError, normalised_xml,
 };

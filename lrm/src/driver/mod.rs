@@ -244,7 +244,7 @@ impl Driver {
 
     /// The next operation that the caller must run itself, with secrets resolved. The caller enforces the timeout and
     /// reports the result with [`Driver::ended`].
-    pub(crate) fn poll_own_run(&mut self) -> Option<Invocation> {
+    pub fn poll_own_run(&mut self) -> Option<Invocation> {
         self.own_runs.pop_front()
     }
 

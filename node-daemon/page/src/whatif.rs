@@ -132,7 +132,7 @@ pub(crate) fn changed_at(
 /// Applies changes to a copy of the cluster, and simulates transitions until it is stable.
 ///
 /// # Errors
-/// As [`changed`].
+/// When a change names an object that is not configured, or the resulting configuration is invalid.
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let mut commands = Vec::new();
     let changed = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)?;
@@ -174,7 +174,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
 /// The simulated cluster state after the changes, for further queries.
 ///
 /// # Errors
-/// As [`changed`].
+/// When a change names an object that is not configured, or the resulting configuration is invalid.
 pub fn after(seen: &Seen, changes: &[Change]) -> Result<Seen, WhatIfError> {
     let prediction = predict(changed_from(seen, changes)?, seen.now, &seen.environment)?;
     Ok(Seen::new(
