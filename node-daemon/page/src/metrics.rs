@@ -151,7 +151,8 @@ fn of_pacemaker(cib: &Document, now: DateTime) -> Vec<Family> {
 
 /// Such as `Tue Dec 22 16:56:03 2026`, in local time.
 fn last_written(text: &str, now: DateTime) -> Option<i64> {
-    let written = jiff::civil::DateTime::strptime("%a %b %e %T %Y", text).ok()?;
+    let (_weekday, date) = text.trim().split_once(' ')?;
+    let written = jiff::civil::DateTime::strptime("%b %e %T %Y", date).ok()?;
     let local = jiff::tz::Offset::UTC.to_timestamp(written).ok()?.as_second();
     let then = now.zone().at(local - i64::from(now.offset()));
     Some(local - i64::from(then.offset()))

@@ -6,7 +6,7 @@ use super::{Agent, GRACE, attempt};
 use crate::postgresql::error::{Context, Exit, Result};
 use crate::postgresql::host::cluster::Attribute;
 use crate::postgresql::host::command::{Run, SECOND};
-use crate::postgresql::host::data::{is_empty, mount_points};
+use crate::postgresql::host::data::{fstab_points, is_empty, mount_points};
 use crate::postgresql::host::server::RECOVERY_TARGETS;
 use crate::postgresql::parameters::{Parameters, names_a_node};
 use crate::postgresql::rules::facts::Facts;
@@ -95,10 +95,9 @@ impl Agent<'_> {
                 link.display()
             ));
         }
-        let mounted = mount_points("/proc/self/mounts");
-        let listed = mount_points("/etc/fstab")
-            .into_iter()
-            .filter(|point| self.parameters.pgdata.starts_with(point));
+        let mounted = mount_points();
+        let listed =
+            fstab_points().into_iter().filter(|point| self.parameters.pgdata.starts_with(point));
         let former = self.state.load().and_then(|state| state.mount_point);
         let (point, source) = listed
             .map(|point| (point, "/etc/fstab".into()))

@@ -59,10 +59,14 @@ pub fn is_empty(directory: &Path) -> bool {
     fs::read_dir(directory).map_or(!directory.exists(), |mut entries| entries.next().is_none())
 }
 
-/// The mount points in a file with the format of `fstab`.
-pub fn mount_points(table: &str) -> Vec<PathBuf> {
-    let text = fs::read_to_string(table).unwrap_or_default();
+pub fn mount_points() -> Vec<PathBuf> {
+    let text = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     cib_text::mounts::entries(&text).map(|entry| entry.point.into()).collect()
+}
+
+pub fn fstab_points() -> Vec<PathBuf> {
+    let text = fs::read_to_string("/etc/fstab").unwrap_or_default();
+    cib_text::mounts::fstab_entries(&text).map(|entry| entry.point.into()).collect()
 }
 
 #[derive(Clone, Copy)]
@@ -235,7 +239,7 @@ impl Data<'_> {
 
     pub fn mount_point(self) -> Option<PathBuf> {
         let path = self.0.pgdata.canonicalize().ok()?;
-        mount_points("/proc/self/mounts").into_iter().filter(|point| path.starts_with(point)).max()
+        mount_points().into_iter().filter(|point| path.starts_with(point)).max()
     }
 
     /// Removes the WAL that this copy needs neither for its recovery nor for the archive. PostgreSQL does that only at a

@@ -263,7 +263,7 @@ pub(super) fn validation(subject: &str, ran: &Ran, censor: &Censor) -> Validatio
 }
 
 pub(super) fn is_mounted_at_boot(fstab: &str, directory: &Path) -> bool {
-    cib_text::mounts::entries(fstab)
+    cib_text::mounts::fstab_entries(fstab)
         .any(|it| Path::new(&it.point) == directory && !it.has_option("noauto"))
 }
 
