@@ -196,11 +196,13 @@ impl Cluster {
     pub fn write_environment(&self, links: &[&str]) -> io::Result<PathBuf> {
         let commands = self.directory.join("commands");
         private(&commands)?;
-        for name in links {
+        for name in links.iter().chain(&["understudy"]) {
             symlink(std::env::current_exe()?, commands.join(name))?;
         }
         let addresses: Vec<&str> = self.nodes.iter().map(|node| node.address.as_str()).collect();
         let state = self.directory.join("node1/state");
+        // Otherwise `status` would compare the node with the host's own configuration.
+        symlink("../etc/corosync.conf", state.join("corosync.conf"))?;
         let text = format!(
             "PATH='{commands}':$PATH\nexport {DIRECTORY_VARIABLE}='{state}' UNDERSTUDY_STATE_DIRECTORY='{state}'\n\
              ask() {{ for a in {addresses}; do (exec 3<>/dev/tcp/$a/{port} && cat <&3) 2>/dev/null; done; }}\n",
