@@ -8,7 +8,7 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
 /// A method call to systemd.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Call {
+pub enum Call {
     /// Load a unit and return its D-Bus object path.
     LoadUnit(UnitName),
     /// Read a string property of the unit object at `path`.
@@ -30,7 +30,7 @@ pub(crate) enum Call {
 
 /// The next step of a systemd unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Step {
+pub enum Step {
     /// Send a call. All but [`Call::Reload`] are answered with [`UnitAction::reply`].
     Call(Call),
     /// Write the unit's override file, and answer with [`UnitAction::override_written`].
@@ -61,7 +61,7 @@ pub enum Reply {
 
 /// The progress of a unit action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub enum Progress {
     /// Perform these steps in sequence, then wait for replies.
     Steps(Vec<Step>),
     /// The action has ended with this outcome.
@@ -115,7 +115,7 @@ const MOST_REMOVED: usize = 256;
 /// The state of one resource action on a systemd unit. Create it with [`begin`](Self::begin), then pass in the result
 /// of each step until it returns [`Progress::Over`].
 #[derive(Debug)]
-pub(crate) struct UnitAction {
+pub struct UnitAction {
     kind: Kind,
     action: String,
     agent: String,

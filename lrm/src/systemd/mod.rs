@@ -8,8 +8,7 @@ mod unit;
 #[cfg(feature = "dbus")]
 mod watch;
 
-pub use action::Reply;
-pub(crate) use action::{Call, Progress, Step, UnitAction};
+pub use action::{Call, Progress, Reply, Step, UnitAction};
 #[cfg(feature = "dbus")]
 pub(crate) use action::{SERVICE_PROPERTIES, not_found, state_outcome};
 #[doc(hidden)]
