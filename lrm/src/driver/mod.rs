@@ -720,6 +720,7 @@ impl Driver {
     #[cfg(not(feature = "dbus"))]
     fn turn_systemd(&mut self) {}
 
+    /// Has no effect without the feature `dbus`.
     #[cfg(not(feature = "dbus"))]
     pub fn set_managed_units(&mut self, _: crate::systemd::ManagedUnits) {}
 }
