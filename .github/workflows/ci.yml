@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: ${{ inputs.long && 360 || 120 }}
     container:
       # The tests compare with Debian 12's Pacemaker, and create namespaces, cgroups and loop devices.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --volume /dev:/dev --tmpfs /tmp:exec
     steps:
       - uses: actions/checkout@v4
@@ -33,6 +33,9 @@ jobs:
           # The last release is built from the history.
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - name: Let root use the runner's checkout
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - if: ${{ !inputs.long }}

@@ -2,8 +2,8 @@
 //! project. Run it with `cargo bench -p benches --features criterion`.
 
 use benches::cluster::{Status, synthetic};
+use benches::criterion::{BatchSize, Criterion, criterion_main};
 use cib_model::{DateTime, Document, schema};
-use criterion::{BatchSize, Criterion, criterion_main};
 use policy_engine::simulate::{Request, run};
 use policy_engine::{Options, plan};
 use std::hint::black_box;

@@ -11,3 +11,6 @@ pub mod messaging;
 pub mod process;
 pub mod recovery;
 pub mod scale;
+
+#[cfg(feature = "criterion")]
+pub use criterion;

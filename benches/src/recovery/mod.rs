@@ -118,7 +118,7 @@ fn kill(cluster: &Cluster, node: &Node, service: &Service) -> Result<Times, Fail
     let during = |event: &Event<'_>| event.resource == name && (monitor..=back).contains(&event.at);
     let stamps: Vec<u128> =
         log.lines().filter_map(Event::read).filter(during).map(|it| it.at).collect();
-    let in_agent: f64 = stamps.chunks_exact(2).map(|run| millis(run[0], run[1])).sum();
+    let in_agent: f64 = stamps.as_chunks().0.iter().map(|[begin, end]| millis(*begin, *end)).sum();
     let total = millis(killed, back);
     Ok([millis(killed, monitor), total, total - in_agent])
 }

@@ -180,7 +180,7 @@ fn restriction<'d>(
         }
         _ => crate::scalar::is_true(values.get(name)) == (name == "maintenance"),
     };
-    Some((value, owner.xml_id()?)).filter(|_| restricts && is_resource(owner))
+    (restricts && is_resource(owner)).then_some((value, owner.xml_id()?))
 }
 
 /// Keeps the stop or maintenance of resources that leave the group or clone from which they inherit it. `stated` is `new`

@@ -17,7 +17,7 @@ impl Skips {
         let mut node = index + 1;
         while node < self.tree.len() {
             self.tree[node] += 1;
-            node += node & node.wrapping_neg();
+            node += node.isolate_lowest_one();
         }
     }
 
@@ -26,7 +26,7 @@ impl Skips {
         let (mut node, mut marked) = (index, 0);
         while node > 0 {
             marked += self.tree[node];
-            node -= node & node.wrapping_neg();
+            node -= node.isolate_lowest_one();
         }
         index - marked
     }

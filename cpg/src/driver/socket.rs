@@ -238,7 +238,7 @@ impl LinkSocket {
         };
         let mut metas = [RecvMeta::default(); BATCH_SIZE];
         let mut slices: Vec<IoSliceMut<'_>> =
-            self.buffers.chunks_exact_mut(BUFFER).map(IoSliceMut::new).collect();
+            self.buffers.chunks_mut(BUFFER).map(IoSliceMut::new).collect();
         let count = loop {
             match self.state.recv(UdpSockRef::from(socket), &mut slices, &mut metas) {
                 Ok(count) => break count,
@@ -249,7 +249,7 @@ impl LinkSocket {
             }
         };
         drop(slices);
-        for (meta, buffer) in metas.iter().take(count).zip(self.buffers.chunks_exact(BUFFER)) {
+        for (meta, buffer) in metas.iter().take(count).zip(self.buffers.as_chunks::<BUFFER>().0) {
             let row = &buffer[..meta.len];
             let datagrams = row.chunks(meta.stride.max(1)).map(BytesMut::from);
             self.received.extend(datagrams.map(|datagram| (meta.addr, datagram)));

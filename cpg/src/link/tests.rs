@@ -5,7 +5,7 @@ use crate::security::{Cipher, Key, Keyring};
 use crate::time::Time;
 use bytes::{Bytes, BytesMut};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 fn id(number: u32) -> NodeId {
     NodeId::new(number).unwrap()

@@ -1,7 +1,7 @@
 //! The virtual network: delay, loss, duplication, reordering, corruption per directed link.
 
 use cpg::Time;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use std::time::Duration;
 

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use zbus::blocking::{Connection, connection::Builder};
-use zbus::fdo;
-use zbus::zvariant::OwnedObjectPath;
+use zbus::connection::Builder;
+use zbus::{Connection, OwnedObjectPath, block_on, fdo};
 
 use crate::private_bus::PrivateBus;
 
@@ -82,37 +81,32 @@ impl ScriptedSystemd {
     pub fn appear(&mut self) {
         let link = Arc::new(Mutex::new(None));
         let manager = Manager { units: self.units.clone(), connection: link.clone(), jobs: 0 };
-        let connection = Builder::address(self.address.as_str())
-            .unwrap()
-            .serve_at(MANAGER_PATH, manager)
-            .unwrap()
-            .name("org.freedesktop.systemd1")
-            .unwrap()
-            .build()
-            .unwrap();
+        let builder = Builder::address(self.address.as_str()).serve_at(MANAGER_PATH, manager);
+        let connection = block_on(builder.name("org.freedesktop.systemd1").build()).unwrap();
         *link.lock().unwrap() = Some(connection.clone());
         self.connection = Some(connection);
     }
 
     /// The manager leaves the bus, as during `daemon-reexec`.
     pub fn disappear(&mut self) {
-        self.connection.take().unwrap().close().unwrap();
+        block_on(self.connection.take().unwrap().close()).unwrap();
     }
 
     /// Another client tells every connection that it is systemd now, and that the first job has failed.
     pub fn signal_from_another_client(&self) {
-        let other = Builder::address(self.address.as_str()).unwrap().build().unwrap();
-        let bus = zbus::blocking::fdo::DBusProxy::new(&other).unwrap();
+        let other = block_on(Builder::address(self.address.as_str()).build()).unwrap();
+        let bus = block_on(fdo::DBusProxy::new(&other)).unwrap();
         let owner = ("org.freedesktop.systemd1", "", other.unique_name().unwrap().as_str());
         let job = OwnedObjectPath::try_from(format!("{MANAGER_PATH}/job/1")).unwrap();
         let removed = (1_u32, job, "web.service", "failed");
-        for name in bus.list_names().unwrap().iter().filter(|name| name.starts_with(':')) {
+        for name in block_on(bus.list_names()).unwrap().iter().filter(|name| name.starts_with(':'))
+        {
             let (to, interface) = (Some(name.as_str()), "org.freedesktop.DBus");
-            other.emit_signal(to, "/", interface, "NameOwnerChanged", &owner).unwrap();
-            other.emit_signal(to, MANAGER_PATH, MANAGER, "JobRemoved", &removed).unwrap();
+            block_on(other.emit_signal(to, "/", interface, "NameOwnerChanged", &owner)).unwrap();
+            block_on(other.emit_signal(to, MANAGER_PATH, MANAGER, "JobRemoved", &removed)).unwrap();
         }
         // The bus has forwarded the signals when it replies.
-        bus.get_id().unwrap();
+        block_on(bus.get_id()).unwrap();
     }
 
     /// Ends the bus, as if its daemon had crashed.
@@ -141,8 +135,13 @@ impl Manager {
             }
             let body = (number, removed, name.as_str(), script.job_result);
             // The bus may be gone by now.
-            let _ =
-                connection.emit_signal(None::<&str>, MANAGER_PATH, MANAGER, "JobRemoved", &body);
+            let _ = block_on(connection.emit_signal(
+                None::<&str>,
+                MANAGER_PATH,
+                MANAGER,
+                "JobRemoved",
+                &body,
+            ));
         });
         Ok(path)
     }

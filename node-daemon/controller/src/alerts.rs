@@ -24,7 +24,7 @@ fn timestamp(format: &str, wall: Duration, utc_offset: i32) -> Option<String> {
     let seconds = i64::try_from(wall.as_secs()).ok()?;
     let zone = TimeZone::fixed(Offset::from_seconds(utc_offset).ok()?);
     let time = Timestamp::new(seconds, i32::try_from(wall.subsec_nanos()).ok()?).ok()?;
-    let time = time.to_zoned(zone);
+    let time = time.to_zoned_datetime(zone);
     let written = |format: &str| jiff::fmt::strtime::format(format, &time);
     written(format).or_else(|_| written(TIMESTAMP_FORMAT)).ok()
 }

@@ -173,7 +173,7 @@ impl Assembly {
 
     fn say(&mut self, word: &Word<'_>) {
         // A vector takes any word.
-        self.words.extend(postcard::to_stdvec(word).map(Bytes::from));
+        self.words.extend(postcard::to_vec(word).map(Bytes::from));
     }
 
     /// The next protocol message that the caller must multicast to the process group of all members.
@@ -306,7 +306,7 @@ impl Assembly {
         let Some((ring, ..)) = self.verdict else { return };
         let claim = Word::Claim { ring, led: self.led };
         match &self.lists {
-            Some(lists) => self.words.extend(postcard::to_stdvec(&(claim, lists)).map(Bytes::from)),
+            Some(lists) => self.words.extend(postcard::to_vec(&(claim, lists)).map(Bytes::from)),
             None => self.say(&claim),
         }
     }

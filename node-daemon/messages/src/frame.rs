@@ -1,5 +1,7 @@
 //! The binary encoding of envelopes (addressed messages between subsystems) and their parts.
 
+use std::convert::Infallible;
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -21,7 +23,7 @@ pub enum FrameError {
         /// The size of the envelope that could not be decoded, in bytes.
         length: usize,
         /// The decoder's error.
-        source: postcard::Error,
+        source: postcard::DeserializerError<postcard::UnexpectedEnd, Infallible>,
     },
     /// The message has an unknown version or kind.
     #[error("unknown message format; it may come from a newer release")]
@@ -36,7 +38,7 @@ pub enum FrameError {
     },
     /// Encoding failed.
     #[error("failed to encode message: {0}")]
-    Unencodable(postcard::Error),
+    Unencodable(postcard::SerializerError<Infallible, Infallible>),
 }
 
 /// Encodes a value.
@@ -44,7 +46,7 @@ pub enum FrameError {
 /// # Errors
 /// When encoding fails or the result exceeds [`MAX_FRAME`].
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, FrameError> {
-    let bytes = postcard::to_stdvec(value).map_err(FrameError::Unencodable)?;
+    let bytes = postcard::to_vec(value).map_err(FrameError::Unencodable)?;
     if bytes.len() > MAX_FRAME { Err(FrameError::TooLong(bytes.len())) } else { Ok(bytes) }
 }
 

@@ -59,7 +59,7 @@ impl Sealed {
         let mut bytes = before;
         bytes.reserve(self.body.len() + 32);
         // Addresses are small numbers: they always encode.
-        let mut bytes = postcard::to_extend(&(self.from, self.to), bytes).unwrap_or_default();
+        let _ = postcard::to_extend(&(self.from, self.to), &mut bytes);
         bytes.extend_from_slice(&self.body);
         bytes
     }

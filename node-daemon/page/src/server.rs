@@ -326,8 +326,12 @@ fn user_of(peer: SocketAddr, here: SocketAddr) -> Option<u32> {
 fn listed(address: SocketAddr, wide: bool) -> Option<String> {
     let port = address.port();
     let words = |bytes: &[u8]| -> String {
-        let words = bytes.chunks_exact(4).filter_map(|word| word.try_into().ok());
-        words.map(|word| format!("{:08X}", u32::from_ne_bytes(word))).collect()
+        bytes
+            .as_chunks()
+            .0
+            .iter()
+            .map(|word| format!("{:08X}", u32::from_ne_bytes(*word)))
+            .collect()
     };
     let ip = match (address.ip().to_canonical(), wide) {
         (IpAddr::V4(ip), false) => words(&ip.octets()),

@@ -5,7 +5,6 @@ missing=
 for package in chromium openssl curl; do
     dpkg -s "$package" >/dev/null 2>&1 || missing="$missing $package"
 done
-command -v npm >/dev/null || missing="$missing npm"
 if [ -n "$missing" ]; then
     apt-get update -qq
     # shellcheck disable=SC2086

@@ -51,9 +51,9 @@ impl Entry {
     /// Adds a field. The value has its length in front, so it can contain any byte.
     pub fn field(mut self, name: &str, value: impl Display) -> Entry {
         let value = value.to_string();
-        self.0.extend(name.bytes().chain([b'\n']));
+        self.0.extend(name.bytes().chain(*b"\n"));
         self.0.extend((value.len() as u64).to_le_bytes());
-        self.0.extend(value.bytes().chain([b'\n']));
+        self.0.extend(value.bytes().chain(*b"\n"));
         self
     }
 

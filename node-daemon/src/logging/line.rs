@@ -1,7 +1,7 @@
 //! Log line formats: the native one if the command line sets the destination, and corosync's if the configuration does.
 
 use cpg::configuration::{Facility, Timestamp};
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use log::{Level, Record};
 
 use super::routes::{Destination, subsystem};
@@ -54,7 +54,7 @@ fn reference_level(level: Level, subsystem: &str) -> (&'static str, u8) {
 
 impl Style {
     /// Formats a record for a destination, with a newline if the destination needs one.
-    pub fn line(&self, record: &Record<'_>, to: &Destination, now: &Zoned) -> String {
+    pub fn line(&self, record: &Record<'_>, to: &Destination, now: &ZonedDateTime) -> String {
         if let Destination::System(facility) = to {
             let (program, severity, text) = self.for_system(record);
             let (priority, time) =
@@ -129,14 +129,14 @@ impl Style {
         record: &Record<'_>,
         node: &str,
         daemon: &str,
-        now: &Zoned,
+        now: &ZonedDateTime,
     ) -> String {
         let (time, (level, _)) =
             (now.strftime("%b %d %H:%M:%S"), reference_level(record.level(), ""));
         format!("{time} {node} {daemon}[{}] {level}: {}\n", self.pid, record.args())
     }
 
-    fn time(&self, now: &Zoned) -> String {
+    fn time(&self, now: &ZonedDateTime) -> String {
         match self.timestamp {
             Timestamp::Off => String::new(),
             Timestamp::Seconds => now.strftime("%b %d %H:%M:%S ").to_string(),
@@ -163,7 +163,7 @@ mod tests {
     /// As the reference's daemon, 3.1.7, writes them.
     #[test]
     fn lines_are_those_that_operators_know() {
-        let now: Zoned = "2026-12-01T05:24:36.833[UTC]".parse().unwrap();
+        let now: ZonedDateTime = "2026-12-01T05:24:36.833[UTC]".parse().unwrap();
         let style = Style {
             reference: true,
             is_remote: false,

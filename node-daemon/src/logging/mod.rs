@@ -165,7 +165,7 @@ impl Logger {
 
     fn route(&self, record: &Record<'_>) {
         let plan = self.plan();
-        let now = Timestamp::now().to_zoned(plan.zone.clone());
+        let now = Timestamp::now().to_zoned_datetime(plan.zone.clone());
         for (route, sink) in plan.outlets(record.target()) {
             if record.level() <= route.level {
                 match &route.to {

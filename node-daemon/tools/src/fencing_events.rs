@@ -133,7 +133,7 @@ impl FencingEvent {
     /// `YYYY-MM-DD HH:MM:SS.uuuuuu` with the zone, in local time.
     pub fn time(&self) -> Option<String> {
         let at = jiff::Timestamp::from_nanosecond(self.completed_ns?).ok()?;
-        let local = at.to_zoned(jiff::tz::TimeZone::system());
+        let local = at.to_zoned_datetime(jiff::tz::TimeZone::system());
         let zone = match local.offset().seconds() {
             0 => "Z".to_owned(),
             _ => local.strftime("%:z").to_string(),

@@ -35,7 +35,7 @@ impl Relation {
 
 /// The orderings of an action with earlier or with later actions. Two are stored inline, because most actions of a
 /// large cluster are probes, which have one or two.
-pub(crate) type Relations = SmallVec<[Relation; 2]>;
+pub(crate) type Relations = SmallVec<Relation, 2>;
 
 /// The precondition for a start or promote action: quorum, fencing, or nothing. Other actions have no precondition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -171,7 +171,7 @@ impl<'d> Action<'d> {
 }
 
 /// Most resources have no more than four actions.
-type Few = SmallVec<[ActionId; 4]>;
+type Few = SmallVec<ActionId, 4>;
 
 /// The actions of one resource, in creation order: a large cluster has a probe per node, which must
 /// not be looked through for anything else.

@@ -21,13 +21,13 @@ pub(crate) struct Sweeps {
     /// The column of each resource, if it has one.
     columns: Vec<Option<u32>>,
     /// By column: actions that each of these probes precedes, oldest entry first.
-    after: Vec<SmallVec<[ActionId; 2]>>,
+    after: Vec<SmallVec<ActionId, 2>>,
     /// The node of each row.
     nodes: Vec<NodeId>,
     /// The numbers of the probes, row by row.
     numbers: Vec<u32>,
     /// Whose probes precede an action, sorted by resource.
-    before: HashMap<ActionId, SmallVec<[(ResourceId, Order); 1]>>,
+    before: HashMap<ActionId, SmallVec<(ResourceId, Order), 1>>,
 }
 
 impl Sweeps {

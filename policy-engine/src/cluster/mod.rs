@@ -212,7 +212,7 @@ pub(crate) struct DeferredCheck<'d> {
 
 /// The primitives within a resource. The list is stored inline, because most resources are a single primitive or
 /// contain only a few.
-pub(crate) type Leaves = SmallVec<[ResourceId; 6]>;
+pub(crate) type Leaves = SmallVec<ResourceId, 6>;
 
 impl<'d> Cluster<'d> {
     /// A model without nodes and resources.

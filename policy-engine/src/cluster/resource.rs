@@ -286,10 +286,10 @@ pub(crate) struct Resource<'d> {
     pub locations: Vec<LocationId>,
     /// The colocations in which this resource is the dependent, sorted by the primary's priority (highest first), type
     /// (bundle, clone, group, primitive) and id.
-    pub this_with: SmallVec<[ColocationId; 4]>,
+    pub this_with: SmallVec<ColocationId, 4>,
     /// The colocations in which this resource is the primary, sorted by the dependent's priority (highest first), type
     /// (bundle, clone, group, primitive) and id.
-    pub with_this: SmallVec<[ColocationId; 4]>,
+    pub with_this: SmallVec<ColocationId, 4>,
     /// Ticket dependencies, newest first.
     pub tickets: Vec<TicketDependency<'d>>,
     /// Whether this is a bundle connection whose `addr` parameter is `#uname`, to be replaced by the name of the

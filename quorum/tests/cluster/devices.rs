@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use quorum::device::{Algorithm, Arbiter, Heuristics, LocalDevice, QuorumDevice};
 use quorum::options::TieBreaker;

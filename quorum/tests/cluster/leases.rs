@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use quorum::device::net::server::{self, Closure, ConnectionId, MAX_NODES, Server};
 use quorum::device::net::{Client, NetAlgorithm, NetSettings, Output, TlsMode};

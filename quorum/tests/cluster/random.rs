@@ -4,7 +4,7 @@
 //! `QUORUM_SEED=17 …` repeats one.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use quorum::votes::{DeviceRequest, Input, Refusal, Request};
 

@@ -7,7 +7,7 @@ use cpg::Time;
 use cpg::group::{GroupName, ProcessId};
 use cpg::node::Node;
 use cpg::wire::Guarantee;
-use rand::Rng;
+use rand::RngExt;
 
 const GROUPS: [&str; 2] = ["all", "some"];
 

@@ -3,7 +3,7 @@
 use super::{Happening, World};
 use crate::network::Link;
 use crate::observer::Verdict;
-use rand::Rng;
+use rand::RngExt;
 use std::time::Duration;
 
 impl World {

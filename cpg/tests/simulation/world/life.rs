@@ -10,7 +10,7 @@ use cpg::node::{Node, NodeEvent};
 use cpg::protocol::{Boot, Output};
 use cpg::ring::{RingConfiguration, Timing};
 use cpg::security::{Cipher, Key, Keyring};
-use rand::Rng;
+use rand::RngExt;
 use std::net::SocketAddr;
 use std::time::Duration;
 

@@ -18,7 +18,7 @@ use cpg::link::Links;
 use cpg::node::Node;
 use cpg::protocol::PhaseName;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::net::{IpAddr, SocketAddr};

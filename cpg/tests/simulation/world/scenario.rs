@@ -3,7 +3,7 @@
 use cpg::link::LinkMode;
 use cpg::ring::FlowLimits;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// What a run looks like. Everything follows from the seed.

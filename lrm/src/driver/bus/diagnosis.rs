@@ -7,8 +7,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use cluster_types::threads::inherit;
-use zbus::blocking::Connection;
-use zbus::zvariant::{Array, OwnedObjectPath, OwnedValue, Structure, Value};
+use zbus::{Array, Connection, OwnedObjectPath, OwnedVariant, Structure, Variant, block_on};
 
 use super::{MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, SystemdConfig, builder};
 use crate::driver::Driver;
@@ -40,7 +39,7 @@ fn connect(config: &SystemdConfig, timeout: Duration) -> zbus::Result<Connection
     let (config, (sender, result)) = (config.clone(), channel());
     let thread = std::thread::Builder::new().name("systemd-connect".into()).stack_size(STACK);
     let thread = thread.spawn(inherit(move || {
-        let _ = sender.send(builder(&config).and_then(|bus| bus.method_timeout(timeout).build()));
+        let _ = sender.send(block_on(builder(&config).method_timeout(timeout).build()));
     }))?;
     result.recv_timeout(timeout).map_err(|_| {
         overdue().push(thread);
@@ -51,27 +50,27 @@ fn connect(config: &SystemdConfig, timeout: Duration) -> zbus::Result<Connection
 /// A unit's properties at one moment. All methods block.
 struct Unit {
     name: UnitName,
-    properties: HashMap<String, OwnedValue>,
+    properties: HashMap<String, OwnedVariant>,
 }
 
 impl Unit {
     fn read(config: &SystemdConfig, kind: &str, timeout: Duration) -> zbus::Result<Unit> {
         let (connection, name) = (connect(config, timeout)?, UnitName::for_action(kind));
-        let loaded = connection.call_method(
+        let loaded = block_on(connection.call_method(
             Some(SYSTEMD),
             MANAGER_PATH,
             Some(MANAGER),
             "LoadUnit",
             &(name.as_str(),),
-        )?;
+        ))?;
         let path: OwnedObjectPath = loaded.body().deserialize()?;
-        let all = connection.call_method(
+        let all = block_on(connection.call_method(
             Some(SYSTEMD),
             path.as_str(),
             Some(PROPERTIES),
             "GetAll",
             &("",),
-        )?;
+        ))?;
         Ok(Unit { name, properties: all.body().deserialize()? })
     }
 
@@ -118,7 +117,7 @@ impl Unit {
         let state = self.text("ActiveState");
         let job =
             self.properties.get("Job").and_then(|it| it.downcast_ref::<&Structure<'_>>().ok());
-        let has_job = job.is_some_and(|job| matches!(job.fields(), [Value::U32(1..), ..]));
+        let has_job = job.is_some_and(|job| matches!(job.fields(), [Variant::U32(1..), ..]));
         // With another `Restart=`, this may be a crash loop.
         ((matches!(state, "activating" | "deactivating") || state == "inactive" && has_job)
             && matches!(self.text("Restart"), "no" | "")

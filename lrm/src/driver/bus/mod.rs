@@ -9,17 +9,21 @@ mod window;
 mod without_bus;
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::io;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use cluster_types::threads::inherit;
 use mio::Waker;
-use zbus::blocking::{Connection, MessageIterator, connection::Builder};
+use zbus::connection::Builder;
+use zbus::export::futures_core::Stream;
 use zbus::message::{Message, Type};
-use zbus::zvariant::{OwnedObjectPath, OwnedValue};
+use zbus::{Connection, MessageStream, OwnedObjectPath, OwnedVariant, block_on};
 
 use self::watch::Notice;
 use self::window::Window;
@@ -185,11 +189,7 @@ impl Systemd {
 
     /// Clears the unit's start limit, which would refuse the cluster's retries. No reply is awaited.
     pub(super) fn reset_failed(&mut self, agent: &str) {
-        let call = Message::method_call(MANAGER_PATH, "ResetFailedUnit").and_then(|call| {
-            call.destination(SYSTEMD)?
-                .interface(MANAGER)?
-                .build(&(UnitName::for_action(agent).as_str(),))
-        });
+        let call = manager("ResetFailedUnit").build(&(UnitName::for_action(agent).as_str(),));
         // The start that follows reports a broken connection.
         let _ = self.send(call);
     }
@@ -405,32 +405,31 @@ fn talk(
 ) -> zbus::Result<()> {
     let connection = open(config)?;
     for rule in watch::match_rules() {
-        connection.call_method(Some(BUS), BUS_PATH, Some(BUS), "AddMatch", &(rule,))?;
+        block_on(connection.call_method(Some(BUS), BUS_PATH, Some(BUS), "AddMatch", &(rule,)))?;
     }
-    let incoming = MessageIterator::from(&connection);
-    let question =
-        Message::method_call(BUS_PATH, "GetNameOwner")?.destination(BUS)?.interface(BUS)?;
-    connection.send(&question.build(&(SYSTEMD,))?)?;
-    connection.send(&subscribe()?)?;
+    let incoming = MessageStream::from(&connection);
+    let question = Message::method_call(BUS_PATH, "GetNameOwner").destination(BUS).interface(BUS);
+    block_on(connection.send_all(&[question.build(&(SYSTEMD,))?, subscribe()?]))?;
     let (sender, waker) = (heard.clone(), waker.clone());
     std::thread::Builder::new()
         .name("systemd-answers".into())
         .spawn(inherit(move || listen(incoming, &sender, &waker)))
         .map_err(|error| zbus::Error::InputOutput(Arc::new(error)))?;
     while let Ok(call) = calls.recv() {
-        if let Err(error) = connection.send(&call) {
+        if let Err(error) = block_on(connection.send(&call)) {
             log::warn!("failed to send a D-Bus request to systemd: {error}");
             break;
         }
     }
-    connection.close()
+    block_on(connection.close())
+}
+
+fn manager(member: &'static str) -> zbus::message::Builder<'static> {
+    Message::method_call(MANAGER_PATH, member).destination(SYSTEMD).interface(MANAGER)
 }
 
 fn subscribe() -> zbus::Result<Message> {
-    Message::method_call(MANAGER_PATH, "Subscribe")?
-        .destination(SYSTEMD)?
-        .interface(MANAGER)?
-        .build(&())
+    manager("Subscribe").build(&())
 }
 
 fn lost() -> Reply {
@@ -444,34 +443,32 @@ fn no_connection() -> UnitEnd {
     UnitEnd::NoBus(Outcome::new(OcfExit::Error, ExecStatus::Error, "No DBus connection"))
 }
 
-fn builder(config: &SystemdConfig) -> zbus::Result<Builder<'static>> {
+fn builder(config: &SystemdConfig) -> Builder<'static> {
     config.address.as_deref().map_or_else(Builder::system, Builder::address)
 }
 
 fn open(config: &SystemdConfig) -> zbus::Result<Connection> {
-    builder(config)?.max_queued(1024).build()
+    block_on(builder(config).max_queued(const { NonZeroUsize::new(1024).unwrap() }).build())
 }
 
 fn message(call: &Call) -> zbus::Result<Message> {
-    let manager = |member: &'static str| {
-        Message::method_call(MANAGER_PATH, member)?.destination(SYSTEMD)?.interface(MANAGER)
-    };
     match call {
-        Call::LoadUnit(unit) => manager("LoadUnit")?.build(&(unit.as_str(),)),
-        Call::Reload => manager("Reload")?.build(&()),
-        Call::Start(unit) => manager("StartUnit")?.build(&(unit.as_str(), "replace")),
-        Call::Stop(unit) => manager("StopUnit")?.build(&(unit.as_str(), "replace")),
-        Call::Restart(unit) => manager("RestartUnit")?.build(&(unit.as_str(), "replace")),
-        Call::Property { path, name } => Message::method_call(path.as_str(), "Get")?
-            .destination(SYSTEMD)?
-            .interface(PROPERTIES)?
+        Call::LoadUnit(unit) => manager("LoadUnit").build(&(unit.as_str(),)),
+        Call::Reload => manager("Reload").build(&()),
+        Call::Start(unit) => manager("StartUnit").build(&(unit.as_str(), "replace")),
+        Call::Stop(unit) => manager("StopUnit").build(&(unit.as_str(), "replace")),
+        Call::Restart(unit) => manager("RestartUnit").build(&(unit.as_str(), "replace")),
+        Call::Property { path, name } => Message::method_call(path.as_str(), "Get")
+            .destination(SYSTEMD)
+            .interface(PROPERTIES)
             .build(&(if SERVICE_PROPERTIES.contains(name) { SERVICE } else { UNIT }, *name)),
     }
 }
 
-fn listen(incoming: MessageIterator, sender: &Sender<Heard>, waker: &Waker) {
+fn listen(incoming: MessageStream, sender: &Sender<Heard>, waker: &Waker) {
     let mut systemd = None;
-    for message in incoming {
+    let mut incoming = pin!(incoming);
+    while let Some(message) = block_on(poll_fn(|task| incoming.as_mut().poll_next(task))) {
         let heard = match message {
             Ok(message) => match understand(&message, &mut systemd) {
                 Some(heard) => heard,
@@ -527,7 +524,7 @@ fn understand(message: &Message, systemd: &mut Option<String>) -> Option<Heard> 
             let body = message.body();
             let reply = if let Ok(path) = body.deserialize::<OwnedObjectPath>() {
                 Reply::Path(path.to_string())
-            } else if let Ok(value) = body.deserialize::<OwnedValue>() {
+            } else if let Ok(value) = body.deserialize::<OwnedVariant>() {
                 let flag = |_| value.downcast_ref::<bool>().map(|flag| flag.to_string());
                 value.downcast_ref::<String>().or_else(flag).map_or(Reply::Unexpected, Reply::Text)
             } else {
@@ -557,8 +554,13 @@ fn understand(message: &Message, systemd: &mut Option<String>) -> Option<Heard> 
 /// Fails if the bus is unavailable or systemd does not reply.
 pub fn list_units(config: &SystemdConfig) -> zbus::Result<Vec<String>> {
     let connection = open(config)?;
-    let reply =
-        connection.call_method(Some(SYSTEMD), MANAGER_PATH, Some(MANAGER), "ListUnitFiles", &())?;
+    let reply = block_on(connection.call_method(
+        Some(SYSTEMD),
+        MANAGER_PATH,
+        Some(MANAGER),
+        "ListUnitFiles",
+        &(),
+    ))?;
     let body = reply.body();
     let files: Vec<(String, String)> = body.deserialize()?;
     Ok(unit_agents(files.iter().map(|(file, _)| file.as_str())))
@@ -572,24 +574,24 @@ pub fn list_units(config: &SystemdConfig) -> zbus::Result<Vec<String>> {
 pub fn describe_unit(config: &SystemdConfig, kind: &str) -> zbus::Result<Option<String>> {
     let connection = open(config)?;
     let name = UnitName::for_existence(kind);
-    let loaded = connection.call_method(
+    let loaded = block_on(connection.call_method(
         Some(SYSTEMD),
         MANAGER_PATH,
         Some(MANAGER),
         "LoadUnit",
         &(name.as_str(),),
-    )?;
+    ))?;
     let path: OwnedObjectPath = loaded.body().deserialize()?;
     let get = |property: &str| -> zbus::Result<String> {
-        let reply = connection.call_method(
+        let reply = block_on(connection.call_method(
             Some(SYSTEMD),
             path.as_str(),
             Some(PROPERTIES),
             "Get",
             &(UNIT, property),
-        )?;
-        let value: OwnedValue = reply.body().deserialize()?;
-        Ok(String::try_from(value)?)
+        ))?;
+        let value: OwnedVariant = reply.body().deserialize()?;
+        String::try_from(value)
     };
     if !matches!(get("LoadState")?.as_str(), "loaded" | "masked") {
         return Ok(None);

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zbus::message::Message;
-use zbus::zvariant::{OwnedValue, Value};
+use zbus::{OwnedVariant, Variant};
 
 use super::{BUS, MANAGER, MANAGER_PATH, PROPERTIES, SYSTEMD, Systemd, UNIT, message, subscribe};
 use crate::systemd::{Call, Reply, UnitName, UnitState};
 use crate::watch::{Finding, WatchId, Watcher};
 
-type Properties = BTreeMap<String, OwnedValue>;
+type Properties = BTreeMap<String, OwnedVariant>;
 
 /// A message that concerns no action.
 #[derive(Debug)]
@@ -55,8 +55,8 @@ pub(super) fn notice(message: &Message) -> Option<Notice> {
 fn unit_state(properties: &Properties) -> Option<UnitState> {
     let text = |name: &str| properties.get(name)?.downcast_ref::<String>().ok();
     let job = properties.get("Job").and_then(|job| match &**job {
-        Value::Structure(job) => match job.fields() {
-            [Value::U32(1..), Value::ObjectPath(path)] => Some(path.to_string()),
+        Variant::Structure(job) => match job.fields() {
+            [Variant::U32(1..), Variant::ObjectPath(path)] => Some(path.to_string()),
             _ => None,
         },
         _ => None,
@@ -69,9 +69,9 @@ fn unit_state(properties: &Properties) -> Option<UnitState> {
 }
 
 fn get_all(object: &str) -> zbus::Result<Message> {
-    Message::method_call(object, "GetAll")?
-        .destination(SYSTEMD)?
-        .interface(PROPERTIES)?
+    Message::method_call(object, "GetAll")
+        .destination(SYSTEMD)
+        .interface(PROPERTIES)
         .build(&(UNIT,))
 }
 

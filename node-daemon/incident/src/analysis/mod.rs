@@ -37,7 +37,7 @@ pub fn explain(records: &Records, name: &str, count: usize) -> Report {
         || records.missing.iter().any(|missing| missing.node == name);
     let is_resource = subject.collective.is_some()
         || timeline.events().any(|event| names_resource(event, subject));
-    let only = Some(subject).filter(|_| !is_node);
+    let only = (!is_node).then_some(subject);
     let latest = concerning.iter().rev().take(count);
     let occurrences = |case: &Case| concerning.iter().filter(|it| it.cause == case.cause).count();
     Report {

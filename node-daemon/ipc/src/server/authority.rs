@@ -45,7 +45,6 @@ impl Authority {
     }
 
     /// The access rights of a client of which only the user id is known; `None` if it may not connect.
-    #[expect(clippy::disallowed_methods, reason = "commands call it")]
     pub fn access_of_user(&self, uid: u32) -> Option<Access> {
         self.access(Credentials { pid: 0, uid, gid: u32::MAX })
     }
@@ -97,7 +96,6 @@ mod tests {
     }
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "it tests that call")]
     fn root_the_daemons_and_the_clusters_user_are_privileged() {
         let authority = Authority {
             own: Uid::from_raw(4_000_000_001),

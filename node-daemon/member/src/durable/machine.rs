@@ -138,7 +138,7 @@ pub(super) struct Sizes {
 }
 
 fn postcard_size(state: &impl Serialize) -> Option<usize> {
-    postcard::serialize_with_flavor(state, postcard::ser_flavors::Size::default()).ok()
+    postcard::serialized_size(state).ok()
 }
 
 impl Sizes {

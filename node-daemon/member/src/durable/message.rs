@@ -14,7 +14,7 @@ use crate::cluster::Address;
 pub(super) type ClusterId = u64;
 
 pub(super) fn to_bytes(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("our own types are serializable")
+    postcard::to_vec(value).expect("our own types are serializable")
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -110,7 +110,7 @@ pub fn failures(details: &Details, out: &mut Document, root: ElementId) {
 /// `YYYY-MM-DD hh:mm:ss ±hh:mm` in local time; `Z` stands for no difference from UTC.
 fn timestamp(epoch: i64) -> String {
     let Ok(at) = jiff::Timestamp::from_second(epoch) else { return epoch.to_string() };
-    let at = at.to_zoned(jiff::tz::TimeZone::system());
+    let at = at.to_zoned_datetime(jiff::tz::TimeZone::system());
     let format =
         if at.offset().seconds() == 0 { "%Y-%m-%d %H:%M:%SZ" } else { "%Y-%m-%d %H:%M:%S %:z" };
     at.strftime(format).to_string()

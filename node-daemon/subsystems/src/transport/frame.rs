@@ -13,7 +13,8 @@ const HEADER: usize = 4;
 /// # Errors
 /// When the encoded value exceeds the frame size limit.
 pub fn frame<T: serde::Serialize>(value: &T) -> Result<Vec<u8>, FrameError> {
-    let mut frame = postcard::to_extend(value, vec![0; HEADER]).map_err(FrameError::Unencodable)?;
+    let mut frame = vec![0; HEADER];
+    postcard::to_extend(value, &mut frame).map_err(FrameError::Unencodable)?;
     let length = frame.len() - HEADER;
     if length > MAX_FRAME {
         return Err(FrameError::TooLong(length));

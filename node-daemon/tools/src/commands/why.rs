@@ -153,7 +153,7 @@ fn lines(report: &Report, log: impl Fn(&Incident) -> Vec<String>) -> Vec<String>
 
 fn incident_lines(incident: &Incident, log: Vec<String>) -> Vec<String> {
     let began = jiff::Timestamp::from_millisecond(incident.began_ms).unwrap_or_default();
-    let began = began.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
+    let began = began.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
     let mut lines = vec![format!("Incident at {began}"), format!("Cause: {}", incident.summary)];
     if incident.occurrences > 1 && incident.cause.is_known() {
         lines.push(format!("Repeated: this cause is recorded {} times", incident.occurrences));

@@ -207,7 +207,7 @@ fn readable(name: &str, value: &str) -> String {
     let zone = jiff::tz::TimeZone::system();
     date.map_or_else(
         || value.to_owned(),
-        |date| date.to_zoned(zone).strftime("%a %b %e %H:%M:%S %Y").to_string(),
+        |date| date.to_zoned_datetime(zone).strftime("%a %b %e %H:%M:%S %Y").to_string(),
     )
 }
 
@@ -220,7 +220,7 @@ fn line(name: &str, ticket: &Ticket, details: bool) -> String {
     };
     let more = if details {
         let all: Vec<String> = ticket.in_order().map(|(key, value)| shown(key, value)).collect();
-        Some(format!("({})", all.join(", "))).filter(|_| !all.is_empty())
+        (!all.is_empty()).then(|| format!("({})", all.join(", ")))
     } else {
         ticket.get("last-granted").map(|value| shown("last-granted", value))
     };

@@ -81,7 +81,7 @@ pub(crate) struct Entry<'d> {
 }
 
 /// The history entries of one resource on one node. Usually there is only one, for a probe.
-pub(crate) type Entries<'d> = SmallVec<[Entry<'d>; 2]>;
+pub(crate) type Entries<'d> = SmallVec<Entry<'d>, 2>;
 
 /// Attributes returned as written.
 macro_rules! texts {

@@ -18,9 +18,9 @@ use std::rc::Rc;
 #[derive(Debug, Default)]
 struct Named {
     /// Those whose own id it is, in order of creation.
-    own: SmallVec<[ResourceId; 2]>,
+    own: SmallVec<ResourceId, 2>,
     /// Those whose history bears it, in order of recording.
-    by_history: SmallVec<[ResourceId; 2]>,
+    by_history: SmallVec<ResourceId, 2>,
 }
 
 /// Lookup indexes over the CIB document and the resources created from it.

@@ -60,7 +60,7 @@ struct Common {
 struct Definition<'d> {
     kind: Kind,
     /// Attributes of the operation's element.
-    says: SmallVec<[(&'d str, &'d str); 6]>,
+    says: SmallVec<(&'d str, &'d str), 6>,
 }
 
 impl<'d> Definition<'d> {
@@ -78,7 +78,7 @@ impl<'d> Definition<'d> {
             return None;
         }
         let own = element.into_iter().flat_map(|element| element.attributes());
-        let mut says: SmallVec<_> = own.filter(|(name, _)| *name != "id").collect();
+        let mut says: SmallVec<_, _> = own.filter(|(name, _)| *name != "id").collect();
         if kind.task == Task::Monitor && kind.interval_ms == 0 {
             says.extend(
                 graph.cluster.most_frequent_monitor_timeout(r).map(|t| ("monitors' timeout", t)),

@@ -213,13 +213,13 @@ impl Cluster {
         );
         self.options(&mut out);
         out.push_str("</cluster_property_set></crm_config><nodes>");
-        for n in 0..self.nodes {
+        for (n, capacity) in self.capacity.iter().enumerate().take(self.nodes) {
             let _ = write!(
                 out,
                 "<node id=\"{}\" uname=\"n{n}\"><utilization id=\"u{n}\"><nvpair id=\"um{n}\" \
                  name=\"memory\" value=\"{}\"/></utilization></node>",
                 n + 1,
-                self.capacity[n]
+                capacity
             );
         }
         out.push_str("</nodes><resources>");

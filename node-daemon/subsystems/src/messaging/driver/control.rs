@@ -135,7 +135,7 @@ impl RingLoop {
     fn start_request(&mut self, id: Caller, request: Request) -> Result<(), RingError> {
         match request {
             Request::Status => {
-                let date = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string();
+                let date = jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Y").to_string();
                 self.control.respond(id, &Response::Status(Box::new(self.report(&date))));
             }
             Request::Admin(order) => self.execute(id, order)?,

@@ -52,7 +52,7 @@ impl Session {
             NetNotice::Connected { encrypted } => {
                 let how = if encrypted { "over TLS" } else { "in clear" };
                 log::info!("quorum device: {server} has accepted this node, {how}");
-                let since = jiff::Zoned::now().strftime("%Y-%m-%dT%H:%M:%S").to_string();
+                let since = jiff::ZonedDateTime::now().strftime("%Y-%m-%dT%H:%M:%S").to_string();
                 self.link = Link::Connected { encrypted, since };
             }
             NetNotice::Checked { passed } => {

@@ -71,7 +71,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Request, &'static str> {
     ];
     let found = supported.into_iter().find(|(id, _)| id.as_ref() == fields.key_algorithm);
     let (id, algorithm) = found.ok_or("unsupported key type; expected RSA, P-256 or P-384")?;
-    let verifiers = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+    let verifiers = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
     let is_valid = verifiers.all.iter().any(|verifier| {
         verifier.public_key_alg_id() == id
             && verifier.signature_alg_id().as_ref() == fields.signature_algorithm

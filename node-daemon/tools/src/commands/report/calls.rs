@@ -59,9 +59,13 @@ impl Call for Collect {
         let listener = UnixListener::bind_addr(&address(self.transfer)?)?;
         setsockopt(&listener, sockopt::ReceiveTimeout, &TimeVal::new(PIECE_TIMEOUT.into(), 0))?;
         let readers = listener.incoming().filter(|it| it.as_ref().map_or(true, is_own_user));
-        let pieces = part.chunks_exact(PIECE_BYTES);
-        let last = pieces.remainder();
-        pieces.chain([last]).zip(readers).try_for_each(|(piece, reader)| reader?.write_all(piece))
+        let (pieces, last) = part.as_chunks::<PIECE_BYTES>();
+        pieces
+            .iter()
+            .map(|piece| &piece[..])
+            .chain([last])
+            .zip(readers)
+            .try_for_each(|(piece, reader)| reader?.write_all(piece))
     }
 }
 

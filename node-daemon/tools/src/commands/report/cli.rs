@@ -91,7 +91,7 @@ fn collect(matches: &ArgMatches, on_event: &mut dyn FnMut(Event)) -> Result<Path
         .get_many::<String>("nodes")
         .map(|lists| lists.flat_map(|list| list.split_whitespace()).map(str::to_owned).collect());
     let name = matches.get_one::<String>("name").map(String::as_str).or(text(matches, "dest"));
-    let dated = jiff::Zoned::now().strftime("pcmk-%a-%d-%b-%Y-%H%M%S").to_string();
+    let dated = jiff::ZonedDateTime::now().strftime("pcmk-%a-%d-%b-%Y-%H%M%S").to_string();
     let options = Options {
         selection: Selection {
             from,

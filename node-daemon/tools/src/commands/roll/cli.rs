@@ -223,7 +223,7 @@ fn print_event(event: Event) {
             format!("{}: {}{standby}{}", step.node, activity(&step), exit_reason(report))
         }
         Event::Entered { step, report } => {
-            let time = jiff::Zoned::now().strftime("%H:%M:%S");
+            let time = jiff::ZonedDateTime::now().strftime("%H:%M:%S");
             format!("{time} {}: {}{}", step.node, activity(&step), exit_reason(report))
         }
         Event::Output { node, line } => format!("  {node}| {line}"),

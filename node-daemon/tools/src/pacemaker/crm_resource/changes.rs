@@ -101,8 +101,8 @@ fn only_place(
 fn end(matches: &ArgMatches, out: &mut Output) -> Result<Option<SystemTime>, u8> {
     let Some(lifetime) = text(matches, "lifetime") else { return Ok(None) };
     let until = lifetime.parse::<jiff::Span>().ok().and_then(|span| {
-        let now = jiff::Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC);
-        now.checked_add(span).ok()
+        let now = jiff::Timestamp::now().to_zoned_datetime(jiff::tz::TimeZone::UTC);
+        SystemTime::try_from(now.checked_add(span).ok()?.timestamp()).ok()
     });
     let Some(until) = until else {
         out.error(format!(
@@ -111,7 +111,6 @@ fn end(matches: &ArgMatches, out: &mut Output) -> Result<Option<SystemTime>, u8>
         ));
         return Err(exit::USAGE);
     };
-    let until = SystemTime::from(until);
     if !out.quiet {
         out.line(format!("Migration will take effect until: {}", location::date(until)));
     }

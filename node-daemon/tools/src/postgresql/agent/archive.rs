@@ -197,7 +197,7 @@ impl Agent<'_> {
             // The successor may have filled this gap, and a history file with other text.
             result.or_else(|error| {
                 let restore = self.settings.value("restore_command")?;
-                let original = Some(path).filter(|_| !name.ends_with(".history"));
+                let original = (!name.ends_with(".history")).then_some(path);
                 let left = timeout.saturating_sub(started.elapsed()).min(TIMEOUT);
                 if self.is_archived(&restore, name, original, left) { Ok(()) } else { Err(error) }
             })

@@ -138,8 +138,11 @@ impl Parameters {
 
     /// Adds a line to the server's log.
     pub fn log(&self, message: &str) {
-        let line =
-            format!("{} {}: {message}", jiff::Zoned::now().strftime("%F %T%.3f %Z"), self.name);
+        let line = format!(
+            "{} {}: {message}",
+            jiff::ZonedDateTime::now().strftime("%F %T%.3f %Z"),
+            self.name
+        );
         let _ = self
             .as_user("sh")
             .args(["-c", r#"printf '%s\n' "$1" >>"$0""#])

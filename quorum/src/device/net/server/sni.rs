@@ -10,7 +10,7 @@
 use std::sync::LazyLock;
 
 use rustls::crypto::hash::{Context, Hash, HashAlgorithm, Output};
-use rustls::crypto::{CipherSuiteCommon, ring};
+use rustls::crypto::{CipherSuiteCommon, aws_lc_rs};
 use rustls::{SupportedCipherSuite, Tls13CipherSuite};
 
 /// An SNI entry: the type `host_name`, the length, and the name.
@@ -43,10 +43,10 @@ pub(super) fn mask(received: &mut Vec<u8>) -> Vec<u8> {
     received.drain(..complete).collect()
 }
 
-/// The TLS 1.3 cipher suites of `ring`, with a transcript hash that undoes [`mask`].
+/// The TLS 1.3 cipher suites of `aws_lc_rs`, with a transcript hash that undoes [`mask`].
 pub(super) fn cipher_suites() -> Vec<SupportedCipherSuite> {
     static SUITES: LazyLock<Vec<Tls13CipherSuite>> = LazyLock::new(|| {
-        let suites = ring::ALL_CIPHER_SUITES.iter().filter_map(SupportedCipherSuite::tls13);
+        let suites = aws_lc_rs::ALL_CIPHER_SUITES.iter().filter_map(SupportedCipherSuite::tls13);
         let unmasking = |suite: &Tls13CipherSuite| {
             let hash_provider = Box::leak(Box::new(Unmasking(suite.common.hash_provider)));
             Tls13CipherSuite {

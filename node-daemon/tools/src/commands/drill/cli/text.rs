@@ -33,7 +33,7 @@ fn summary(report: &Report) -> String {
         Verdict::WouldFail | Verdict::CannotFence => "Failover would fail.",
     };
     let time = jiff::Timestamp::from_second(report.time).unwrap_or_default();
-    let time = time.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
+    let time = time.to_zoned_datetime(jiff::tz::TimeZone::system()).strftime("%F %T %Z");
     format!("{result} Checked from {} at {time}, with CIB {}.", report.node, report.cib_version)
 }
 
