@@ -13,6 +13,7 @@ use crate::time::{Time, earliest};
 use bytes::{Bytes, BytesMut};
 use chacha20::ChaCha12Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
+use cluster_types::log;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -67,6 +68,8 @@ pub struct Evidence {
     pub confirmed: Time,
     /// No node that has left this node's ring has a later `confirmed` for it.
     pub departed: Time,
+    /// This node has confirmed no node outside its ring since then, by a token or by an answer to a ping.
+    pub released: Time,
     /// [`LinkConfiguration::silence`].
     pub tolerance: Duration,
     /// The longest time between two rounds of pings.
@@ -81,6 +84,8 @@ pub struct Endpoint {
     node: Node,
     outputs: VecDeque<EndpointOutput>,
     events: VecDeque<NodeEvent>,
+    /// The last ping of any node before it left the ring.
+    last_ping: Time,
 }
 
 impl Endpoint {
@@ -99,8 +104,13 @@ impl Endpoint {
         let links = Links::new(configuration.links, configuration.keyring, seed, now);
         let mut node = Node::new(configuration.ring, boot, now);
         node.set_tolerance(links.configuration().silence);
-        let mut endpoint =
-            Endpoint { links, node, outputs: VecDeque::new(), events: VecDeque::new() };
+        let mut endpoint = Endpoint {
+            links,
+            node,
+            outputs: VecDeque::new(),
+            events: VecDeque::new(),
+            last_ping: now,
+        };
         endpoint.pump(now);
         endpoint
     }
@@ -145,6 +155,7 @@ impl Endpoint {
         Evidence {
             confirmed: env.tokens[0],
             departed: env.departed,
+            released: env.released.max(self.last_ping),
             tolerance: env.tolerance,
             ping_interval: self.links.configuration().pulse(),
         }
@@ -182,6 +193,17 @@ impl Endpoint {
     /// Limits the size of the IP packets that this node sends; see [`Links::limit_mtu`].
     pub fn limit_mtu(&mut self, mtu: Option<usize>) {
         self.links.limit_mtu(mtu);
+    }
+
+    /// Sets the links on which peers may change their addresses. While such a link is down, it follows the source
+    /// address of a datagram that has the cluster's key, and [`Endpoint::resolved`].
+    pub fn set_movable(&mut self, links: impl IntoIterator<Item = (NodeId, u8)>) {
+        self.links.set_movable(links);
+    }
+
+    /// Reports the address to which a peer's name now resolves; see [`Endpoint::set_movable`].
+    pub fn resolved(&mut self, node: NodeId, link: u8, address: std::net::IpAddr, now: Time) {
+        self.links.resolved(node, link, address, now);
     }
 
     /// Treats the configuration digest as corosync's `config_version`; see
@@ -311,6 +333,8 @@ impl Endpoint {
             while let Some(event) = self.node.poll_event() {
                 self.apply_key_step(&event);
                 if let NodeEvent::Configuration(change) = &event {
+                    self.last_ping =
+                        self.last_ping.max(self.links.last_ping_of(&change.left).unwrap_or(now));
                     self.links.check(&change.left, now);
                     self.links.set_members(&change.members);
                 }

@@ -59,6 +59,8 @@ pub(crate) struct Environment {
     pub tokens: [Time; 2],
     /// See [`crate::endpoint::Evidence::departed`].
     pub departed: Time,
+    /// The last token of any ring from which a node has left.
+    pub released: Time,
     /// The nodes whose joins have excluded this one since the last ring was installed.
     pub accusers: BTreeSet<NodeId>,
 }
@@ -96,6 +98,7 @@ impl Environment {
             tolerance: Duration::ZERO,
             tokens: [Time::ZERO; 2],
             departed: Time::ZERO,
+            released: Time::ZERO,
             accusers: BTreeSet::new(),
         }
     }

@@ -18,6 +18,7 @@ use crate::ring::RingConfiguration;
 use crate::time::Time;
 use crate::wire::Guarantee;
 use bytes::Bytes;
+use cluster_types::log;
 use std::collections::VecDeque;
 
 /// An event reported by a node: a client event, a membership change, a key rotation step or a fault.

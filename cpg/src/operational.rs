@@ -1,5 +1,7 @@
 //! The operational phase: an installed ring orders and delivers messages.
 
+use cluster_types::log;
+
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
 use crate::membership::{self, Candidates, Reason};

@@ -30,6 +30,7 @@ use crate::statistics::RingStatistics;
 use crate::time::Time;
 use crate::wire::{Bundle, CommitToken, Guarantee, Join, Packet, Probe, Receipt, Token};
 use bytes::Bytes;
+use cluster_types::log;
 
 #[derive(Debug)]
 enum Phase {

@@ -1,6 +1,8 @@
 //! Validates settings that would stop a node from working. Errors name the setting and its valid range. Where no error
 //! can be returned, the nearest valid value is used.
 
+use cluster_types::log;
+
 use crate::endpoint::EndpointConfiguration;
 use crate::link::{LinkConfiguration, Probing};
 use crate::ring::{FlowLimits, Reconfiguration, RingConfiguration, Timing};

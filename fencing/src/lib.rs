@@ -82,6 +82,7 @@ pub use fence_device::{FenceDevice, FenceDeviceError};
 pub use fencer::{Fencer, Input, Output, Request, Response};
 
 // Crates whose types appear in public signatures.
+pub use cluster_types::log::facade as log;
 #[cfg(feature = "driver")]
 pub use mio;
-pub use {fastrand, log, roxmltree};
+pub use {fastrand, roxmltree};

@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use cluster_types::log;
+
 use crate::executor::{Event, EventKind, Executor, Now, Recipients, Unregistered};
 use crate::operation::{ClientId, ResourceId};
 use crate::protocol::{

@@ -54,7 +54,7 @@ pub use machine::{Kind, Machine};
 pub use ports::{reserve_port, reserve_ports};
 pub use power::{FenceDevice, FenceMode, Fencing};
 pub use process::{Daemon, Outcome, Process};
-pub use releases::Release;
+pub use releases::{Release, example};
 pub use rustix::process::Signal;
 pub use stack::Stack;
 pub use status::Status;

@@ -24,10 +24,19 @@ impl Release {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        // A test program is TARGET/PROFILE/deps/NAME.
-        let test = std::env::current_exe().unwrap();
-        let path = test.ancestors().nth(3).unwrap().join("releases").join(self.0).join(name);
+        let path = profile_directory().with_file_name("releases").join(self.0).join(name);
         assert!(path.exists(), "{} is missing: run .ci/previous-release", path.display());
         path
     }
+}
+
+/// The directory of the build that the running test belongs to, such as `target/debug`.
+fn profile_directory() -> PathBuf {
+    let test = std::env::current_exe().unwrap();
+    test.ancestors().find(|path| path.join(".cargo-lock").exists()).unwrap().to_owned()
+}
+
+/// The program of an example, which Cargo builds along with the tests.
+pub fn example(name: &str) -> PathBuf {
+    profile_directory().join("examples").join(name)
 }

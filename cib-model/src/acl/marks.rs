@@ -1,5 +1,7 @@
 //! Maps ACL permissions to the elements that they select, and decides access to an element.
 
+use cluster_types::log;
+
 use super::permissions::Permissions;
 use crate::document::{Document, Element, ElementId};
 use crate::elements::Access;

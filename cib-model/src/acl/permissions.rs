@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use cluster_types::log;
+
 use crate::date::DateTime;
 use crate::document::{Document, Element};
 use crate::elements::{Access, AclPermission, AclRole, AclSubject};

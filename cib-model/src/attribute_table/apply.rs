@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cluster_types::log;
 use regex::Regex;
 
 use super::manager::{AttributeManager, PROTOCOL_ATTRIBUTE};

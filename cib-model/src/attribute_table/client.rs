@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use cluster_types::log;
 use regex::Regex;
 
 use super::manager::{AttributeManager, Output};

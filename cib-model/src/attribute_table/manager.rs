@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::client::{Answer, Token, Waiting};
 use super::message::{Message, PROTOCOL_VERSION, Task, Update};
 use super::table::{Attribute, NodeKey, Value};

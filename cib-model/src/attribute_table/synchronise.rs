@@ -1,5 +1,7 @@
 //! Synchronises node attributes with joining nodes by exchanging complete attribute tables.
 
+use cluster_types::log;
+
 use super::manager::{AttributeManager, ElectionState};
 use super::message::{Message, Task, Update};
 use super::table::NodeKey;

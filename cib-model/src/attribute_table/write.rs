@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::manager::{AttributeManager, Output};
 use super::table::{NodeKey, SetType, Value};
 use crate::document::Document;

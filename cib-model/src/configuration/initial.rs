@@ -51,6 +51,36 @@ pub fn missing_in(cib: &Document) -> Document {
     )
 }
 
+/// Adds the defaults for which the CIB has no value.
+pub fn add_to(cib: &mut Document) {
+    let (missing, Some(configuration)) =
+        (missing_in(cib), cib.root().child("configuration").map(Element::id))
+    else {
+        return;
+    };
+    for new in missing.root().children() {
+        let sections = cib.element(configuration);
+        let after_constraints =
+            sections.children().skip_while(|it| it.name() != "constraints").nth(1).map(Element::id);
+        let section = match (sections.child(new.name()).map(Element::id), after_constraints) {
+            (Some(section), _) => section,
+            (None, Some(next)) => cib.insert_element_before(next, new.name()),
+            (None, None) => cib.append_element(configuration, new.name()),
+        };
+        for set in new.children() {
+            match cib
+                .element(section)
+                .children()
+                .find(|it| it.xml_id() == set.xml_id())
+                .map(Element::id)
+            {
+                Some(known) => set.children().for_each(|pair| _ = cib.copy_subtree(known, pair)),
+                None => _ = cib.copy_subtree(section, set),
+            }
+        }
+    }
+}
+
 /// Whether the cluster has no resources, and no policy was ever applied to it.
 pub fn is_unconfigured(cib: &Document) -> bool {
     let resources = cib.root().child("configuration").and_then(|it| it.child("resources"));

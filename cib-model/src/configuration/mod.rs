@@ -38,6 +38,8 @@ mod keywords;
 #[doc(hidden)]
 pub mod ownership;
 mod parts;
+#[doc(hidden)]
+pub mod policy_version;
 mod read;
 mod records;
 mod rename;

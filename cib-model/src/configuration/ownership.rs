@@ -8,6 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use cluster_types::log;
+
 use super::parts::OPTION_SET;
 use super::run_time::{RunTimeState, matches};
 use super::{Secrets, records};
@@ -158,7 +160,7 @@ fn is_free_form(element: Element<'_>) -> bool {
 }
 
 pub(super) fn is_record(set: Element<'_>) -> bool {
-    matches!(set.xml_id(), Some(APPLIED | AGENTS | super::watchdog::ID))
+    matches!(set.xml_id(), Some(APPLIED | AGENTS | super::watchdog::ID | super::policy_version::ID))
 }
 
 /// The record of a CIB.

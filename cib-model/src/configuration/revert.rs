@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cluster_types::log;
+
 use super::ownership::{AGENTS, Key, Owners, content, entries, short_digest};
 use super::rename::rename;
 use super::run_time::{RunTimeState, is_bookkeeping, keep_inherited};

@@ -27,20 +27,24 @@ fn without(cib: &Document, is_agents: impl Fn(&Key) -> bool) -> Document {
     cib
 }
 
-fn text(cib: &Document) -> String {
+pub(super) fn text(cib: &Document) -> String {
     cib.root().child("configuration").map(|it| it.to_xml_compact()).unwrap_or_default()
 }
 
 /// A digest of the configuration without all that a rollback leaves as it is: run-time state, bookkeeping, a trial
 /// and a stop stage.
 pub fn digest(cib: &Document) -> String {
+    md5_hex(text(&settings(cib)))
+}
+
+pub(super) fn settings(cib: &Document) -> Document {
     let mut state = Owners::of(cib).agent_state(cib);
     state.extend(
         entries(cib)
             .filter(|(_, entry)| RunTimeState::default().includes(*entry))
             .map(|(key, _)| key),
     );
-    md5_hex(text(&without(cib, |key| state.contains(key))))
+    without(cib, |key| state.contains(key))
 }
 
 /// Two versions without agents' state and bookkeeping; `None` if they are then equal. The record of the `current` CIB

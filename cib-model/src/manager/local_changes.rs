@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 
 use cluster_types::Now;
+use cluster_types::log;
 
 use super::answers::Unstable;
 use super::interface::{Host, Output};

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use cluster_types::Now;
+use cluster_types::log;
 
 use super::interface::{Health, Host};
 use super::message::{CibError, CibOperation, CibPeer, CibRequest, CibUpdate, Scope, UpdateOrigin};

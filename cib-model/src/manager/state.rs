@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use cluster_types::log;
 use cluster_types::{NodeId, Now};
 
 use super::answers::{Held, Owed, Unstable};

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster_types::log;
 use cluster_types::{NodeId, Now};
 
 use super::interface::{Host, Mutation, Output};

@@ -4,6 +4,8 @@
 
 use std::borrow::Cow;
 
+use cluster_types::log;
+
 use crate::acl::{Permissions, User, is_enabled, is_exempt};
 use crate::date::DateTime;
 use crate::document::Document;

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use cluster_types::log;
+
 use super::author::{Rights, Signature};
 use super::change::Change;
 use super::delete::sections;

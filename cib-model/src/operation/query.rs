@@ -1,5 +1,7 @@
 //! Returns parts of the CIB.
 
+use cluster_types::log;
+
 use super::change::Place;
 use super::error::OperationError;
 use super::options::CallOptions;

@@ -1,5 +1,7 @@
 //! Finds CIB sections by name or XPath expression.
 
+use cluster_types::log;
+
 use super::error::OperationError;
 use crate::document::{Document, Element, ElementId};
 use crate::xpath::{Match, XPath};

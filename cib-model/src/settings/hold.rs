@@ -3,6 +3,8 @@
 //! A hold is a set of its own with the highest score. So an administrator's value lies beneath it, and stays when the
 //! command removes the hold.
 
+use cluster_types::log;
+
 use super::writes::{append, new_set};
 use super::{ATTRIBUTES, EditError, Editor, META, OPTIONS, Scope};
 use crate::{Document, Element};

@@ -18,6 +18,7 @@
 pub mod escape;
 
 pub mod digest;
+pub mod rust;
 
 #[doc(hidden)]
 pub mod health_check;

@@ -1,5 +1,7 @@
 //! The thread that runs a channel's ring.
 
+use cluster_types::log;
+
 use super::{ChannelError, Shared, failed};
 use crate::driver::Driver;
 use crate::group::{ClientId, Event, GroupName, ProcessId, Refusal};

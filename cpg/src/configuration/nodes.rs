@@ -32,7 +32,8 @@ impl IpVersion {
 
 /// Host name resolution. The caller implements it, so that the configuration code performs no I/O.
 pub trait Names {
-    /// The address of a host name or of a numeric address.
+    /// The address of a host name or of a numeric address. An unspecified address stands for a name that is absent
+    /// for now, which is accepted for other nodes that have a `nodeid`.
     fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr>;
     /// The host name of an address.
     fn reverse(&self, address: IpAddr) -> Option<String>;
@@ -63,6 +64,21 @@ pub struct ConfiguredNode {
     pub addresses: BTreeMap<u8, IpAddr>,
     /// The node's `quorum_votes`, if configured.
     pub quorum_votes: Option<u32>,
+}
+
+impl ConfiguredNode {
+    /// The host name that is written for a link, unless that has a numeric address.
+    pub fn host_name(&self, link: u8) -> Option<&str> {
+        WrittenAddress::parse(self.written.get(&link)?).name()
+    }
+
+    /// Whether the link's host name has not resolved; see [`Names::resolve`].
+    pub fn is_absent(&self, link: u8) -> bool {
+        self.written
+            .get(&link)
+            .zip(self.addresses.get(&link))
+            .is_some_and(|(written, ip)| is_absent(written, ip))
+    }
 }
 
 struct Written {
@@ -163,6 +179,7 @@ pub(super) fn nodes(
         for (link, name) in &node.addresses {
             let resolved = names
                 .resolve(WrittenAddress::parse(name).host, version)
+                .filter(|ip| node.id.is_some() || !is_absent(name, ip))
                 .ok_or_else(|| ConfigurationError::Unresolved(name.to_string()));
             let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
             let resolved = resolved.blame(map, &[&key])?;
@@ -186,6 +203,34 @@ pub(super) fn nodes(
         });
     }
     Ok(nodes)
+}
+
+fn is_absent(written: &str, address: &IpAddr) -> bool {
+    address.is_unspecified() && WrittenAddress::parse(written).name().is_some()
+}
+
+/// Gives the absent names of other nodes the address family of the local node, whose own names must resolve.
+pub(super) fn settle_absent(
+    map: &ConfigurationMap,
+    nodes: &mut [ConfiguredNode],
+    local: usize,
+) -> Result<(), ConfigurationError> {
+    let own = nodes[local].clone();
+    if let Some((link, name)) = own.written.iter().find(|(link, _)| own.is_absent(**link)) {
+        let key = format!("nodelist.node.{}.ring{link}_addr", own.position);
+        return Err(ConfigurationError::Unresolved(name.clone())).blame(map, &[&key]);
+    }
+    for node in nodes {
+        for (link, address) in &own.addresses {
+            if node.is_absent(*link) {
+                node.addresses.insert(
+                    *link,
+                    if address.is_ipv4() { [0; 4].into() } else { [0_u8; 16].into() },
+                );
+            }
+        }
+    }
+    Ok(())
 }
 
 /// The entry that is this machine, as an index into `nodes`.

@@ -107,13 +107,14 @@ impl ClusterConfiguration {
         let version = IpVersion::of(map);
         let clear_high_bit = map.text("totem.clear_node_high_bit") == Some("yes");
         let rules = IdRules { knet, clear_high_bit };
-        let nodes = nodes::nodes(map, version, names, &rules)?;
+        let mut nodes = nodes::nodes(map, version, names, &rules)?;
         if nodes.is_empty() {
             return Err(ConfigurationError::NoNodes);
         }
         let Some(local) = nodes::find_local(&nodes, host, names) else {
             return Err(ConfigurationError::Unlisted);
         };
+        nodes::settle_absent(map, &mut nodes, local)?;
         let on_link_0 = nodes.iter().filter(|node| node.addresses.contains_key(&0)).count();
         let timing_of_links = TotemTiming::resolve(map, on_link_0);
         let token = timing_of_links.as_ref().map_or(3000, |timing| timing.token);

@@ -6,6 +6,7 @@
 
 use super::socket::{LinkBind, LinkSocket};
 use crate::time::Time;
+use cluster_types::log;
 use mio::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};

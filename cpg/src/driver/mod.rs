@@ -63,6 +63,7 @@ use crate::time::Time;
 use crate::usable::UnusableValue;
 use batching::{Arrival, Batching};
 use clock::Clock;
+use cluster_types::log;
 use interfaces::LocalEnds;
 use mio::{Events, Poll, Registry, Token};
 use numbers::Numbers;

@@ -9,6 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 /// After a failure the disk is tried again this often.

@@ -1,5 +1,6 @@
 //! The error queue of a socket: which destinations refused a datagram because nothing listens there.
 
+use cluster_types::log;
 use nix::sys::socket::{
     ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt,
 };

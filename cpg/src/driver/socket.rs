@@ -4,6 +4,7 @@
 use super::refusals;
 use crate::link::MAX_LINKS;
 use bytes::{Bytes, BytesMut};
+use cluster_types::log;
 use mio::net::UdpSocket;
 use mio::{Interest, Registry, Token};
 use nix::errno::Errno;

@@ -10,6 +10,7 @@ use super::{
 use crate::identity::{NodeId, RingId};
 use crate::wire::Guarantee;
 use bytes::Bytes;
+use cluster_types::log;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The id of a local process's connection to the process group service.

@@ -292,6 +292,11 @@ impl Path {
         true
     }
 
+    /// When the ping with this nonce was sent, if it is unanswered.
+    pub(super) fn sent(&self, nonce: u64) -> Option<Time> {
+        self.challenges.iter().find(|challenge| challenge.nonce == nonce).map(|it| it.sent)
+    }
+
     /// Judges the link, with so much more time for answers; true when its state changed.
     pub(super) fn judge(&mut self, probing: &Probing, grace: Duration, now: Time) -> bool {
         let fresh = self.rests

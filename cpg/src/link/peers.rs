@@ -1,6 +1,7 @@
 //! All peers of a node: sessions, choice of links, sending and receiving.
 
 mod contact;
+mod moving;
 mod pinging;
 mod watching;
 mod window;
@@ -22,7 +23,8 @@ use crate::time::Time;
 use bytes::{Buf, Bytes, BytesMut};
 use chacha20::ChaCha12Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
-use std::collections::VecDeque;
+use cluster_types::log;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -85,10 +87,14 @@ struct PeerState {
     /// Its datagrams count as signs of life until then. Each answer to a ping extends that, so both ends of a one-way
     /// link time out together.
     trusted_until: Time,
-    /// Whether it is in this node's installed ring.
+    /// Whether it is in this node's installed ring, and has not restarted since.
     is_member: bool,
     /// When it last answered a ping, and whether this node was in its ring then.
     answer: Option<(Time, Standing)>,
+    /// See [`Contact::confirmed`].
+    confirmed: Time,
+    /// When its last ping as a member arrived.
+    pinged: Time,
     turn: usize,
     /// The link in use in passive mode, as far as it was told.
     best: Option<u8>,
@@ -129,6 +135,8 @@ pub struct Links {
     mtu: usize,
     sealer: Sealer,
     rng: ChaCha12Rng,
+    /// The links on which a peer may change its address, each with when it was last heard there while it was down.
+    movable: BTreeMap<(NodeId, u8), Option<Time>>,
     peers: Vec<PeerState>,
     transmits: VecDeque<Transmit>,
     events: VecDeque<LinkEvent>,
@@ -166,6 +174,7 @@ impl Links {
             mtu: usize::MAX,
             sealer,
             rng,
+            movable: BTreeMap::new(),
             refused: None,
             reports_unlisted: false,
             unlisted: None,
@@ -233,6 +242,8 @@ impl Links {
             trusted_until: now,
             is_member: false,
             answer: None,
+            confirmed: Time::ZERO,
+            pinged: Time::ZERO,
             turn: 0,
             best: None,
         });
@@ -354,6 +365,10 @@ impl Links {
     }
 
     fn push(&mut self, transmit: Transmit) {
+        // The peer's name has not resolved, and Linux would deliver this to the local host.
+        if transmit.to.ip().is_unspecified() {
+            return;
+        }
         self.statistics.datagrams_tx += 1;
         self.statistics.bytes_tx += transmit.datagram.len() as u64;
         self.transmits.push_back(transmit);
@@ -413,6 +428,7 @@ impl Links {
                 return self.refuse(link, from, error, now);
             }
         };
+        self.follow_sender(link, from, &frame, &datagram, now);
         let listed = self
             .peer(frame.sender)
             .filter(|at| self.peers[*at].paths.iter().any(|path| path.address.ip() == from.ip()));

@@ -5,6 +5,8 @@
 //! `config_version`: then only a node that has not been in a ring with another node since startup sends its version. If
 //! that version is lower than the receiver's, the sender is rejected and is told the receiver's version.
 
+use cluster_types::log;
+
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};
 use crate::wire::{Packet, Probe};

@@ -1,5 +1,7 @@
 //! The Totem gather phase: nodes exchange join messages until all responding nodes agree on the membership.
 
+use cluster_types::log;
+
 use super::audience::Audience;
 use super::{Candidates, JoinEffect, Reason};
 use crate::environment::Environment;

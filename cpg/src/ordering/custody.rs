@@ -7,6 +7,7 @@ use crate::scale::{SMALL, is_large};
 use crate::time::{Time, due, earliest};
 use crate::wire::Receipt;
 use bytes::Bytes;
+use cluster_types::log;
 use std::time::Duration;
 
 /// Shortest wait before the token is sent again in a small ring.

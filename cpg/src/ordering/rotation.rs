@@ -1,6 +1,8 @@
 //! The message ordering state of one ring, and its update on each token visit. Used by the operational phase, and by
 //! the recovery phase to order old-ring packets on the new ring.
 
+use cluster_types::log;
+
 use super::relay::Relay;
 use crate::environment::Environment;
 use crate::identity::{NodeId, RingId};

@@ -1,5 +1,7 @@
 //! Timer handling of the ring protocol: ring expiry, process pause detection and timeouts.
 
+use cluster_types::log;
+
 use super::{Phase, Protocol};
 use crate::membership::Reason;
 use crate::time::Time;

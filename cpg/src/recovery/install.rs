@@ -1,6 +1,8 @@
 //! Installs the new ring. The delivery order is: the old ring's messages up to the first gap, the transitional
 //! configuration, the remaining old messages, and the regular configuration.
 
+use cluster_types::log;
+
 use super::Recovery;
 use crate::environment::Environment;
 use crate::identity::NodeId;
@@ -45,6 +47,7 @@ impl Recovery {
         if !left.is_empty() {
             // The nodes that join may have shared a later ring with those that left.
             env.departed = if joined.is_empty() { env.tokens[1] } else { now };
+            env.released = env.released.max(env.tokens[1]);
         }
         env.tokens = [env.tokens[1], now];
         env.accusers.clear();

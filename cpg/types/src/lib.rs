@@ -18,9 +18,10 @@ pub mod corosync_conf;
 #[cfg(feature = "files")]
 #[doc(hidden)]
 pub mod files;
+#[doc(hidden)]
+pub mod log;
 mod node;
 mod now;
-#[doc(hidden)]
 pub mod threads;
 mod timers;
 

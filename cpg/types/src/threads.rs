@@ -4,13 +4,19 @@ use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
+use crate::log::Queue;
+
 thread_local! {
     static CURRENT: RefCell<Option<ThreadGroup>> = const { RefCell::new(None) };
 }
 
 /// A set of threads. A thread that one of them starts with [`inherit`] joins the set.
 #[derive(Debug, Clone, Default)]
-pub struct ThreadGroup(Arc<Mutex<Vec<Member>>>);
+pub struct ThreadGroup {
+    members: Arc<Mutex<Vec<Member>>>,
+    /// Takes the log records of the members.
+    pub log: Option<Queue>,
+}
 
 #[derive(Debug)]
 struct Member {
@@ -21,9 +27,14 @@ struct Member {
 }
 
 impl ThreadGroup {
+    /// An empty group whose members never wait for the logger.
+    pub fn with_log(queue: Queue) -> ThreadGroup {
+        ThreadGroup { log: Some(queue), ..ThreadGroup::default() }
+    }
+
     /// The group of the calling thread.
     pub fn current() -> Option<ThreadGroup> {
-        CURRENT.with_borrow(Clone::clone)
+        CURRENT.try_with(|current| current.borrow().clone()).ok()?
     }
 
     /// Makes the calling thread pass this group on, without being a member.
@@ -56,7 +67,7 @@ impl ThreadGroup {
     }
 
     fn members(&self) -> MutexGuard<'_, Vec<Member>> {
-        let mut members = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut members = self.members.lock().unwrap_or_else(PoisonError::into_inner);
         members.retain(|member| {
             member.work.strong_count() > 0 || member.task.get().is_some_and(|task| task.exists())
         });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::agent::Action;
 use crate::clock::Seconds;

@@ -24,6 +24,7 @@ use crate::outcome::Outcome;
 use crate::secret::Parameters;
 use crate::watchdog::WatchdogPolicy;
 
+use cluster_types::log;
 use job::JobId;
 use queue::Command;
 use search::Search;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::agent::{Action, Metadata};
 use crate::device::{AgentKnowledge, DeviceDefinition, Registration, Source};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::agent::Action;
 use crate::clock::Seconds;

@@ -1,6 +1,6 @@
 //! Requests of local clients.
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::agent::Action;
 use crate::clock::{Moment, Seconds};

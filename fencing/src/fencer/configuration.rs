@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::Moment;
 use crate::device::{DeviceDefinition, Source};

@@ -15,7 +15,7 @@ pub use self_fencing::Host;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::{Moment, Timers};
 use crate::executor::{CallId, Effect, Executor, LogLine, SearchPurpose};

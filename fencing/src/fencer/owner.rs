@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::{Moment, Seconds};
 use crate::executor::CallId;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::{Moment, Seconds};
 use crate::executor::{JobReport, SearchPurpose, Wanted};

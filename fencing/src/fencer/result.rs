@@ -1,7 +1,7 @@
 //! Completes fencing operations. Every fencer, including the coordinating one, records the result only when its
 //! broadcast is delivered, so that all fencing histories agree.
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::{Moment, Seconds};
 use crate::fencer::client::HUMAN;

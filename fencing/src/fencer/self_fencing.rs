@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::clock::Moment;
 use crate::fencer::{Fencer, Timer};

@@ -10,7 +10,7 @@ pub(crate) use progress::Next;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log::Level;
+use cluster_types::log::Level;
 
 use crate::agent::Action;
 use crate::clock::Seconds;

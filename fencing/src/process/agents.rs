@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agent_process::End;
+use cluster_types::log;
 use mio::Registry;
 use mio::event::Event;
 

@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use agent_process::{End, Launcher, LeftBehind, Process, Stream, Turn};
+use cluster_types::log;
 use mio::{Registry, Token};
 use rustix::process::Signal;
 

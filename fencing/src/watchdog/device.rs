@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster_types::log;
 use rustix::ioctl::{Updater, ioctl};
 use rustix::system::{RebootCommand, reboot};
 

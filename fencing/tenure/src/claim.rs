@@ -59,6 +59,10 @@ pub struct Claim {
     pub resource: String,
 }
 
+/// Ends the name in the claim of a task; no resource id can have it. Nodes that do not know tasks replicate such a
+/// claim like any other.
+const TASK: &str = " (task)";
+
 impl Claim {
     /// Creates a claim for the given resource and role.
     pub fn new(resource: impl Into<String>, role: Role) -> Claim {
@@ -68,6 +72,17 @@ impl Claim {
     /// Creates the claim with [`Role::Active`], which a node needs before it starts the resource.
     pub fn active(resource: impl Into<String>) -> Claim {
         Claim::new(resource, Role::Active)
+    }
+
+    /// Creates the claim of a task: a resource that ends with its process, and runs only under a lease. The claim is
+    /// not [stored](crate::StoredClaims). Request it with [`Requires::Nothing`], once the leases of all absent nodes have ended.
+    pub fn task(resource: &str) -> Claim {
+        Claim::active(format!("{resource}{TASK}"))
+    }
+
+    /// The id of the task, if this is [the claim of one](Claim::task).
+    pub fn task_id(&self) -> Option<&str> {
+        self.resource.strip_suffix(TASK)
     }
 
     /// The name that all instances of a clone share.

@@ -25,6 +25,14 @@ impl Summary {
         self.tenures.get(&node).map_or(State::Unknown, |(state, _)| *state)
     }
 
+    /// Whether the node has restarted with an open tenure, and has been neither fenced nor admitted since.
+    pub fn is_interrupted(&self, node: NodeId) -> bool {
+        // A restarted node has the stamp of a view, and opening a tenure is a change in one.
+        self.tenures
+            .get(&node)
+            .is_some_and(|(state, since)| *state == State::Open && since.change == 0)
+    }
+
     /// Whether this summary and `other` refer to the same [tenure](crate::State) of `node`, even if its state differs.
     pub fn has_same_tenure(&self, other: &Summary, node: NodeId) -> bool {
         let began = |summary: &Summary| summary.tenures.get(&node).map(|(_, since)| *since);

@@ -99,9 +99,8 @@ impl Entry {
     }
 
     pub fn stored(&self) -> StoredClaims {
-        StoredClaims(
-            self.claims.iter().map(|(claim, held)| (claim.clone(), held.from.clone())).collect(),
-        )
+        let lasting = self.claims.iter().filter(|(claim, _)| claim.task_id().is_none());
+        StoredClaims(lasting.map(|(claim, held)| (claim.clone(), held.from.clone())).collect())
     }
 
     /// The claims that count against the same limit as `claim`.

@@ -2,6 +2,8 @@
 
 use std::io::Read;
 
+use cluster_types::log;
+
 /// The most that a pipe can hold unless privileged processes make it larger.
 const LARGEST_PIPE: usize = 1024 * 1024;
 

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 
+use cluster_types::log;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::process::{

@@ -1,5 +1,7 @@
 //! Logs what an agent writes to standard error, line by line, while it runs.
 
+use cluster_types::log;
+
 use crate::invocation::CommandLine;
 
 /// Lines of one run that are logged. Further ones are counted.

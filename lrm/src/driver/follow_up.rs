@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use super::Driver;

@@ -10,6 +10,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use rustix::process::{Pid, Signal};
 use rustix::time::{ClockId, clock_gettime};
 

@@ -30,6 +30,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
+use cluster_types::log;
 use mio::{Events, Poll, Token, Waker};
 
 pub use agent_process::User;
@@ -156,8 +157,8 @@ pub struct Driver {
     #[cfg(feature = "dbus")]
     host_units: units::Units,
     fencer: Box<dyn Fencer>,
-    /// The OCF provider whose operations the caller runs, and those that it has not taken yet.
-    own_provider: Option<String>,
+    /// The OCF providers whose operations the caller runs, and those that it has not taken yet.
+    own_providers: Vec<String>,
     own_runs: VecDeque<Invocation>,
     /// The fence agents that are no programs.
     own_fence_agents: Vec<String>,
@@ -211,7 +212,7 @@ impl Driver {
             #[cfg(feature = "dbus")]
             host_units: units::Units::default(),
             fencer: Box::new(NoFencer),
-            own_provider: None,
+            own_providers: Vec::new(),
             own_runs: VecDeque::new(),
             own_fence_agents: Vec::new(),
             config,
@@ -233,7 +234,7 @@ impl Driver {
     /// [`Driver::poll_own_run`].
     #[must_use]
     pub fn with_own_provider(mut self, provider: &str) -> Self {
-        self.own_provider = Some(provider.to_owned());
+        self.own_providers.push(provider.to_owned());
         self
     }
 
@@ -541,9 +542,8 @@ impl Driver {
             self.cancelled_waits.remove(key.resource.as_str());
             self.health.remove(&key.resource);
         }
-        let is_own = |agent: &AgentSpec| {
-            self.own_provider.as_deref().is_some_and(|own| agent.provider() == Some(own))
-        };
+        let is_own =
+            |agent: &AgentSpec| self.own_providers.iter().any(|own| agent.provider() == Some(own));
         let is_own_device = |agent: &AgentSpec| {
             *agent.standard() == Standard::Stonith
                 && self.own_fence_agents.iter().any(|name| name == agent.kind())

@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use agent_process::{Command, End, Launcher, LeftBehind, Process, Stream, Turn, User};
+use cluster_types::log;
 use mio::{Registry, Token};
 use slab::Slab;
 

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use agent_process::secrets::{PLACEHOLDER, read};
+use cluster_types::log;
 
 use crate::executor::Task;
 use crate::invocation::CommandLine;

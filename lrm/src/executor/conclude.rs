@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cib_text::secret::mask;
+use cluster_types::log;
 
 use super::output::{EventKind, Now, OperationResult, Recipients, RunEnd};
 use super::task::{Expired, Fate, Means, Operation, Phase, Running};

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::conclude::fate_of;
 use super::output::{
     Alert, EventKind, Input, Invocation, Now, Output, Recipients, RunEnd, Scope, Task,

@@ -26,6 +26,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
 use serde::{Deserialize, Serialize};
 use slab::Slab;
 use thiserror::Error;

@@ -7,6 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::Executor;
 use super::output::Now;
 use super::task::{Operation, Phase};

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::conclude::Ending;
 use super::output::{Input, Invocation, Now, Output, Scope, Task};
 use super::task::{Due, Fate, Means, Phase, Queued, Running};

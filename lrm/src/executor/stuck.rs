@@ -3,6 +3,8 @@
 //! Such an agent may still complete a system call, so no other operation of its resource runs until it has exited.
 #![cfg_attr(not(feature = "driver"), allow(dead_code))]
 
+use cluster_types::log;
+
 use super::conclude::Ending;
 use super::output::{Now, RunId};
 use super::task::{Fate, Means, Phase};

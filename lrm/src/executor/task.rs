@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::fence::DeviceMemory;
 use super::monitors::Health;
 use super::output::{Output, RunId, Scope, Signal};

@@ -5,12 +5,10 @@ mod resource;
 mod workers;
 
 pub use resource::{Activity, Context, Failure, Resource};
-pub use workers::{Factories, Workers, call};
+pub use workers::{Factories, Instance, Workers, call, panic_reason};
 
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
 
-/// The OCF provider under which Rust resources are configured.
-pub const PROVIDER: &str = "rust";
 /// The parameter with the [fencing token](Context::fencing_token). A meta attribute is not part of the digest.
 pub const FENCING_TOKEN: &str = "CRM_meta_fencing_token";
 /// In characters.

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use mio::Waker;
 
@@ -20,9 +21,15 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessKind};
 
 /// Operations that can wait behind one that hangs.
 const QUEUED: usize = 8;
+/// How long after its timeout a monitor may return. Until then its failure is not reported, because the stop that
+/// follows would wait behind it, time out, and get the node fenced.
+const MONITOR_GRACE: Duration = Duration::from_secs(120);
 
 type Factory = Arc<Mutex<dyn Fn() -> Box<dyn Resource> + Send>>;
-type Finished = (RunId, Outcome, Context);
+/// The node attributes that an operation has set or deleted.
+type Attributes = Vec<(String, Option<String>)>;
+/// Without a result, the operation has timed out in the queue.
+type Finished = (RunId, Option<(Outcome, Attributes)>);
 
 /// The constructors of resources, by agent name.
 #[derive(Clone, Default)]
@@ -45,6 +52,18 @@ impl Factories {
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
+
+    /// The resource with this agent and id.
+    ///
+    /// # Errors
+    /// With the result of any operation, if the agent is not registered.
+    pub fn instance(&self, agent: &str, node: &str, id: ResourceId) -> Result<Instance, Outcome> {
+        let factory = self.0.get(agent).cloned().ok_or_else(|| {
+            let reason = format!("the program has registered no Rust resource named {agent}");
+            Outcome::new(OcfExit::NotInstalled, ExecStatus::NotInstalled, reason)
+        })?;
+        Ok(Instance { node: node.to_owned(), id, factory, resource: None, active: None })
+    }
 }
 
 struct Job {
@@ -52,6 +71,13 @@ struct Job {
     action: Action,
     parameters: Arc<Parameters>,
     deadline: Option<Instant>,
+}
+
+struct Unanswered {
+    timeout: Duration,
+    deadline: Option<Instant>,
+    /// When it is answered even if it has not returned.
+    limit: Option<Instant>,
 }
 
 struct Thread {
@@ -70,8 +96,7 @@ pub struct Workers {
     /// By resource and agent name.
     threads: BTreeMap<(ResourceId, String), Thread>,
     finished: (Sender<Finished>, Receiver<Finished>),
-    /// The deadline and the timeout of each unanswered operation.
-    running: BTreeMap<RunId, (Option<Instant>, Duration)>,
+    running: BTreeMap<RunId, Unanswered>,
     attributes: VecDeque<(String, Option<String>)>,
     is_stopping: Arc<AtomicBool>,
 }
@@ -91,10 +116,16 @@ impl Workers {
     }
 
     /// Begins the driver's new operations, and reports those that have ended. Returns whether any has.
-    pub fn turn(&mut self, driver: &mut Driver) -> bool {
+    /// The operations of tasks go to `tasks`.
+    pub fn turn(&mut self, driver: &mut Driver, mut tasks: impl FnMut(Invocation)) -> bool {
         let mut has_ended = false;
         loop {
             let ended = match driver.poll_own_run() {
+                Some(invocation) if matches!(&invocation.task, Task::Resource { agent, .. } if agent.provider() == Some(cib_text::rust::TASK)) =>
+                {
+                    tasks(invocation);
+                    continue;
+                }
                 Some(invocation) => match (invocation.run, self.begin(invocation)) {
                     (_, Ok(())) => continue,
                     (run, Err(outcome)) => Some((run, outcome)),
@@ -114,7 +145,7 @@ impl Workers {
 
     /// The time until an operation times out.
     pub fn timeout(&self) -> Option<Duration> {
-        let first = self.running.values().filter_map(|(deadline, _)| *deadline).min()?;
+        let first = self.running.values().filter_map(|operation| operation.limit).min()?;
         Some(first.saturating_duration_since(Instant::now()))
     }
 
@@ -137,13 +168,7 @@ impl Workers {
         let thread = match self.threads.entry((key.resource.clone(), name.to_owned())) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
-                let factory = self.factories.0.get(name).cloned().ok_or_else(|| {
-                    let reason =
-                        format!("the program has registered no Rust resource named {name}");
-                    Outcome::new(OcfExit::NotInstalled, ExecStatus::NotInstalled, reason)
-                })?;
-                let (node, id) = (self.node.clone(), key.resource);
-                let worker = Worker { node, id, factory, resource: None, active: None };
+                let worker = self.factories.instance(name, &self.node, key.resource)?;
                 let (finished, waker) = (self.finished.0.clone(), self.waker.clone());
                 entry.insert(worker.spawn(finished, waker, self.is_stopping.clone())?)
             }
@@ -152,21 +177,28 @@ impl Workers {
             thread.last_start = Some(run);
         }
         let deadline = Instant::now().checked_add(timeout).filter(|_| !timeout.is_zero());
+        let may_be_late =
+            key.action.is("monitor") && parameters.get("CRM_meta_on_fail") != Some("fence");
+        let limit = deadline.map(|at| if may_be_late { at + MONITOR_GRACE } else { at });
         let job = Job { run, action: key.action, parameters, deadline };
         thread.jobs.try_send(job).map_err(|_| failure("an earlier operation has not returned"))?;
-        self.running.insert(run, (deadline, timeout));
+        self.running.insert(run, Unanswered { timeout, deadline, limit });
         Ok(())
     }
 
     fn next_result(&mut self) -> Option<(RunId, Outcome)> {
-        for (run, outcome, context) in self.finished.1.try_iter() {
-            if self.running.remove(&run).is_some() {
-                self.attributes.extend(context.attributes);
-                return Some((run, outcome));
-            }
+        for (run, result) in self.finished.1.try_iter() {
+            let Some(Unanswered { timeout, deadline, .. }) = self.running.remove(&run) else {
+                continue;
+            };
+            let Some((outcome, attributes)) = result.filter(|_| !has_passed(deadline)) else {
+                return Some((run, Outcome::timed_out(ProcessKind::Resource, timeout)));
+            };
+            self.attributes.extend(attributes);
+            return Some((run, outcome));
         }
-        let (&run, &(_, timeout)) =
-            self.running.iter().find(|(_, (deadline, _))| has_passed(*deadline))?;
+        let (&run, &Unanswered { timeout, .. }) =
+            self.running.iter().find(|(_, it)| has_passed(it.limit))?;
         self.running.remove(&run);
         Some((run, Outcome::timed_out(ProcessKind::Resource, timeout)))
     }
@@ -179,11 +211,23 @@ fn has_passed(deadline: Option<Instant>) -> bool {
 /// Calls the program's code. An error or a panic gives the reason for the failure; `subject` names what has panicked.
 pub fn call<T>(subject: &str, code: impl FnOnce() -> Result<T, Failure>) -> Result<T, String> {
     let result = catch_unwind(AssertUnwindSafe(|| code().map_err(|error| error.to_string())));
-    result.unwrap_or_else(|_| Err(format!("the {subject} panicked")))
+    result.unwrap_or_else(|panic| Err(panic_reason(subject, &*panic)))
 }
 
-/// The state of one resource's thread.
-struct Worker {
+/// The reason for a failure by this panic.
+pub fn panic_reason(subject: &str, panic: &(dyn std::any::Any + Send)) -> String {
+    match panic
+        .downcast_ref::<String>()
+        .map(String::as_str)
+        .or(panic.downcast_ref::<&str>().copied())
+    {
+        Some(message) => format!("the {subject} panicked: {message}"),
+        None => format!("the {subject} panicked"),
+    }
+}
+
+/// One Rust resource.
+pub struct Instance {
     node: String,
     id: ResourceId,
     factory: Factory,
@@ -192,7 +236,13 @@ struct Worker {
     active: Option<(Activity, Arc<Parameters>)>,
 }
 
-impl Worker {
+impl std::fmt::Debug for Instance {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Instance").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+impl Instance {
     fn spawn(
         mut self,
         finished: Sender<Finished>,
@@ -202,10 +252,11 @@ impl Worker {
         let (jobs, queue) = sync_channel::<Job>(QUEUED);
         let work = move || {
             let is_stopping = || is_stopping.load(Ordering::Acquire);
-            // An operation that has timed out in the queue was reported as failed, and must not run after that.
-            for job in queue.iter().filter(|job| !has_passed(job.deadline) && !is_stopping()) {
-                let (outcome, context) = self.run(job.action.as_str(), &job.parameters);
-                if finished.send((job.run, outcome, context)).is_err() || waker.wake().is_err() {
+            for job in queue.iter().filter(|_| !is_stopping()) {
+                // An operation that has timed out in the queue counts as failed, and must not run after that.
+                let result = (!has_passed(job.deadline))
+                    .then(|| self.run(job.action.as_str(), &job.parameters));
+                if finished.send((job.run, result)).is_err() || waker.wake().is_err() {
                     break;
                 }
             }
@@ -220,7 +271,8 @@ impl Worker {
         }
     }
 
-    fn stop(&mut self) {
+    /// Stops the resource if it may be active.
+    pub fn stop(&mut self) {
         let Some((role, parameters)) = self.active.clone() else { return };
         let parameters = parameters.iter().filter(|(name, _)| *name != FENCING_TOKEN);
         let parameters = Arc::new(Parameters::from_pairs(parameters).unwrap_or_default());
@@ -233,12 +285,13 @@ impl Worker {
         }
     }
 
-    fn run(&mut self, action: &str, parameters: &Arc<Parameters>) -> (Outcome, Context) {
+    /// Runs an operation on the calling thread.
+    pub fn run(&mut self, action: &str, parameters: &Arc<Parameters>) -> (Outcome, Attributes) {
         let mut context = Context::new(self.id.as_str(), &self.node);
         for (name, value) in parameters.iter() {
             context = context.with_parameter(name, value);
         }
-        let Worker { factory, resource, active, .. } = self;
+        let Instance { factory, resource, active, .. } = self;
         let mut note = |role: Activity| {
             *active = (role != Activity::Stopped).then(|| (role, parameters.clone()));
         };
@@ -274,6 +327,6 @@ impl Worker {
             Ok(exit) => Outcome::new(exit, ExecStatus::Done, ""),
             Err(reason) => failure(&reason),
         };
-        (outcome, context)
+        (outcome, context.attributes)
     }
 }

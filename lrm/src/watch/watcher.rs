@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
+
 use super::alarm::{Alarm, Budgets, Loss};
 use super::target::{Setting, Target};
 use crate::executor::Monitored;

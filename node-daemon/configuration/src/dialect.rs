@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use std::{fs, io};
 
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 
 use crate::environment::Environment;
 use crate::findings::Findings;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use cluster_ipc::Place;
 use cluster_ipc::server::CLUSTER_USER;
+use cluster_types::log;
 
 use crate::settings::default_state;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use cpg::configuration::reload as merge_keys;
 
-use crate::settings::{NodeSettings, SettingsError, resolve};
+use crate::settings::{NodeSettings, SettingsError};
 pub use cluster_ipc::control::admin::KeyChange;
 use cluster_ipc::control::admin::{Answer, Code};
 
@@ -146,7 +146,7 @@ impl NodeSettings {
             return Err(Answer::refused(Code::Access, notice));
         }
         let resolved = || -> Result<NodeSettings, SettingsError> {
-            let cluster = resolve(&merged.map, self.given_name.as_deref())?;
+            let cluster = self.resolve_again(&merged.map)?;
             Ok(NodeSettings { cluster, map: merged.map.clone(), ..self.clone() })
         };
         let node = resolved().map_err(|error| invalid(&error))?;

@@ -4,6 +4,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use cpg::configuration::ConfigurationError;
 use cpg::configuration::WrittenAddress;
 use cpg::driver::{SystemNames, local_host};
@@ -72,6 +73,21 @@ impl NodeSettings {
         let mtu = given.into_iter().flatten().filter(|mtu| *mtu != 0).min();
         endpoint.limit_mtu(mtu.and_then(|mtu| usize::try_from(mtu).ok()));
         endpoint.compare_digests_as_versions();
+        endpoint.set_movable(self.named_links().map(|(node, link, _)| (node, link)));
+    }
+
+    /// The links of other nodes that are written as host names, with these.
+    pub fn named_links(&self) -> impl Iterator<Item = (cpg::NodeId, u8, &str)> {
+        let peers = self.cluster().nodes.iter().filter(|node| self.id != node.id.into());
+        peers.flat_map(|node| {
+            node.written.keys().filter_map(|link| Some((node.id, *link, node.host_name(*link)?)))
+        })
+    }
+
+    /// Records the address at which a peer has been found. Returns whether it is a new one.
+    pub fn set_address(&mut self, node: cpg::NodeId, link: u8, address: IpAddr) -> bool {
+        let entry = self.cluster.nodes.iter_mut().find(|it| it.id == node);
+        entry.is_some_and(|entry| entry.addresses.insert(link, address) != Some(address))
     }
 }
 

@@ -34,7 +34,11 @@ impl<'a> Links<'a> {
         let cluster = settings.cluster();
         let ends = cluster.nodes.iter().flat_map(|node| {
             let ends = cluster.addresses(node).into_iter();
-            ends.map(move |end| End { node, link: end.link, address: end.address })
+            ends.filter(|end| !node.is_absent(end.link)).map(move |end| End {
+                node,
+                link: end.link,
+                address: end.address,
+            })
         });
         let (own, peers) = ends.partition(|end| end.node.id == cluster.local_node().id);
         Links { settings, own, peers }
@@ -73,6 +77,13 @@ impl<'a> Links<'a> {
         }
         let nodes = &self.settings.cluster().nodes;
         for (at, node) in nodes.iter().enumerate() {
+            for (link, name) in node.written.iter().filter(|(link, _)| node.is_absent(**link)) {
+                let place = self
+                    .settings
+                    .map()
+                    .place(&format!("nodelist.node.{}.ring{link}_addr", node.position));
+                findings.warning(format!("{place}: ring{link}_addr {name} does not resolve; the node keeps looking for it"));
+            }
             let Some(name) = &node.name else { continue };
             let same = |other: &&ConfiguredNode| {
                 other.name.as_ref().is_some_and(|other| other.eq_ignore_ascii_case(name))

@@ -6,7 +6,7 @@ use cluster_ipc::control::admin::Answer;
 use cpg::configuration::{ClusterConfiguration, ConfigurationMap, Crypto, reload as merge_keys};
 use cpg::endpoint::Endpoint;
 
-use crate::settings::{NodeSettings, SettingsError, parse, resolve};
+use crate::settings::{NodeSettings, SettingsError, parse};
 
 impl NodeSettings {
     /// Rereads the file. Settings that cannot change at run time keep their values and are reported in the answer.
@@ -38,10 +38,10 @@ impl NodeSettings {
     ) -> Result<(NodeSettings, Answer), SettingsError> {
         let merged = merge_keys(&self.map, file);
         let mut notices = merged.notices;
-        let cluster = resolve(&merged.map, self.given_name.as_deref())?;
+        let cluster = self.resolve_again(&merged.map)?;
         check_id(&self.cluster, &cluster)?;
         let map = keep_protection(&self.map, merged.map, &self.cluster, &cluster, &mut notices);
-        let cluster = resolve(&map, self.given_name.as_deref())?;
+        let cluster = self.resolve_again(&map)?;
         let answer = Answer { changed: merged.changed, notices, ..Answer::default() };
         Ok((NodeSettings { cluster, map, ..self.clone() }, answer))
     }

@@ -145,12 +145,13 @@ impl Scheduling<'_> {
 }
 
 /// The system's names without reverse look-ups, each of which can block for seconds while DNS is down. An entry whose
-/// address is this host's is found without them.
-struct ForwardNames;
+/// address is this host's is found without them. A host name may be absent, since messaging goes on looking for it.
+struct StartNames;
 
-impl Names for ForwardNames {
+impl Names for StartNames {
     fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
-        SystemNames.resolve(name, version)
+        let absent = WrittenAddress::parse(name).name().map(|_| IpAddr::from([0; 4]));
+        SystemNames.resolve(name, version).or(absent)
     }
 
     fn reverse(&self, _: IpAddr) -> Option<String> {
@@ -171,6 +172,15 @@ impl Names for ResolvedNames<'_> {
     fn reverse(&self, _: IpAddr) -> Option<String> {
         None
     }
+}
+
+fn pairs<'n>(nodes: impl Iterator<Item = &'n cpg::configuration::ConfiguredNode>) -> String {
+    let pairs = nodes.flat_map(|node| {
+        node.addresses
+            .iter()
+            .filter_map(|(link, address)| Some(format!("{}={address}", node.host_name(*link)?)))
+    });
+    Vec::from_iter(pairs).join(" ")
 }
 
 /// Like [`parse`], but without `uidgid`, whose users and groups would be looked up.
@@ -201,13 +211,6 @@ pub fn parse(path: &Path) -> Result<ConfigurationMap, SettingsError> {
 
 /// Checks the keys and makes of them what ring and links need. This node is found in the node list by the name that it
 /// was given, or else by the host's name and addresses.
-pub(crate) fn resolve(
-    map: &ConfigurationMap,
-    name: Option<&str>,
-) -> Result<ClusterConfiguration, SettingsError> {
-    resolve_with(map, name, &ForwardNames)
-}
-
 fn resolve_with(
     map: &ConfigurationMap,
     name: Option<&str>,
@@ -245,7 +248,7 @@ impl NodeSettings {
     /// # Errors
     /// When it cannot be read or used.
     pub fn read(places: &Places) -> Result<NodeSettings, SettingsError> {
-        NodeSettings::read_with(places, parse, &ForwardNames)
+        NodeSettings::read_with(places, parse, &StartNames)
     }
 
     /// Reads `corosync.conf` without a lookup of users, or of the names in `known`. The result is not for messaging.
@@ -258,13 +261,16 @@ impl NodeSettings {
 
     /// The host names in the node list, as in `anna=192.0.2.1 bert=192.0.2.2`.
     pub fn resolved_names(&self) -> String {
-        let pairs = self.cluster.nodes.iter().flat_map(|node| {
-            node.written.iter().filter_map(|(link, written)| {
-                let name = WrittenAddress::parse(written).name()?;
-                Some(format!("{name}={}", node.addresses.get(link)?))
-            })
-        });
-        Vec::from_iter(pairs).join(" ")
+        pairs(self.cluster.nodes.iter())
+    }
+
+    /// Checks the keys of a running node. Messaging follows the names of its peers, so they keep their addresses.
+    pub(crate) fn resolve_again(
+        &self,
+        map: &ConfigurationMap,
+    ) -> Result<ClusterConfiguration, SettingsError> {
+        let peers = pairs(self.cluster.nodes.iter().filter(|node| self.id != node.id.into()));
+        resolve_with(map, self.given_name.as_deref(), &ResolvedNames(&peers))
     }
 
     fn read_with(

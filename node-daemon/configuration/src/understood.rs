@@ -12,6 +12,7 @@ use cib_model::Document;
 use cib_model::scalar::Version;
 use cib_model::schema::{Schema, claimed};
 use cib_text::pacemaker::FEATURE_SET;
+use cluster_types::log;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 /// Environment variable that overrides the output of `cibadmin`, as `FEATURE-SET SCHEMA`. The supervisor sets it for

@@ -7,6 +7,7 @@ use cluster_messages::{
     AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER,
     SubsystemId, ToController, WrittenValue,
 };
+use cluster_types::log;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 use lrm::outcome::{ExecStatus, alert_text};

@@ -7,6 +7,7 @@ use cluster_messages::{
     CibOperation, ControllerPeer, Ending, ExecutorRequest, JoinGeneration, NodeId, QuorateVersion,
     SharedDocument, SubsystemId,
 };
+use cluster_types::log;
 
 use crate::attributes;
 use crate::context::{Call, Context};

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster_messages::ControllerPeer;
+use cluster_types::log;
 
 use crate::context::Context;
 use crate::joiner::Joiner;

@@ -11,6 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use crate::format;

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use cluster_types::log;
 use serde::{Deserialize, Serialize};
 
 use crate::event::{Entry, Event};

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::AsRawFd;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -26,18 +26,12 @@ impl Drop for Process {
     }
 }
 
-/// Examples are built along with the tests, beside them.
-fn example(name: &str) -> PathBuf {
-    let test = std::env::current_exe().unwrap();
-    test.ancestors().nth(2).unwrap().join("examples").join(name)
-}
-
 fn start(name: &str, node: u16, port: u16) -> Process {
     start_in(name, node, port, &std::env::temp_dir())
 }
 
 fn start_in(name: &str, node: u16, port: u16, directory: &Path) -> Process {
-    let mut command = Command::new(example(name));
+    let mut command = Command::new(cluster_lab::example(name));
     command
         .env("TMPDIR", directory)
         .args([node, port].map(|number| number.to_string()))
@@ -174,5 +168,5 @@ fn the_durable_store_restarts_with_a_majority() {
 #[test]
 #[ignore = "slow"]
 fn the_bank_keeps_its_money_under_faults() {
-    assert!(Command::new(example("faults")).status().unwrap().success());
+    assert!(Command::new(cluster_lab::example("faults")).status().unwrap().success());
 }

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use cluster_tenure::{
-    Claim, Holder, Output, Refusal, Replica, Request, Role, Stamp, State, StoredClaims, Summary,
+    Claim, Holder, Output, Refusal, Replica, Request, Requires, Role, Stamp, State, StoredClaims,
+    Summary,
 };
+use cluster_types::log;
 
 use crate::tenure::{HolderListing, TenureRequest};
 use crate::{
@@ -31,6 +33,17 @@ pub enum GateOutput {
     Failed(String),
 }
 
+/// Whether this node may start tasks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TaskLeaseState {
+    /// It has a lease, and those of all absent nodes have ended.
+    Held,
+    /// That is about to be so. Requests wait.
+    Awaited,
+    /// Requests are refused.
+    Missing,
+}
+
 /// Keeps the executor from starting a resource that may still run on another node.
 ///
 /// The messaging layer of each node runs one, and gives it the envelopes that local subsystems address to
@@ -50,7 +63,9 @@ pub struct StartGate {
     sync: Option<u64>,
     reported: Summary,
     discarded_confirmations: Vec<NodeId>,
-
+    task_lease: TaskLeaseState,
+    /// Requests that wait for it, with their transition keys.
+    waiting_tasks: Vec<(String, Request)>,
     progress: Stamp,
     /// Something happened since the replica's outputs were last taken.
     is_dirty: bool,
@@ -87,6 +102,8 @@ impl StartGate {
             sync: None,
             reported: Summary::default(),
             discarded_confirmations: Vec::new(),
+            task_lease: TaskLeaseState::Missing,
+            waiting_tasks: Vec::new(),
             progress: Stamp::default(),
             is_dirty: false,
             outputs: VecDeque::new(),
@@ -122,6 +139,34 @@ impl StartGate {
     /// Reports that a membership change has begun, so broadcasts may no longer reach all members.
     pub fn suspend(&mut self) {
         self.replica.suspend();
+        self.task_lease = TaskLeaseState::Awaited;
+        for (key, _) in std::mem::take(&mut self.waiting_tasks) {
+            self.notify(ToExecutor::Decided { key, refusal: Some(Refusal::MembershipChanged) });
+        }
+    }
+
+    /// Takes the state of the lease in the current ring. Until then, tasks are refused.
+    pub fn set_task_lease(&mut self, state: TaskLeaseState) {
+        if std::mem::replace(&mut self.task_lease, state) == state {
+            return;
+        }
+        if state == TaskLeaseState::Held && self.membership.members.first() == Some(&self.me) {
+            self.replica.release_expired_tasks();
+        }
+        for (key, request) in std::mem::take(&mut self.waiting_tasks) {
+            self.claim(key, request);
+        }
+        self.is_dirty = true;
+    }
+
+    /// See [`Replica::may_run_task`].
+    pub fn may_run_task(&self, node: NodeId) -> bool {
+        self.replica.may_run_task(node)
+    }
+
+    /// No grant so far has a higher fencing token.
+    pub fn last_token(&self) -> u64 {
+        self.replica.table().stamp().number().unwrap_or(u64::MAX)
     }
 
     /// Reports the nodes whose gates get the broadcasts from here on in their order. `ring` must increase on each node,
@@ -198,10 +243,22 @@ impl StartGate {
         }
     }
 
-    fn claim(&mut self, key: String, request: Request) {
+    fn claim(&mut self, key: String, mut request: Request) {
         if !self.membership.settled {
             let refusal = Some(Refusal::MembershipChanged);
             return self.notify(ToExecutor::Decided { key, refusal });
+        }
+        if request.claim.task_id().is_some() {
+            // Whatever the DC has asked for.
+            (request.requires, request.needs_quorum) = (Requires::Nothing, true);
+            match self.task_lease {
+                TaskLeaseState::Held => {}
+                TaskLeaseState::Awaited => return self.waiting_tasks.push((key, request)),
+                TaskLeaseState::Missing => {
+                    return self
+                        .notify(ToExecutor::Decided { key, refusal: Some(Refusal::NoQuorum) });
+                }
+            }
         }
         self.last_request += 1;
         self.requests.insert(self.last_request, key);
@@ -224,6 +281,7 @@ impl StartGate {
         for role in [Role::Active, Role::Promoted, Role::Migrating] {
             self.replica.revoke(holder.clone(), Claim::new(resource, role));
         }
+        self.replica.revoke(holder.clone(), Claim::task(resource));
         if let Holder::Node(node) = holder {
             self.deliver(Target::All(SubsystemId::Controller), ToController::ClaimsRevoked(node));
         }
@@ -318,7 +376,10 @@ impl StartGate {
         }
     }
 
-    fn decided(&mut self, id: u64, refusal: Option<Refusal>) {
+    fn decided(&mut self, id: u64, mut refusal: Option<Refusal>) {
+        if let Some(Refusal::Held { claim, .. }) = &mut refusal {
+            *claim = by_id(claim);
+        }
         if let Some(key) = self.requests.remove(&id) {
             self.notify(ToExecutor::Decided { key, refusal });
         }
@@ -364,7 +425,7 @@ impl StartGate {
         let mut claims: BTreeMap<Holder, Vec<Claim>> =
             configured.map(|node| (Holder::Node(node.id), Vec::new())).collect();
         for (holder, claim) in self.replica.table().claims() {
-            claims.entry(holder.clone()).or_default().push(claim.clone());
+            claims.entry(holder.clone()).or_default().push(by_id(claim));
         }
         let row = |(holder, claims): (Holder, Vec<Claim>)| match holder {
             Holder::Node(node) => {
@@ -375,4 +436,9 @@ impl StartGate {
         };
         claims.into_iter().map(row).collect()
     }
+}
+
+/// The other subsystems know a task by its id.
+fn by_id(claim: &Claim) -> Claim {
+    claim.task_id().map_or_else(|| claim.clone(), Claim::active)
 }

@@ -29,7 +29,7 @@ pub use address::{Address, SubsystemId, Target};
 pub use cib_model::manager::{InvalidQuorateVersion, QuorateVersion, SharedDocument, SharedPatch};
 pub use cluster_types::{NodeId, Now};
 pub use frame::{FrameError, MAX_FRAME, decode, encode};
-pub use gate::{GateOutput, StartGate};
+pub use gate::{GateOutput, StartGate, TaskLeaseState};
 pub use message::*;
 pub use sealed::{Parcel, Sealed};
 pub use shared::SharedTransition;

@@ -8,11 +8,11 @@ use std::time::Duration;
 use cluster_configuration::edit::Device;
 use fencing::name::AgentName;
 use lrm::agent::AgentSpec;
-use lrm::in_process::PROVIDER;
 
+use crate::policy::Wanted;
 use crate::settings::{Peer, Ring, Settings};
 use crate::wiring::Agents;
-use crate::{Error, FenceDevice, Node, Resource, lifecycle};
+use crate::{Error, Failure, FenceDevice, Node, Resource, Run, lifecycle};
 
 /// The settings of a node that has not started yet; see [`Node::builder`].
 ///
@@ -20,9 +20,10 @@ use crate::{Error, FenceDevice, Node, Resource, lifecycle};
 /// [`configuration`](Builder::configuration). [`start`](Builder::start) checks all settings.
 #[must_use]
 pub struct Builder {
-    settings: Settings,
+    pub(crate) settings: Settings,
     policy: Option<Vec<u8>>,
-    agents: Agents,
+    policy_version: Option<u32>,
+    pub(crate) agents: Agents,
 }
 
 impl fmt::Debug for Builder {
@@ -45,15 +46,19 @@ impl Builder {
             ocf_root: "/usr/lib/ocf".into(),
             fence_agents: fencing::process::AGENT_DIRECTORY.into(),
         };
-        Builder { settings, policy: None, agents: Agents::default() }
+        Builder { settings, policy: None, policy_version: None, agents: Agents::default() }
     }
 
     /// Lists the nodes of the cluster, this one included, each with its name and UDP address. An address is a host
     /// name or an IP address, with a port unless that is 5405. All nodes have the same port, so nodes on one host need
     /// the addresses 127.0.0.1, 127.0.0.2 and so on.
     ///
+    /// Only this node's own host name must resolve at the start. That of a peer is looked up whenever the peer is
+    /// unreachable, and the peer may return from a new address.
+    ///
     /// The nodes get the ids 1, 2, 3 and so on, so give all of them the same list in the same order. Two nodes fail
-    /// over if they can fence each other, and both must be up for the cluster to start.
+    /// over if they can fence each other, and both must be up for the cluster to start. For [tasks](Builder::task) they
+    /// need an [arbiter](Builder::arbiter).
     ///
     /// The list is fixed: a later start with other peers or another key is refused. [The crate's page](crate#change-the-nodes)
     /// shows how to change them.
@@ -79,7 +84,8 @@ impl Builder {
     }
 
     /// Sets the token timeout, after which a silent node counts as lost. The default is 2 s, and each node beyond the
-    /// second adds 50 ms. A host that can pause for longer needs more, or it gets fenced.
+    /// second adds 50 ms. A host that can pause for longer needs more, or it gets fenced. It is also the length of the
+    /// [tasks'](Builder::task) lease.
     pub fn token_timeout(mut self, timeout: Duration) -> Builder {
         self.settings.ring.token = Some(timeout);
         self
@@ -116,9 +122,41 @@ impl Builder {
     /// **A start never changes a cluster that has a configuration.** So nodes of two versions of your program can run
     /// side by side, and an administrator's changes stay. Once it has quorum, the node reports
     /// [`Event::PolicyInEffect`](crate::Event::PolicyInEffect) or
-    /// [`Event::PolicyNotApplied`](crate::Event::PolicyNotApplied). Call [`Node::apply`] to change the cluster.
+    /// [`Event::PolicyNotApplied`](crate::Event::PolicyNotApplied). Call [`Node::apply`] to change the cluster, or
+    /// give the policy a [version](Builder::policy_version).
     pub fn policy(mut self, policy: impl AsRef<[u8]>) -> Builder {
         self.policy = Some(policy.as_ref().to_vec());
+        self
+    }
+
+    /// Gives the [policy](Builder::policy) a version number. A higher version than the cluster's is
+    /// [applied](Node::apply) once all configured nodes are online with it, and
+    /// [`Event::PolicyInEffect`](crate::Event::PolicyInEffect) follows.
+    ///
+    /// If the configuration was changed in any other way since the last version took effect, it stays, and the node
+    /// reports [`Event::PolicyNotApplied`](crate::Event::PolicyNotApplied); call [`Node::apply`] to overwrite it. The same
+    /// holds if the cluster has no version yet, and another configuration. Standby, maintenance, a stop and a move are
+    /// no such changes. A lower version changes nothing.
+    pub fn policy_version(mut self, version: u32) -> Builder {
+        self.policy_version = Some(version);
+        self
+    }
+
+    /// Registers the agent `ocf:rust-task:NAME`: a future that runs on one node at a time, and needs no fence device.
+    /// [`Node::run`] polls it. Each start calls a clone of `task`.
+    ///
+    /// The task calls [`Run::ready`] once it serves, and returns after [`Run::stopping`]. To return before that, or to
+    /// panic, is a failure. **If it has not returned when its stop timeout or its lease ends, the node ends the
+    /// process** with status 70. See [the crate's page](crate#tasks).
+    pub fn task<F>(
+        mut self,
+        name: &str,
+        task: impl FnOnce(Run) -> F + Clone + Send + 'static,
+    ) -> Builder
+    where
+        F: Future<Output = Result<(), Failure>> + Send + 'static,
+    {
+        self.agents.tasks.register(name, task);
         self
     }
 
@@ -162,14 +200,30 @@ impl Builder {
     }
 
     /// Starts the node on threads of its own. It returns once the node answers [clients](Node::client), and does not
-    /// wait for the other nodes. While DNS is down it waits up to a minute for their addresses.
+    /// wait for the other nodes. While DNS is down it waits up to a minute for its own address.
     ///
     /// # Errors
-    /// When a setting or the policy is invalid, or the directory, the port or the host's sockets are in use.
+    /// When a setting or the policy is invalid, or the directory, the port or the host's sockets are in use. Also if
+    /// the process ignores SIGCHLD, since the node could then not learn how an agent has ended.
     pub fn start(self) -> Result<Node, Error> {
+        let policy = self.checked_policy()?;
+        if ignores_children() {
+            return Err(Error::settings(
+                "the process ignores SIGCHLD; restore the default action before the node starts",
+            ));
+        }
+        cluster_ipc::server::keep_descriptor_limit();
+        lifecycle::start(self.settings, self.agents, policy)
+    }
+
+    /// Also checks the names of the agents.
+    pub(crate) fn checked_policy(&self) -> Result<Option<Wanted>, Error> {
         let policy = self.policy.as_deref().map(crate::policy::parse).transpose()?;
-        for name in self.agents.resources.names() {
-            AgentSpec::new("ocf", Some(PROVIDER), name).map_err(Error::settings)?;
+        if policy.is_none() && self.policy_version.is_some() {
+            return Err(Error::settings("a policy version needs a policy"));
+        }
+        for name in self.agents.resources.names().chain(self.agents.tasks.names()) {
+            AgentSpec::new("ocf", Some(cib_text::rust::RESOURCE), name).map_err(Error::settings)?;
         }
         for name in self.agents.fence_devices.keys() {
             let agent = AgentName::new(name).map_err(Error::settings)?;
@@ -177,7 +231,14 @@ impl Builder {
                 return Err(Error::Settings(format!("the fence agent's name {name} is reserved")));
             }
         }
-        cluster_ipc::server::keep_descriptor_limit();
-        lifecycle::start(self.settings, self.agents, policy)
+        Ok(policy.map(|policy| Wanted { policy, version: self.policy_version }))
     }
+}
+
+fn ignores_children() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status
+        .lines()
+        .find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (signal_hook::consts::SIGCHLD - 1) & 1 == 1)
 }

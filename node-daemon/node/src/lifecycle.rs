@@ -10,21 +10,25 @@ use cluster_admin::calls::Embedded;
 use cluster_admin::preflight::{Environment, check_start_with};
 use cluster_client::Cluster;
 use cluster_configuration::NodeSettings;
-use cluster_policy::Policy;
+use cluster_types::log;
 use cluster_types::threads::{ThreadGroup, inherit};
-use lrm::in_process::PROVIDER;
 use lrm::operation::ResourceId;
 
 use crate::events::Log;
+use crate::policy::Wanted;
 use crate::settings::Settings;
+use crate::statuses::Latest;
 use crate::supervisor::News;
 use crate::supervisor::instance::Instance;
 use crate::supervisor::threads::{self, Threads};
-use crate::wiring::Agents;
+use crate::tasks::Tasks;
+use crate::wiring::{Agents, Program};
 use crate::{Error, Event, Node, policy};
 
 /// How long the threads of a node that has ended may take to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a node that has ended waits for the program's logger.
+const LOG_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(5);
 /// For a thread that has missed [`EXIT_TIMEOUT`].
 const SLOW_POLL: Duration = Duration::from_secs(1);
@@ -35,6 +39,8 @@ pub(crate) struct Shared {
     pub news: Sender<News>,
     pub threads: ThreadGroup,
     pub log: Arc<Log>,
+    pub status: Arc<Latest>,
+    pub tasks: Arc<Tasks>,
     is_ending: AtomicBool,
     /// Set before [`Event::Stopped`].
     pub end: OnceLock<End>,
@@ -60,19 +66,27 @@ impl Shared {
 pub(crate) fn start(
     settings: Settings,
     agents: Agents,
-    policy: Option<Policy>,
+    policy: Option<Wanted>,
 ) -> Result<Node, Error> {
     let (started, has_started) = channel();
     let supervise = move || {
-        let group = ThreadGroup::default();
-        group.enter();
-        let unstopped = agents.unstopped.clone();
         let instance = threads::claim(&settings.state).map_err(Error::failed)?;
-        let (threads, shared) = launch(&settings, agents, policy, &group).inspect_err(|_| {
-            await_exit(&group);
-        })?;
-        let _ = started.send(shared.clone());
-        supervise(threads, &shared, instance, &unstopped);
+        let (queue, logging) = log::Queue::start().map_err(Error::failed)?;
+        let group = ThreadGroup::with_log(queue.clone());
+        group.enter();
+        let finish_log = move || queue.finish(logging, LOG_TIMEOUT);
+        let program = Program::new(&settings.name, agents);
+        match launch(&settings, &program, policy, &group) {
+            Ok((threads, shared)) => {
+                let _ = started.send(shared.clone());
+                supervise(threads, &shared, instance, &program.unstopped, finish_log);
+            }
+            Err(error) => {
+                await_exit(&group);
+                finish_log();
+                return Err(error);
+            }
+        }
         Ok(())
     };
     let thread = thread::Builder::new().name("supervisor".to_owned()).spawn(supervise);
@@ -88,32 +102,41 @@ pub(crate) fn start(
 
 fn launch(
     settings: &Settings,
-    agents: Agents,
-    policy: Option<Policy>,
+    program: &Program,
+    policy: Option<Wanted>,
     group: &ThreadGroup,
 ) -> Result<(Threads, Arc<Shared>), Error> {
     let node = settings.load()?;
-    let devices = Vec::from_iter(agents.fence_devices.keys().map(String::as_str));
+    let devices = Vec::from_iter(program.agents.fence_devices.keys().map(String::as_str));
     let findings = check_start_with(&node, &Environment::of_process(), &devices);
     findings.warnings().iter().for_each(|warning| log::warn!("{warning}"));
     if !findings.errors().is_empty() {
         return Err(Error::Settings(findings.errors().join("; ")));
     }
-    let resources = agents.resources.names().map(|name| format!("ocf:{PROVIDER}:{name}"));
     let calls = Embedded {
         place: node.ipc.clone(),
         has_settings_from_code: settings.files.is_none(),
-        agents: resources.chain(devices.iter().map(|name| format!("stonith:{name}"))).collect(),
+        agents: program.agents.names().collect(),
     };
     let calls = Arc::new(move |here: &_, request: &_| calls.serve(here, request));
-    let threads = Threads::start_with(&node, None, Some((agents, calls))).map_err(Error::failed)?;
-    let (log, is_ending, end) = Default::default();
-    let (news, group) = (threads.news(), group.clone());
-    let shared = Arc::new(Shared { settings: node, news, threads: group, log, is_ending, end });
+    let threads =
+        Threads::start_with(&node, None, Some((program, calls))).map_err(Error::failed)?;
+    let (log, status, is_ending, end) = Default::default();
+    let (news, group, tasks) = (threads.news(), group.clone(), program.tasks.clone());
+    let shared = Arc::new(Shared {
+        settings: node,
+        news,
+        threads: group,
+        log,
+        status,
+        tasks,
+        is_ending,
+        end,
+    });
     // With the files of `init`, the cluster has its defaults.
     if policy.is_some() || settings.files.is_none() {
         let shared = shared.clone();
-        let configure = inherit(move || policy::configure_new_cluster(&shared, policy.as_ref()));
+        let configure = inherit(move || policy::establish(&shared, policy.as_ref()));
         thread::Builder::new().name("policy".to_owned()).spawn(configure).map_err(Error::failed)?;
     }
     Ok((threads, shared))
@@ -124,6 +147,7 @@ fn supervise(
     shared: &Shared,
     instance: Instance,
     unstopped: &OnceLock<Vec<ResourceId>>,
+    finish_log: impl FnOnce(),
 ) {
     let mut result =
         threads.run().map_err(|failure| failure.cause.map_or(Error::Killed, Error::Failed));
@@ -146,6 +170,8 @@ fn supervise(
         shared.log.add(Event::Failed(error.clone()));
         result = Err(error);
     }
+    finish_log();
+    shared.status.close();
     shared.end.get_or_init(|| End { result, is_complete });
     shared.log.add(Event::Stopped);
     while !is_complete && !shared.threads.is_empty() {

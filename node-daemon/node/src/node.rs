@@ -2,28 +2,35 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::task::{self, Poll, Waker};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use cluster_admin::{maintenance, watchdog};
 use cluster_client::Cluster;
+use cluster_types::log;
+use futures_util::FutureExt;
 
 use crate::lifecycle::Shared;
 use crate::supervisor::{News, send_news};
-use crate::{Builder, Error, Event, Events, Outcome, policy};
+use crate::{Builder, Error, Event, Events, Outcome, Statuses, policy};
 
 /// How long a drop during a panic waits for a clean shutdown, so that a failed test ends.
 const PANIC_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the thread that follows the cluster checks whether the node has ended.
 const POLL: Duration = Duration::from_millis(250);
+/// How often a blocking method polls the tasks, if nothing else does.
+const TASK_POLL: Duration = Duration::from_millis(2);
 /// For all nodes to arm or disarm their watchdogs.
 const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A cluster node that runs on threads of this process.
 ///
-/// It can be shared between threads. Its methods block, except [`client`](Node::client), [`events`](Node::events) and
-/// [`request_shutdown`](Node::request_shutdown); in an asynchronous task, call them with `spawn_blocking`.
+/// It can be shared between threads. Its methods that change the cluster block, as do [`shutdown`](Node::shutdown)
+/// and [`kill`](Node::kill); in an asynchronous task, call them with `spawn_blocking`.
 ///
 /// Dropping it is a [`shutdown`](Node::shutdown) without a timeout, or with one of 30 s during a panic.
 #[must_use = "dropping the node shuts it down"]
@@ -31,6 +38,16 @@ pub struct Node {
     shared: Arc<Shared>,
     supervisor: Mutex<Option<JoinHandle<Result<(), Error>>>>,
     follower: Once,
+    /// The futures of [`Node::run`] that have begun.
+    runners: AtomicUsize,
+}
+
+struct Runner<'n>(&'n AtomicUsize);
+
+impl Drop for Runner<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::AcqRel);
+    }
 }
 
 impl fmt::Debug for Node {
@@ -47,7 +64,12 @@ impl Node {
     }
 
     pub(crate) fn new(shared: Arc<Shared>, supervisor: JoinHandle<Result<(), Error>>) -> Node {
-        Node { shared, supervisor: Mutex::new(Some(supervisor)), follower: Once::new() }
+        Node {
+            shared,
+            supervisor: Mutex::new(Some(supervisor)),
+            follower: Once::new(),
+            runners: AtomicUsize::new(0),
+        }
     }
 
     /// The name of this node.
@@ -66,6 +88,28 @@ impl Node {
     /// [`Event::Changed`] is recorded only from shortly after the first call of this method. To wait for a state, use
     /// the [client's](Node::client) `wait_until`.
     pub fn events(&self) -> Events {
+        self.follow();
+        self.shared.log.reader()
+    }
+
+    /// The cluster's status, as a stream. The first comes shortly after the first call of this method or of
+    /// [`Node::metrics`].
+    pub fn statuses(&self) -> Statuses {
+        self.follow();
+        self.shared.status.reader()
+    }
+
+    /// The metrics of the [latest status](Node::statuses) as OpenMetrics text, for Prometheus: the families
+    /// `ha_cluster_pacemaker_*` and `ha_cluster_corosync_quorate` of the web UI's `/metrics`.
+    pub fn metrics(&self) -> String {
+        let status = self.statuses().latest();
+        cluster_policy::metrics::text(
+            status.as_ref().map(|it| (it.cib(), it.has_quorum())),
+            cluster_client::now(),
+        )
+    }
+
+    fn follow(&self) {
         self.follower.call_once(|| {
             let shared = self.shared.clone();
             let follow = self.shared.threads.adopt(move || follow(&shared));
@@ -73,7 +117,41 @@ impl Node {
                 log::error!("failed to start the thread that follows the cluster: {error}");
             }
         });
-        self.shared.log.reader()
+    }
+
+    /// Runs the [tasks](Builder::task) until the node has ended, and returns how it has. When `shutdown` completes, for
+    /// example on SIGTERM, the node [shuts down](Node::shutdown).
+    ///
+    /// It works with any asynchronous runtime. All tasks run within this future, so one that blocks holds up the others;
+    /// spawn heavy work, and await it. If this future is dropped, the tasks stand still until it is called again, or
+    /// until the node is shut down or dropped.
+    ///
+    /// # Errors
+    /// As [`Node::shutdown`].
+    pub async fn run(&self, shutdown: impl Future) -> Result<(), Error> {
+        self.runners.fetch_add(1, Ordering::AcqRel);
+        let _runner = Runner(&self.runners);
+        let mut events = self.shared.log.reader();
+        let mut end = pin!(async { while events.recv().await.is_some() {} });
+        let mut shutdown = pin!(shutdown.map(|_| self.request_shutdown()).fuse());
+        std::future::poll_fn(|context| -> Poll<()> {
+            let _ = shutdown.poll_unpin(context);
+            self.shared.tasks.poll(context);
+            end.as_mut().poll(context)
+        })
+        .await;
+        self.shared.end.wait().result.clone()
+    }
+
+    /// Waits for the end of the node, which its tasks must return for.
+    fn await_end(&self, timeout: Duration) {
+        let (began, mut events) = (Instant::now(), self.shared.log.reader());
+        while self.shared.end.get().is_none() && began.elapsed() < timeout {
+            if self.runners.load(Ordering::Acquire) == 0 {
+                self.shared.tasks.poll(&mut task::Context::from_waker(Waker::noop()));
+            }
+            events.next_timeout(TASK_POLL);
+        }
     }
 
     /// Changes the cluster's configuration to this [policy](Builder::policy), as `understudy apply` does: what the
@@ -141,8 +219,8 @@ impl Node {
     /// Moves this node's resources to other nodes or stops them, and leaves the cluster without being fenced. When it
     /// returns, the node has no thread or file descriptor left. For a node that has already ended, it returns how.
     ///
-    /// In maintenance, resources stay where they are. A Rust resource cannot outlive its node, so it is stopped,
-    /// although the status still shows it. Start the node again before you end the maintenance.
+    /// In maintenance, tasks move and other resources stay where they are. A Rust resource cannot outlive its node, so
+    /// it is stopped, although the status still shows it. It starts again when the node returns.
     ///
     /// # Errors
     /// [`Error::Killed`] after `timeout`: the node is then [killed](Node::kill). [`Error::Failed`] if the node has
@@ -150,13 +228,12 @@ impl Node {
     /// end; the directory then stays locked, so exit the program.
     pub fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         self.request_shutdown();
-        let (began, mut events) = (Instant::now(), self.shared.log.reader());
-        while events.next_timeout(timeout.saturating_sub(began.elapsed())).is_some() {}
+        self.await_end(timeout);
         self.end()
     }
 
-    /// Ends the node as a crash would, for tests: the other nodes get no notice, and fence it. Its Rust resources are
-    /// then stopped and dropped, since they would have died with the process; other resources keep running. If they
+    /// Ends the node as a crash would, for tests: the other nodes get no notice, and fence it. Its tasks and Rust resources are
+    /// then stopped, since they would have died with the process; other resources keep running. If they
     /// stop within 30 s, a new node can start in the same directory when this returns.
     pub fn kill(&self) {
         let _ = self.end();
@@ -165,6 +242,7 @@ impl Node {
     /// Kills the node unless it has ended.
     fn end(&self) -> Result<(), Error> {
         send_news(&self.shared.news, News::Abort);
+        self.await_end(Duration::MAX);
         let end = self.shared.end.wait();
         let mut supervisor = self.supervisor.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(thread) = supervisor.take().filter(|_| end.is_complete) {
@@ -187,7 +265,11 @@ fn follow(node: &Shared) {
     let watch = watch.inspect_err(|error| log::error!("failed to follow the cluster: {error}"));
     let Ok(mut watch) = watch else { return };
     loop {
-        match watch.next_timeout(POLL) {
+        let event = watch.next_timeout(POLL);
+        if let Some(event) = &event {
+            node.status.set(event.status().cloned());
+        }
+        match event {
             Some(
                 cluster_client::Event::Changed(update) | cluster_client::Event::Resynced(update),
             ) => {

@@ -94,7 +94,9 @@ impl Settings {
         };
         let mut node = read(&places)?;
         let mut addresses = node.cluster().nodes.iter().flat_map(|node| node.addresses.values());
-        if places.ipc_directory.is_none() && addresses.all(|address| address.is_loopback()) {
+        if places.ipc_directory.is_none()
+            && addresses.all(|address| address.is_loopback() || address.is_unspecified())
+        {
             places.ipc_directory = Some(places.state.clone());
             node = read(&places)?;
         }

@@ -3,8 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use cluster_policy::drill::{Report, Verdict};
-
-use crate::metrics::Family;
+use cluster_policy::metrics::Family;
 
 pub(crate) fn metrics(report: &Report) -> [Family; 5] {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

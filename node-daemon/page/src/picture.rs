@@ -155,7 +155,7 @@ impl Picture {
             ),
             (facts.stop_all_resources, "stop-all-resources is on: nothing runs"),
             (
-                !facts.fencing_enabled,
+                !facts.fencing_enabled && !facts.only_tasks,
                 "fencing is off: resources on a lost node cannot be recovered safely",
             ),
             (facts.mixed_version, "the nodes have different feature sets"),

@@ -25,6 +25,8 @@ pub mod input;
 #[doc(hidden)]
 pub mod installed;
 mod masks;
+#[doc(hidden)]
+pub mod metrics;
 mod outcome;
 mod plan;
 mod policy;

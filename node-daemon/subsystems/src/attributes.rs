@@ -30,6 +30,7 @@ use cluster_messages::{
     ElectionBallot, Ending, Envelope, GroupView, NodeId, Now, Outputs, SMALL_CLUSTER, Subsystem,
     SubsystemId, ToAttributes, WrittenValue, candidate, recent,
 };
+use cluster_types::log;
 use quorum::election::{self, Election};
 
 /// Most clients that may wait for an answer.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cluster_ipc::frame::flag;
 use cluster_messages::{HiddenText, Now, RelayAnswer, RelayedClient};
+use cluster_types::log;
 use lrm::operation::ClientId;
 use lrm::protocol::{Numbered, Payload, ProxyMessage, Service as ClusterService};
 use lrm::service::{Service, ServiceOutput, Standing};

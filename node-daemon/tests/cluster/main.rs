@@ -121,12 +121,16 @@ fn assert_sound(world: &World) {
 /// Waits until the cluster is stable, or says how it stands.
 fn settle(world: &mut World, within: Duration) {
     let end = world.now + within;
-    let stable = world.run_until(end, World::is_stable);
+    let stable = world.run_until(end, |world| world.is_stable());
     assert!(stable, "not stable after {within:?}:\n{}", world.states());
     // Stable for good: monitors run, nothing else happens.
     world.run_for(Duration::from_secs(3));
     let end = world.now + within;
-    assert!(world.run_until(end, World::is_stable), "not stable again:\n{}", world.states());
+    assert!(
+        world.run_until(end, |world| world.is_stable()),
+        "not stable again:\n{}",
+        world.states()
+    );
 }
 
 fn assert_agreement(world: &World) {

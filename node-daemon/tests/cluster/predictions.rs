@@ -49,7 +49,11 @@ pub fn start(case: &Case, policy: &Policy) -> World {
     world.everyone.clone().into_iter().for_each(|node| world.start(node));
     world.machines.clone().into_iter().for_each(|node| world.start_remote(node));
     world.run_for(Duration::from_secs(5));
-    assert!(world.run_until(RECOVERY_TIMEOUT, World::is_stable), "{case}: {}", world.states());
+    assert!(
+        world.run_until(RECOVERY_TIMEOUT, |world| world.is_stable()),
+        "{case}: {}",
+        world.states()
+    );
     world.nodes_stay_off = true;
     world
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
 const ALLOWED: &str = "
     admin: agent-process cib-model client configuration cpg fencing infrastructure ipc lrm policy policy-engine quorum
-    benches: cib-model cpg incident ipc lab lrm member policy-engine
+    benches: cib-model cpg incident ipc lab lrm member node policy-engine
     client: cib-model incident infrastructure ipc policy policy-engine quorum
     configuration: cib-model cpg ipc lrm messages quorum
     controller: cib-model incident infrastructure lrm messages policy-engine quorum tenure
@@ -19,7 +19,7 @@ const ALLOWED: &str = "
     member: cpg quorum
     messages: cib-model incident lrm policy-engine quorum tenure
     node-daemon: admin cib-model configuration controller cpg ipc lrm messages node policy-engine quorum subsystems tools understudy-policy
-    node: admin cib-model client configuration controller fencing incident infrastructure ipc lrm messages policy subsystems
+    node: admin cib-model client configuration controller cpg fencing incident infrastructure ipc lrm messages policy quorum subsystems
     page: cib-model incident infrastructure policy policy-engine
     policy-engine: cib-model
     policy: cib-model fencing incident infrastructure policy-engine quorum

@@ -150,7 +150,7 @@ fn order_starts(graph: &mut Graph<'_, '_>, r: ResourceId, node: NodeId, fencing:
             Needs::Fencing => {
                 graph.actions.relate(fencing, id, Order::ORDER);
             }
-            Needs::Quorum if a.task == Task::Start => {
+            Needs::Quorum if a.task == Task::Start && !graph.resource(r).is_task() => {
                 let allowed = graph.table(r).contains(node);
                 if allowed && !state_known(graph, r, node) {
                     graph.actions.relate(fencing, id, Order::ORDER | Order::FIRST_BLOCKS);

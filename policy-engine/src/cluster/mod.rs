@@ -25,6 +25,7 @@ pub mod published;
 pub mod read;
 pub mod resource;
 pub mod restrictions;
+pub(crate) mod rust_agents;
 pub mod situation;
 pub mod unfencing;
 

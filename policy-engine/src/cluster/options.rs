@@ -82,6 +82,8 @@ pub(crate) struct Options {
     pub startup_probes: bool,
     /// `fencing-enabled`: nodes that fail are fenced.
     pub fencing_enabled: bool,
+    /// Only tasks can run, which need no fencing. `fencing_enabled` is then false.
+    pub only_tasks: bool,
     /// `fencing-action`: `reboot` or `off`.
     pub fencing_action: String,
     /// The unparsed value of `fencing-timeout`, which is copied to the transition graph.
@@ -126,4 +128,11 @@ pub(crate) struct Options {
     pub shutdown_lock_limit_ms: u64,
     /// `cluster-name`; `None` if it is not set.
     pub cluster_name: Option<String>,
+}
+
+impl Options {
+    /// Whether nothing keeps a lost node from running what others start.
+    pub fn is_unprotected(&self) -> bool {
+        !self.fencing_enabled && !self.only_tasks
+    }
 }

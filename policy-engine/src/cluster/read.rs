@@ -17,6 +17,7 @@ impl<'d> Cluster<'d> {
         if input::configuration(&mut cluster) {
             if input::status(&mut cluster) {
                 history::unpack(&mut cluster);
+                super::rust_agents::resume_in_maintenance(&mut cluster);
             }
             input::counts::count(&mut cluster);
         }

@@ -197,7 +197,7 @@ impl<'e> Check<'e> {
             ),
             (has_dates && expectation.days.is_none(), &dates),
             (
-                !cluster.options.fencing_enabled && expectation.failures != Failures::Nodes(0),
+                cluster.options.is_unprotected() && expectation.failures != Failures::Nodes(0),
                 LOST_NODE_IS_OFF,
             ),
         ];

@@ -78,7 +78,7 @@ pub fn forecast(
             basis.unknown =
                 Some("both sides fence, and their random delays may be equal".to_owned());
         }
-        _ if !cluster.options.fencing_enabled => {
+        _ if cluster.options.is_unprotected() => {
             basis.unknown = Some(
                 "without fencing, one side may start what the other has yet to stop".to_owned(),
             );
@@ -182,8 +182,12 @@ fn taken_over_early<'f>(cluster: &Cluster<'_>, side: &'f Forecast) -> Option<&'f
     acquired.map(|op| op.resource.as_str()).find(|id| {
         let mut named = cluster.resources.iter().filter(|r| r.printable_id() == *id);
         cluster.options.fencing_enabled
-            && named
-                .any(|r| !(r.requires.fencing || r.flags.fence_device || r.flags.remote_connection))
+            && named.any(|r| {
+                !(r.requires.fencing
+                    || r.is_task()
+                    || r.flags.fence_device
+                    || r.flags.remote_connection)
+            })
             && side
                 .state
                 .rivals

@@ -200,7 +200,7 @@ impl Forecast {
             .into_iter()
             .for_each(|(_, condition)| basis.add(condition));
         basis.add(Condition::assumed(Topic::Agent, OPERATIONS_SUCCEED));
-        if !cluster.options.fencing_enabled {
+        if cluster.options.is_unprotected() {
             basis.add(Condition::assumed(Topic::Fencing, LOST_NODE_IS_OFF));
         }
         basis.confirm(&Suppression::subjects(self.cib(), Code::Unconfirmed));

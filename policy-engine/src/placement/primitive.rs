@@ -98,7 +98,11 @@ fn settle_next_role(placement: &mut Placement<'_, '_>, r: ResourceId) {
 }
 
 fn settle_node(placement: &mut Placement<'_, '_>, r: ResourceId, wish: Wish) {
-    if placement.cluster.options.fencing_enabled && !placement.cluster.fence_device_exists {
+    let cluster = placement.cluster;
+    if cluster.options.fencing_enabled
+        && !cluster.fence_device_exists
+        && !cluster.resource(r).is_task()
+    {
         placement.of_mut(r).managed = false;
     }
     if !placement.of(r).managed {

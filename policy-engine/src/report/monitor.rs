@@ -81,6 +81,9 @@ pub struct Facts {
     pub blocked: u32,
     /// `fencing-enabled`: nodes may be fenced.
     pub fencing_enabled: bool,
+    /// Whether only tasks can run, so that no node is fenced and none has to be.
+    #[serde(skip)]
+    pub only_tasks: bool,
     /// `fencing-timeout` as configured.
     pub fencing_timeout: String,
     /// `symmetric-cluster`: resources may run on all nodes unless a constraint forbids it.
@@ -349,6 +352,7 @@ fn facts(cluster: &Cluster<'_>) -> Facts {
         disabled: cluster.counts.disabled,
         blocked: cluster.counts.blocked,
         fencing_enabled: options.fencing_enabled,
+        only_tasks: options.only_tasks,
         fencing_timeout: options.fencing_timeout.clone(),
         symmetric: options.symmetric,
         no_quorum_policy: options.no_quorum_policy,

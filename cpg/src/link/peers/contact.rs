@@ -37,6 +37,8 @@ pub struct Contact {
     pub node: NodeId,
     /// It answers pings, and is not known to have excluded this node.
     pub confirms: bool,
+    /// When this node sent the latest ping that it answered with this node in its ring.
+    pub confirmed: Time,
 }
 
 impl Links {
@@ -49,6 +51,12 @@ impl Links {
         for peer in &mut self.peers {
             peer.is_member = members.binary_search(&peer.node).is_ok();
         }
+    }
+
+    /// When the last ping arrived that one of these nodes sent as a member. `None` if one is no longer a peer.
+    pub(crate) fn last_ping_of(&self, nodes: &[NodeId]) -> Option<Time> {
+        let pinged = |node: &NodeId| Some(self.peers[self.peer(*node)?].pinged);
+        nodes.iter().try_fold(Time::ZERO, |last, node| Some(last.max(pinged(node)?)))
     }
 
     /// Nothing was received for so long: however the last sign of life fell, the peer was silent for the tolerance.
@@ -68,6 +76,7 @@ impl Links {
         let has_neighbour = members.clone().any(|peer| !peer.distant && confirms(peer));
         members.map(move |peer| Contact {
             node: peer.node,
+            confirmed: peer.confirmed,
             confirms: confirms(peer) || peer.rests() && has_neighbour,
         })
     }

@@ -69,6 +69,8 @@ impl Links {
                 }
                 if proven {
                     self.heard(at, now);
+                    let peer = &mut self.peers[at];
+                    peer.pinged = if peer.is_member { now } else { peer.pinged };
                 }
                 let (nonce, named, port) = (content.get_u64(), content.get_u8(), content.get_u16());
                 let (answer, waited) = (content.get_u64(), content.get_u32());
@@ -84,7 +86,7 @@ impl Links {
                 let path = peer.paths.iter_mut().find(|path| path.link == named);
                 match path.filter(|_| proven && !distant && kind == CALM_PING) {
                     Some(path) => path.owe(nonce, now),
-                    None => self.pong(at, nonce, named),
+                    None => self.pong(at, nonce, named, proven),
                 }
             }
             PONG if content.len() + 1 >= PONG_LENGTH => {
@@ -107,12 +109,13 @@ impl Links {
         self.configuration.token_ports.get(usize::from(link)).copied().unwrap_or(0)
     }
 
-    /// Answers a ping on the link the ping names.
-    fn pong(&mut self, at: usize, nonce: u64, link: u8) {
+    /// Answers a ping on the link the ping names. An unproven one is from another process than the ring's member.
+    fn pong(&mut self, at: usize, nonce: u64, link: u8, proven: bool) {
         let path = self.peers[at].paths.iter().find(|path| path.link == link);
         let Some((link, to)) = path.map(|path| (path.link, path.address)) else { return };
         let mut body = ping_body(PONG, nonce, link, self.own_token_port(link), PONG_LENGTH + 1);
-        body[PONG_LENGTH] = self.peers[at].standing() as u8;
+        body[PONG_LENGTH] =
+            if proven { self.peers[at].standing() } else { Standing::Outsider } as u8;
         let datagram = self.sealer.seal([&body, &[]]).freeze();
         self.push(Transmit { link, to, datagram, road: Road::Common });
     }
@@ -128,8 +131,12 @@ impl Links {
         let probing = self.configuration.probing_of(link);
         let peer = &mut self.peers[at];
         let path = peer.paths.iter_mut().find(|path| path.link == link);
+        let sent = path.as_ref().and_then(|path| path.sent(answer.nonce));
         if !path.is_some_and(|path| path.pong(answer, probing, now)) {
             return false; // not an answer to a challenge of this boot
+        }
+        if let Some(sent) = sent.filter(|_| standing == Standing::Member) {
+            peer.confirmed = peer.confirmed.max(sent);
         }
         self.statistics.pongs_rx += 1;
         peer.answer = Some((now, standing));
@@ -141,6 +148,7 @@ impl Links {
             let mut seen = ReplayWindow::default();
             seen.accept(frame.counter);
             let keys = peer.candidate.take().map(|(_, keys)| keys).unwrap_or_default();
+            peer.is_member &= peer.session.is_none();
             peer.session = Some(Session { epoch: frame.epoch, keys, seen });
             peer.fragments = Fragments::default();
         }

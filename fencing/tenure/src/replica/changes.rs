@@ -147,7 +147,8 @@ impl Replica {
         if self.may_run_unnoticed(request) {
             return Err(Refusal::NoQuorum);
         }
-        self.table.check_barrier(request.requires, &self.nodes, self.members())
+        self.table.check_barrier(request.requires, &self.nodes, self.members())?;
+        self.check_other_kind(request)
     }
 
     /// The quorate partition may take a node that is not current for closed or fenced, and start the resource without

@@ -4,6 +4,7 @@
 mod changes;
 mod departures;
 mod remotes;
+mod tasks;
 mod views;
 
 use std::collections::{BTreeMap, VecDeque};

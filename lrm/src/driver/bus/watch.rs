@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cluster_types::log;
 use zbus::message::Message;
 use zbus::{OwnedVariant, Variant};
 

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use cib_text::health_check::{Check, FORMS, Target};
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use self::command::CommandRun;

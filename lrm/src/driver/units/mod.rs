@@ -13,6 +13,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
+
 use self::gate::Permit;
 use self::reconciler::Reconciler;
 use self::service::Service;

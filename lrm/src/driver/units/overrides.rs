@@ -6,6 +6,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, symlink};
 use std::path::Path;
 
+use cluster_types::log;
+
 /// Where the host's systemd finds them.
 pub(in crate::driver) const RUN_DIRECTORY: &str = "/run/systemd/system";
 /// Pacemaker's name for the file, so that either stack removes the other's.

@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use super::gate::{self, LIMIT, List, Permit};

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use jiff::SignedDuration;
 
 use super::service::{Role, Service};

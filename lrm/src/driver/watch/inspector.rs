@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use mio::Waker;
 

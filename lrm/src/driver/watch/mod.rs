@@ -11,6 +11,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_types::log;
 use mio::{Registry, Token, Waker};
 
 pub(super) use self::daemons::{TAG_VARIABLE, Tags};

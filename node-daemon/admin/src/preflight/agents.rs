@@ -28,6 +28,7 @@ fn missing(cib: &Document, paths: &AgentPaths) -> BTreeSet<String> {
     });
     agents
         .filter(|agent| *agent.standard() == Standard::Ocf && paths.find(agent).is_none())
+        .filter(|agent| !agent.provider().is_some_and(cib_text::rust::is_provider))
         .map(|agent| agent.to_string())
         // The controller runs this one itself.
         .filter(|name| name != "ocf:pacemaker:remote")

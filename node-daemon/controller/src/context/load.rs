@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use cluster_messages::{ControllerPeer, NodeId, Strain};
+use cluster_types::log;
 
 use super::Peers;
 use crate::options::Options;

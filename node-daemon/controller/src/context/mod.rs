@@ -16,6 +16,7 @@ use cluster_messages::{
     Body, ControllerPeer, ExecutorPlace, ExecutorRequest, Membership, NodeId, Now, Outputs,
     SubsystemId,
 };
+use cluster_types::log;
 use policy_engine::transition::FEATURE_SET;
 
 use crate::options::Options;

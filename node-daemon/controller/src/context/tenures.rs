@@ -26,6 +26,10 @@ impl Tenures {
         self.summary.state(node)
     }
 
+    pub fn is_interrupted(&self, node: NodeId) -> bool {
+        self.summary.is_interrupted(node)
+    }
+
     /// The scheduler fences a node that is expected as a member and has no controller. One that is expected down is
     /// offline to it, so an active node never is: its resources would be started elsewhere.
     fn expected(&self, node: NodeId, peer: &Peer) -> Expected {

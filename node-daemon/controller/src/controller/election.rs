@@ -2,6 +2,7 @@
 
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
+use cluster_types::log;
 use quorum::election::{Input, Output};
 
 use super::Controller;

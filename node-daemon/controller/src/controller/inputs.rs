@@ -8,6 +8,7 @@ use cluster_messages::{
     Ending, Envelope, ExecutorEvent, ExecutorPlace, NodeId, RemoteState, SubsystemId, ToController,
     ToExecutor,
 };
+use cluster_types::log;
 
 use super::Controller;
 use crate::context::Call;
@@ -106,6 +107,13 @@ impl Controller {
             }
             ToController::DeadLinks(links) => reports::links_changed(&mut self.cx, links),
             ToController::StuckAgents(agents) => reports::agents_changed(&mut self.cx, agents),
+            ToController::TaskEnded { resource, agent, failure: Some(reason) } => self
+                .resources
+                .fail_resource(&mut self.cx, &ExecutorPlace::Here, &resource, agent, &reason),
+            // The scheduler then probes it, and finds it stopped.
+            ToController::TaskEnded { resource, failure: None, .. } => {
+                self.resources.delete_resource(&mut self.cx, &ExecutorPlace::Here, &resource)
+            }
             ToController::DiskFailing(is_failing) => {
                 reports::disk_changed(&mut self.cx, is_failing)
             }

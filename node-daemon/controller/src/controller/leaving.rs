@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{ControllerPeer, Ending, NodeId};
+use cluster_types::log;
 
 use super::{Controller, Timer};
 use crate::attributes;

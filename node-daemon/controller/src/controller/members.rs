@@ -6,6 +6,7 @@ use cluster_messages::{
     Ending, FenceRequest, FenceVerb, FencerNotice, FencingTask, GroupView, Membership, NodeId,
     SubsystemId,
 };
+use cluster_types::log;
 
 use super::{Controller, Timer};
 use crate::context::Phase;

@@ -13,6 +13,7 @@ use cluster_messages::{
     SMALL_CLUSTER, Subsystem, SubsystemId, candidate,
 };
 use cluster_types::Timers;
+use cluster_types::log;
 use quorum::election::{Candidate, Election, FeatureSetError};
 
 use crate::context::{Context, Meter};

@@ -8,8 +8,9 @@ use cluster_messages::{
     ActionRequest, AgentName, ControllerPeer, FenceRequest, FenceVerb, FencingTask, SubsystemId,
     ToController,
 };
-use cluster_tenure::Role;
 use cluster_tenure::terms::{GatedAction, Policy};
+use cluster_tenure::{Requires, Role};
+use cluster_types::log;
 use policy_engine::transition::{ActionKind, GraphAction};
 
 use super::fencing::record_fenced;
@@ -74,6 +75,10 @@ impl Run {
             .recovery_without_quorum(resource)
             .map(|promotes| if promotes { Role::Promoted } else { Role::Active });
         let terms = policy.terms(role, *is_quorate);
+        // Nothing is waived for a task, and nobody is fenced for it.
+        if action.resource.as_ref()?.provider.as_deref() == Some(cib_text::rust::TASK) {
+            return Some(Terms { requires: Requires::NoKnownClaim, ..terms });
+        }
         Some(if self.waived.contains(resource) { terms.waived() } else { terms })
     }
 

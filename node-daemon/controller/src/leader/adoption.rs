@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cib_model::Element;
+use cluster_types::log;
 use policy_engine::transition::executor::{Driver, Outcome};
 use policy_engine::transition::{
     ActionKind, ActionRef, ActionResource, GraphAction, Synapse, Transition, TransitionKey,

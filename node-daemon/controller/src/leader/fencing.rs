@@ -5,6 +5,7 @@ use std::time::Duration;
 use cib_model::records::{FencingRetry, Record};
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{FenceAnswer, FenceVerb, FencerNotice, FencingResult};
+use cluster_types::log;
 use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
 

@@ -10,6 +10,7 @@ use cluster_messages::{
     ActionRequest, AgentName, CibOperation, ReviewAnswer, ReviewRequest, Scope, SharedDocument,
     ToController, ToScheduler,
 };
+use cluster_types::log;
 use policy_engine::healing::{self, CONTINUATION, Decision, Memory, Step};
 use policy_engine::transition::{ActionResource, GraphAction};
 

@@ -8,6 +8,7 @@ use cluster_messages::{
     CibError, CibOperation, ControllerPeer, JoinGeneration, NodeId, Scope, SharedDocument,
     ToController,
 };
+use cluster_types::log;
 
 use super::run::Run;
 use super::stage::{Integration, Planning, Stage};
@@ -29,6 +30,8 @@ pub(super) struct Join {
     /// Nodes whose confirmations are being written to the CIB, and whether a node has recorded something itself since
     /// it confirmed: its older confirmation is written over that.
     written: BTreeMap<NodeId, bool>,
+    /// Nodes that have restarted after an unclean exit, and have not been fenced.
+    interrupted: BTreeSet<NodeId>,
     /// The resources of the last [`Leader::probe_before_shutdown`].
     probed: BTreeSet<(String, String)>,
 }
@@ -197,6 +200,8 @@ impl Leader {
             answered.push(node);
             let accepted = phase == Phase::Integrated;
             if accepted {
+                // Before the node opens its new tenure.
+                self.join.interrupted.extend(cx.tenures.is_interrupted(node).then_some(node));
                 cx.peers.entry(node).phase = Phase::Finalized;
             } else {
                 cx.peers.entry(node).phase = Phase::None;
@@ -224,6 +229,9 @@ impl Leader {
         cx.peers.entry(from).phase = Phase::Confirmed;
         self.adopt_pending(cx, cx.peers.name(from), &confirmation);
         let Confirmation { state, mut remote, connected } = confirmation;
+        if self.join.interrupted.remove(&from) {
+            fence_for_rust_resources(cx, from, &state);
+        }
         if summary::is_one(&state) {
             let expression = format!("/cib/status/node_state[@id='{from}']");
             let query = CibOperation::Query {
@@ -340,6 +348,21 @@ impl Leader {
         // The former DC, if this one leads because the other's controller has failed.
         self.await_controllers(cx);
         self.want_calculation();
+    }
+}
+
+/// A new instance of a Rust resource cannot find what the last one has left running, so no probe helps. The node's
+/// confirmation lists the resources that its last process had not stopped.
+fn fence_for_rust_resources(cx: &mut Context, node: NodeId, state: &SharedDocument) {
+    let mut listed = state.root().descendants();
+    if let Some(resource) =
+        listed.find(|it| it.attribute("provider") == Some(cib_text::rust::RESOURCE))
+    {
+        let (name, id) = (cx.peers.name(node).to_owned(), resource.xml_id().unwrap_or_default());
+        log::warn!(
+            "controller: {name} has restarted without a shutdown, and parts of {id} may still run there; requesting fencing"
+        );
+        attributes::set(cx, &name, "terminate", "true");
     }
 }
 

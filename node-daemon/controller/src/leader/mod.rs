@@ -39,6 +39,7 @@ use std::time::Duration;
 use cib_model::Document;
 use cluster_messages::{CibOperation, Ending, Interest, NodeId};
 use cluster_types::Timers;
+use cluster_types::log;
 use policy_engine::StartRules;
 
 use crate::context::{Context, Expected};

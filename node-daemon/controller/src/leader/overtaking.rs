@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_text::without_number;
+use cluster_types::log;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
 

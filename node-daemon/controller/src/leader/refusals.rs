@@ -10,6 +10,7 @@ use cluster_messages::{
 };
 use cluster_tenure::remedy::{Presence, Remedy};
 use cluster_tenure::{Claim, Holder, Refusal, State};
+use cluster_types::log;
 use policy_engine::transition::TransitionKey;
 
 use super::{Leader, Timer};

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::Document;
 use cib_model::records::{Record, Records, Replaced, StopsAfter};
+use cluster_types::log;
 use policy_engine::StartRules;
 use policy_engine::transition::{ActionKind, GraphAction, Transition};
 

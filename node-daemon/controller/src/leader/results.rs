@@ -9,6 +9,7 @@ use cib_model::{Document, Element};
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::recent::WRITTEN_WITHIN;
 use cluster_messages::{CibChanged, HistoryRecord};
+use cluster_types::log;
 use policy_engine::transition::GraphAction;
 use policy_engine::transition::executor::CompletionAction;
 

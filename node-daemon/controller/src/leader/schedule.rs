@@ -11,6 +11,7 @@ use cluster_messages::{
     AttributesAnswer, CibOperation, CibUpdate, NodeId, PACEMAKER, ScheduleAnswer, ScheduleRequest,
     Scope, SharedDocument, SharedTransition, SubsystemId, recent,
 };
+use cluster_types::log;
 use policy_engine::transition::Transition;
 use policy_engine::unmanaged::Unmanaged;
 use policy_engine::{StartRules, related_resources, start_rules};

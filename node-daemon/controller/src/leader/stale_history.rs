@@ -5,6 +5,7 @@
 use cib_model::{Document, Element, ElementId};
 use cluster_messages::NodeId;
 use cluster_tenure::State;
+use cluster_types::log;
 use policy_engine::transition::TransitionKey;
 
 use super::independence::Unfinished;

@@ -36,12 +36,15 @@ pub(super) fn review(cx: &mut Context, cib: &Document) -> Vec<String> {
     nodes
 }
 
-/// A cluster is new from a CIB without resources until the first activity of one that is no fence device.
+/// A cluster is new from a CIB without resources until the first activity of one that is no fence device or task.
 fn is_new(cib: &Document) -> bool {
     let configured = cib.root().child("configuration").and_then(|it| it.child("resources"));
     let status = cib.root().child("status").into_iter().flat_map(Element::descendants);
-    let histories =
-        status.filter(|it| it.name() == "lrm_resource" && it.attribute("class") != Some("stonith"));
+    let histories = status.filter(|it| {
+        it.name() == "lrm_resource"
+            && it.attribute("class") != Some("stonith")
+            && it.attribute("provider") != Some(cib_text::rust::TASK)
+    });
     let is_activity = |entry: Element<'_>| {
         entry.attribute("operation") != Some("monitor")
             || matches!(entry.attribute("rc-code"), Some("0" | "8"))

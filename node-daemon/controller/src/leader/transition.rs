@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster_messages::NodeId;
 use cluster_messages::mutation::{Mutation, planted};
+use cluster_types::log;
 use policy_engine::StartRules;
 use policy_engine::transition::executor::{CompletionAction, INFINITY, Progress};
 

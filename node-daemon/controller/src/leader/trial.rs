@@ -11,6 +11,7 @@ use cib_model::{CibVersion, DateTime, Document, Element, schema};
 use cluster_messages::{
     CibOperation, CibUpdate, ControllerPeer, ControllerRequest, Scope, SharedDocument,
 };
+use cluster_types::log;
 use policy_engine::healing::{Failure, FailureAttribute, failure_attributes, failures};
 use policy_engine::start_rules;
 use policy_engine::status::{Action, Instance, NodeState, Resource, Status};

@@ -16,6 +16,7 @@ use cluster_messages::{
     Body, CibChanged, ControllerPeer, Envelope, ExecutorEvent, NodeId, OperationEnd, RemoteEvent,
     RemoteNews, ToController,
 };
+use cluster_types::log;
 use policy_engine::transition::{ActionKind, GraphAction, Transition};
 
 use crate::context::Context;

@@ -3,6 +3,7 @@
 use cluster_messages::{
     ActionRequest, AgentName, ControllerPeer, ExecutorPlace, HistoryRecord, NodeId, OperationEnd,
 };
+use cluster_types::log;
 
 use super::history::{CANCELLED, DONE, INVALID};
 use crate::context::Context;

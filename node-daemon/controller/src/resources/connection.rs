@@ -6,6 +6,7 @@ use cluster_messages::{
     AgentName, ExecutorPlace, OperationEnd, RemoteEvent, RemoteNews, RemoteOrder, RemoteRequest,
     RemoteState, SubsystemId,
 };
+use cluster_types::log;
 
 use super::Resources;
 use crate::context::{Call, Context, ago};

@@ -4,6 +4,7 @@ use cluster_messages::tenure::Terms;
 use cluster_messages::{
     ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation, ToExecutor,
 };
+use cluster_types::log;
 
 use super::history::Known;
 use super::{Resources, acknowledge, default_monitors, delete_record};

@@ -3,6 +3,7 @@
 use cluster_messages::tenure::Terms;
 use cluster_messages::{ActionRequest, ExecutorPlace, NodeId, Operation, ToController};
 use cluster_tenure::{Holder, Refusal};
+use cluster_types::log;
 
 use super::Resources;
 use crate::context::Context;

@@ -3,6 +3,7 @@
 use cluster_messages::{
     Acceptance, AgentName, ControllerPeer, ExecutorEvent, ExecutorPlace, OperationEnd,
 };
+use cluster_types::log;
 use lrm::outcome::{ExecStatus, OcfExit, exit_status_text};
 
 use super::acknowledge::acknowledgement;
@@ -261,8 +262,13 @@ impl Resources {
         reason: &str,
     ) {
         let key = format!("999999999:-1:0:{}", "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx");
-        // It comes after what was executed so far, and before what will be.
+        // It comes after what was executed so far, and before what will be. It shares the number of the last call,
+        // so the scheduler orders the two by their times, which must differ.
         let call = self.places.last_call(place, resource);
+        let last = self.places.known(place, resource).and_then(|known| {
+            super::history::get(known.last.as_ref()?, "last-rc-change")?.parse().ok()
+        });
+        let time = cx.now.epoch().max(last.map_or(0, |last: i64| last + 1));
         let call_text = call.to_string();
         let id = format!("{resource}_last_failure_0");
         let operation_key = format!("{resource}_asyncmon_0");
@@ -280,7 +286,7 @@ impl Resources {
             ("rc-code", "1"),
             ("op-status", "0"),
             ("interval", "0"),
-            ("last-rc-change", &cx.now.epoch().to_string()),
+            ("last-rc-change", &time.to_string()),
         ];
         let entry = entry.into_iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
         let end = OperationEnd {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use cib_model::settings::Settings;
 use cib_model::{DateTime, Document, Element};
+use cluster_types::log;
 use fencing::device::DeviceDefinition;
 use fencing::fencer::Configuration;
 use fencing::name::{AgentName, DeviceId, NodeName};

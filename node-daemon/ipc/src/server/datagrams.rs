@@ -6,6 +6,7 @@ use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 
+use cluster_types::log;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use nix::unistd::Gid;

@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use cluster_types::log;
 use rustix::process::{Pid, test_kill_process};
 
 use crate::Credentials;

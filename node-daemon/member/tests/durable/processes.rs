@@ -26,7 +26,7 @@ fn run(command: &str) {
 }
 
 fn node_program() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/register-node")
+    cluster_lab::example("register-node")
 }
 
 fn previous_release() -> PathBuf {

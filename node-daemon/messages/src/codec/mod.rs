@@ -156,6 +156,7 @@ enum Wire {
     NodeTolerance(Duration),
     Review(Box<ReviewRequest>),
     Reviewed(Box<ReviewAnswer>),
+    TaskEnded(String, crate::AgentName, Option<String>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -249,6 +250,7 @@ impl ToController {
             Self::OperationRefused { .. }
             | Self::DeadLinks(_)
             | Self::StuckAgents(_)
+            | Self::TaskEnded { .. }
             | Self::Alerted(_) => sender == SubsystemId::Executor,
             Self::Invoke { .. }
             | Self::ActionRefused { .. }
@@ -317,6 +319,9 @@ impl Wire {
                 ToController::TestAlerts(id) => Wire::TestAlerts(id),
                 ToController::DcTerminates => Wire::DcTerminates,
                 ToController::CancelWait(resource) => Wire::CancelWait(resource),
+                ToController::TaskEnded { resource, agent, failure } => {
+                    Wire::TaskEnded(resource, agent, failure)
+                }
                 ToController::StuckAgents(agents) => Wire::StuckAgents(agents),
                 ToController::DiskFailing(is_failing) => Wire::DiskFailing(is_failing),
                 ToController::Tenures(summary) => Wire::Gate(Gate::Tenures(summary)),
@@ -400,6 +405,9 @@ impl Wire {
             Wire::DcTerminates => ToController::DcTerminates.into(),
             Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
             Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
+            Wire::TaskEnded(resource, agent, failure) => {
+                ToController::TaskEnded { resource, agent, failure }.into()
+            }
             Wire::StuckAgents(agents) => ToController::StuckAgents(agents).into(),
             Wire::DiskFailing(is_failing) => ToController::DiskFailing(is_failing).into(),
             Wire::Units(here, remote) => ToExecutor::Units { here, remote }.into(),

@@ -121,6 +121,15 @@ pub enum ToController {
     StuckAgents(BTreeMap<String, String>),
     /// From the CIB manager: whether it refuses changes because of its disk.
     DiskFailing(bool),
+    /// From the executor: a task has ended without a stop.
+    TaskEnded {
+        /// The id of the task.
+        resource: String,
+        /// Its agent.
+        agent: AgentName,
+        /// Why it has failed; `None` if its lease has ended.
+        failure: Option<String>,
+    },
 }
 
 /// The result of an alert agent.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster_types::log;
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::Pid;
 

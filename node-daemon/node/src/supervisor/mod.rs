@@ -14,6 +14,7 @@ use cluster_configuration::NodeSettings;
 use cluster_configuration::sbd::Sbd;
 use cluster_messages::{Address, Body, Ending, Envelope, NodeId, SubsystemId, Target};
 use cluster_subsystems::fencer::BootMark;
+use cluster_types::log;
 use fencing::watchdog::{HostReset, SelfReset, parse_panic_action};
 
 /// Subsystems in the order in which they are started, after messaging; they are stopped in reverse.

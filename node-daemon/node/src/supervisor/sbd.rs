@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use cluster_client::supervisor::Supervisor;
 use cluster_configuration::sbd::{Sbd, StartSync};
+use cluster_types::log;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{News, failed_start};

@@ -1,14 +1,17 @@
-//! Runs all subsystems as threads of one process. If one fails, all end.
+//! Runs all subsystems as threads of one process. If one fails, all end; only an embedded node restarts its controller
+//! and its fencer, which give up after a pause.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use cluster_configuration::sbd::Sbd;
 use cluster_messages::{Ending, SubsystemId};
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use super::instance::{self, Instance};
@@ -16,12 +19,16 @@ use super::watchdog::{self, Guard};
 use super::{
     DISCONNECTED, News, ORDER, PANIC, boot_mark, send_news, status, stop_envelope, wait_limit,
 };
+use crate::tasks::guard::LeaseClock;
 use crate::wiring::event_loop::EventLoop;
 use crate::wiring::ring::{CallHandler, RingLoop, SupervisorRequest};
 use crate::wiring::{
-    Agents, Clock, Mail, Mailboxes, NodeSettings, Outbox, attribute_snapshot, definitions,
+    Clock, Mail, Mailboxes, NodeSettings, Outbox, Program, attribute_snapshot, definitions,
     priority, subsystems,
 };
+
+/// A subsystem that fails sooner after its restart has not been paused.
+const SHORTEST_LIFE: Duration = Duration::from_secs(2);
 
 /// Takes a state directory for a node that runs its own messaging.
 pub fn claim(state: &Path) -> io::Result<Instance> {
@@ -83,13 +90,21 @@ impl Spawner {
         node: &NodeSettings,
         clock: Clock,
         tell: Box<dyn Fn(SupervisorRequest) + Send>,
-        calls: Option<CallHandler>,
+        embedded: Option<(&Program, CallHandler)>,
     ) -> io::Result<Arc<Mailboxes>> {
         cluster_subsystems::transport::make_private(&node.state)?;
-        let ring = RingLoop::start_in(node, clock, calls)
+        let (program, calls) = embedded.unzip();
+        let mut ring = RingLoop::start_in(node, clock, calls)
             .map_err(|error| io::Error::other(error.to_string()))?
             .with_checks(cluster_admin::preflight::RELOAD)
             .telling(tell);
+        if let Some(program) = program {
+            program.lease_clock.get_or_init(|| LeaseClock::following(|| ring.time()));
+            if program.agents.tasks.names().next().is_some() {
+                let tasks = program.tasks.clone();
+                ring.observe_task_lease(move |lease| tasks.set_lease(lease));
+            }
+        }
         attribute_snapshot::discard(node);
         definitions::discard_remote(node);
         let (mailboxes, node) = (Mailboxes::new(node.id), node.clone());
@@ -119,6 +134,8 @@ pub struct Threads {
     spawner: Spawner,
     receiver: Receiver<News>,
     guard: Option<Guard>,
+    clock: Clock,
+    program: Option<Program>,
 }
 
 impl Threads {
@@ -127,21 +144,30 @@ impl Threads {
         Threads::start_with(node, sbd, None)
     }
 
-    /// `program` is what takes the place of the daemon's binary in an embedded node.
+    /// `embedded` is what takes the place of the daemon's binary in an embedded node.
     pub(crate) fn start_with(
         node: &NodeSettings,
         sbd: Option<&Sbd>,
-        program: Option<(Agents, CallHandler)>,
+        embedded: Option<(&Program, CallHandler)>,
     ) -> io::Result<Threads> {
-        let (clock, (agents, calls)) = (Clock::start(), program.unzip());
+        let (clock, program) =
+            (Clock::start(), embedded.as_ref().map(|(program, _)| Program::clone(program)));
         let (news, receiver) = channel();
         let spawner = Spawner { news: news.clone(), cause: Arc::default() };
         let tell = move |request| match request {
             SupervisorRequest::FollowLog => {} // it is the same process
             SupervisorRequest::ShutDown => send_news(&news, News::Stop),
         };
-        let mailboxes = spawner.ring(node, clock, Box::new(tell), calls)?;
-        let mut threads = Threads { node: node.clone(), mailboxes, spawner, receiver, guard: None };
+        let mailboxes = spawner.ring(node, clock, Box::new(tell), embedded)?;
+        let mut threads = Threads {
+            node: node.clone(),
+            mailboxes,
+            spawner,
+            receiver,
+            guard: None,
+            clock,
+            program,
+        };
         for subsystem in ORDER {
             if subsystem == SubsystemId::Controller {
                 sbd.map_or(Ok(()), |sbd| super::sbd::await_ping(sbd, node, &threads.receiver))?;
@@ -152,24 +178,20 @@ impl Threads {
                         Ok(mailboxes)
                     })?);
             }
-            threads.start_subsystem(subsystem, clock, agents.clone())?;
+            threads.start_subsystem(subsystem)?;
         }
         log::info!("supervisor: node {} ({}) started", node.name, node.id);
         Ok(threads)
     }
 
     /// Returns when the subsystem runs.
-    fn start_subsystem(
-        &self,
-        subsystem: SubsystemId,
-        clock: Clock,
-        agents: Option<Agents>,
-    ) -> io::Result<()> {
+    fn start_subsystem(&self, subsystem: SubsystemId) -> io::Result<()> {
+        let (clock, program) = (self.clock, self.program.clone());
         let (running, is_running) = channel();
         let (inside, node) = (EventLoop::new()?.announcing(running), self.node.clone());
         self.mailboxes.open(subsystem, inside.mailbox());
         self.spawner.spawn(subsystem, &self.mailboxes, move |mailboxes| {
-            subsystems::run_with(subsystem, &node, clock, mailboxes, inside, agents)
+            subsystems::run_with(subsystem, &node, clock, mailboxes, inside, program)
         })?;
         is_running.recv().map_err(|_| {
             self.receiver.iter().find(|news| matches!(news, News::Ended(..)));
@@ -194,7 +216,7 @@ impl Threads {
 
     /// Runs the node until it has shut down, or a subsystem fails.
     pub fn run(mut self) -> Result<(), Failure> {
-        let mut stopping = false;
+        let (mut stopping, mut restarts) = (false, BTreeMap::<SubsystemId, Instant>::new());
         loop {
             match self.receiver.recv().unwrap_or(News::Abort) {
                 News::HangUp | News::Hangs(_) => {}
@@ -214,6 +236,22 @@ impl Threads {
                     if stopping && subsystem != SubsystemId::Messaging =>
                 {
                     return Ok(());
+                }
+                News::Ended(
+                    subsystem @ (SubsystemId::Controller | SubsystemId::Fencer),
+                    Ending::Failed,
+                ) if self.program.is_some()
+                    && self.spawner.cause.get().is_none()
+                    && restarts
+                        .get(&subsystem)
+                        .is_none_or(|last| last.elapsed() > SHORTEST_LIFE) =>
+                {
+                    restarts.insert(subsystem, Instant::now());
+                    self.start_subsystem(subsystem)
+                        .map_err(|error| self.failure(1, error.to_string()))?;
+                    if stopping && subsystem == SubsystemId::Controller {
+                        self.mailboxes.post(stop_envelope(self.node.id, subsystem));
+                    }
                 }
                 News::Ended(subsystem, ending) => {
                     let is_messaging = subsystem == SubsystemId::Messaging;

@@ -6,6 +6,7 @@ use std::{fs, io};
 use cib_model::Document;
 use cluster_subsystems::attributes::Attributes;
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 
 use super::NodeSettings;
 

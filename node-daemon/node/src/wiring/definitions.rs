@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use cluster_controller::Controller;
 use cluster_subsystems::transport::make_private;
+use cluster_types::log;
 
 use super::NodeSettings;
 use super::attribute_snapshot::{remove, write};

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use cluster_messages::{Address, Body, Ending, Envelope, NodeId, Outputs, Subsystem, SubsystemId};
 use cluster_subsystems::transport::incoming::Incoming;
 use cluster_subsystems::transport::mailbox::{Gathering, Gone, Inbox, Mail, Mailbox, Outbox};
+use cluster_types::log;
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 

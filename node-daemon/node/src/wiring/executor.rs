@@ -1,44 +1,82 @@
-//! The executor subsystem of an embedded node, which also runs the program's Rust resources.
+//! The executor subsystem of an embedded node, which also runs the program's Rust resources and tasks.
 
-use std::io;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{fs, io};
 
 use cluster_messages::{Envelope, Now, Outputs, Subsystem, SubsystemId};
 use cluster_subsystems::attributes::update;
 use cluster_subsystems::executor::{ExecutorSubsystem, RealExecutor};
+use cluster_types::log;
+use lrm::executor::RunEnd;
 use lrm::in_process::Workers;
-use lrm::operation::ResourceId;
 use mio::Registry;
 
 use super::event_loop::PolledSubsystem;
-use super::{Agents, Clock};
+use super::{Clock, NodeSettings, Program, attribute_snapshot};
+use crate::crashes::Crashes;
+use crate::tasks::guard::{self, LeaseClock};
+
+/// In the state directory. The number is that of the format.
+const CRASHES_FILE: &str = "crashes.v1";
 
 pub(super) struct Executor {
     node: String,
     subsystem: ExecutorSubsystem<RealExecutor>,
     workers: Workers,
-    unstopped: Arc<OnceLock<Vec<ResourceId>>>,
+    crashes: Crashes,
+    program: Program,
     clock: Clock,
+    lease_clock: LeaseClock,
 }
 
 impl Executor {
     pub fn new(
-        node: &str,
+        node: &NodeSettings,
         mut subsystem: ExecutorSubsystem<RealExecutor>,
-        agents: Agents,
+        program: Program,
         clock: Clock,
-    ) -> Executor {
+    ) -> io::Result<Executor> {
         let driver = subsystem.local_mut().driver_mut();
-        driver.set_own_fence_agents(agents.fence_devices.into_keys().collect());
-        let mut workers = Workers::new(node, driver.waker());
-        workers.factories = agents.resources;
-        Executor { node: node.to_owned(), subsystem, workers, unstopped: agents.unstopped, clock }
+        driver.set_own_fence_agents(program.agents.fence_devices.keys().cloned().collect());
+        let mut workers = Workers::new(&node.name, driver.waker());
+        workers.factories = program.agents.resources.clone();
+        let path = node.state.join(CRASHES_FILE);
+        let stored = fs::read(&path).unwrap_or_default();
+        let save = move |record: &[u8]| {
+            if let Err(error) = attribute_snapshot::write(&path, record) {
+                log::warn!(
+                    "executor: failed to write {}: {error}; a crash may be miscounted",
+                    path.display()
+                );
+            }
+        };
+        let crashes = Crashes::new(&node.name, clock.now().epoch(), &stored, Box::new(save));
+        program.tasks.executor.get_or_init(|| driver.waker());
+        let lease_clock = *program.lease_clock.wait();
+        guard::spawn(program.tasks.clone(), lease_clock)?;
+        Ok(Executor {
+            node: node.name.clone(),
+            subsystem,
+            workers,
+            crashes,
+            program,
+            clock,
+            lease_clock,
+        })
     }
 
     /// A result can release an operation that has waited for it.
     fn turn_workers(&mut self, now: Now, out: &mut Outputs) {
-        while self.workers.turn(self.subsystem.local_mut().driver_mut()) {
+        loop {
+            self.crashes.observe(now, out);
+            let (driver, tasks) = (self.subsystem.local_mut().driver_mut(), &self.program.tasks);
+            if !self
+                .workers
+                .turn(driver, |invocation| tasks.begin(self.lease_clock.now(), invocation))
+            {
+                let Some((run, outcome)) = tasks.poll_result(out) else { return };
+                driver.ended(run, RunEnd::Answered(outcome));
+            }
             while let Some((name, value)) = self.workers.poll_attribute() {
                 update(&self.node, &name, value.as_deref(), out);
             }
@@ -57,6 +95,7 @@ impl Subsystem for Executor {
     }
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
+        self.crashes.handle(now, &envelope.body, out);
         self.subsystem.handle(now, envelope, out);
         self.turn_workers(now, out);
     }
@@ -71,7 +110,11 @@ impl Subsystem for Executor {
             Duration::ZERO => Duration::ZERO,
             wait => self.clock.began().elapsed() + wait,
         });
-        deadline.into_iter().chain(self.subsystem.poll_timeout()).min()
+        deadline
+            .into_iter()
+            .chain(self.subsystem.poll_timeout())
+            .chain(self.crashes.poll_timeout())
+            .min()
     }
 }
 
@@ -84,7 +127,8 @@ impl PolledSubsystem for Executor {
 impl Drop for Executor {
     /// The process goes on, so what would have ended with it must be ended here.
     fn drop(&mut self) {
-        let _ = self.unstopped.set(self.workers.stop_all());
+        self.program.tasks.close(self.lease_clock.now());
+        let _ = self.program.unstopped.set(self.workers.stop_all());
         self.subsystem.local_mut().driver_mut().end_agents();
     }
 }

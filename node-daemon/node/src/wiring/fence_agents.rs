@@ -24,7 +24,7 @@ use crate::{Context, FenceDevice};
 
 /// Above the tokens of agent processes.
 const RETURNED: Token = Token(usize::MAX - 1);
-const METADATA: &str = "<resource-agent name='rust'><parameters><parameter name='plug'/></parameters><actions>\
+pub(crate) const METADATA: &str = "<resource-agent name='rust'><parameters><parameter name='plug'/></parameters><actions>\
     <action name='on'/><action name='off'/><action name='reboot'/><action name='monitor'/></actions></resource-agent>";
 
 /// A device and the target of a call, if it has one.

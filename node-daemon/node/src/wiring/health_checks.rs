@@ -5,6 +5,7 @@ use std::{fs, io, thread};
 
 use cluster_controller::Controller;
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use super::NodeSettings;

@@ -7,6 +7,7 @@
 use cluster_configuration::NodeSettings;
 use cluster_configuration::settings::Scheduling;
 use cluster_messages::SubsystemId;
+use cluster_types::log;
 use lrm::driver::{run_as_nice, run_first};
 
 /// The nice value of those that may calculate for long: nine times as much of a processor as an ordinary thread.

@@ -22,6 +22,7 @@ use cluster_subsystems::fencer::{BootMark, FencerSubsystem, RealAgents, Watchdog
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_subsystems::scheduler::inputs::InputFiles;
 use cluster_subsystems::transport::make_private;
+use cluster_types::log;
 use fencing::process::{ProcessDriver, SecretStore};
 use lrm::driver::{AgentPaths, DriverConfig};
 use lrm::remote::KEY_FILE;
@@ -33,7 +34,9 @@ use super::activity::Activity;
 use super::event_loop::{EventLoop, FIRST_TOKEN, PolledSubsystem};
 use super::executor::Executor;
 use super::fence_agents::AllAgents;
-use super::{Agents, Clock, Mail, NodeSettings, Outbox, attribute_snapshot, definitions, priority};
+use super::{
+    Clock, Mail, NodeSettings, Outbox, Program, attribute_snapshot, definitions, priority,
+};
 
 impl PolledSubsystem for CibManager {}
 impl PolledSubsystem for Attributes {}
@@ -92,19 +95,21 @@ pub fn run(
     run_with(subsystem, node, clock, outbox, inside, None)
 }
 
-/// `agents` are those of the program that embeds the node, if one does.
+/// `program` is the one that embeds the node, if one does.
 pub(crate) fn run_with(
     subsystem: SubsystemId,
     node: &NodeSettings,
     clock: Clock,
     outbox: &dyn Outbox,
     inside: EventLoop,
-    agents: Option<Agents>,
+    program: Option<Program>,
 ) -> io::Result<Ending> {
     let (me, name) = (node.id, node.name.as_str());
     let seed = fastrand::u64(..);
     priority::take(subsystem, node);
     let inside = match subsystem {
+        // It holds the program's resources, so it cannot restart. The next controller takes its results.
+        SubsystemId::Executor if program.is_some() => inside,
         // The others only answer.
         SubsystemId::Controller | SubsystemId::Executor | SubsystemId::Fencer => {
             inside.detecting_stalls(node.clone())
@@ -181,16 +186,16 @@ pub(crate) fn run_with(
             let ciphers = variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
             let links = NetworkLinks::new(name, key.into(), &ciphers);
             let executor = |local| ExecutorSubsystem::new(name, local).with_links(Box::new(links));
-            match agents {
+            match program {
                 None => inside.run(
                     me,
                     clock,
                     outbox,
                     executor(local).with_checks("/proc/self/exe".into()),
                 ),
-                Some(agents) => {
+                Some(program) => {
                     let executor = executor(local.with_rust_resources());
-                    inside.run(me, clock, outbox, Executor::new(name, executor, agents, clock))
+                    inside.run(me, clock, outbox, Executor::new(node, executor, program, clock)?)
                 }
             }
         }
@@ -201,7 +206,7 @@ pub(crate) fn run_with(
             let processes = ProcessDriver::new(&node.fence_agents, secrets.clone(), FIRST_TOKEN);
             let processes = processes.with_environment(environment);
             let programs = RealAgents::new(processes, inside.registry())?;
-            let devices = agents.map(|agents| agents.fence_devices).unwrap_or_default();
+            let devices = program.map(|program| program.agents.fence_devices).unwrap_or_default();
             let agents = AllAgents::new(name, programs, devices, secrets, inside.registry())?;
             let fencer = FencerSubsystem::new(me, name, agents, seed).map_err(io::Error::other)?;
             let fencer = fencer.with_watchdog(watchdog_time(node)).with_zone(LOCAL);

@@ -5,4 +5,6 @@ mod failover;
 mod guest;
 mod operating;
 mod settings;
+mod tasks;
 mod tutorial;
+mod versions;

@@ -12,6 +12,7 @@ use cluster_messages::{
     AttributesRequest, CibError, CibOperation, CibRequest, CibUpdate, Now, Outputs, Scope,
     SharedDocument, SubsystemId,
 };
+use cluster_types::log;
 
 use super::Attributes;
 

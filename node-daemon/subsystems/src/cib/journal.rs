@@ -16,6 +16,7 @@ use cib_model::patch::{Change, Patch};
 use cib_model::{Document, digest};
 use cluster_messages::QuorateVersion;
 use cluster_messages::mutation::{Mutation, planted};
+use cluster_types::log;
 
 use super::directory::{Directory, OpenFile};
 

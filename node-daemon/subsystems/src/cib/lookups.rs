@@ -5,6 +5,7 @@ use std::time::Duration;
 use cib_model::manager::{CibRequest, Input};
 use cluster_ipc::accounts::{self, Account, Accounts, Key};
 use cluster_messages::{Address, CibAnswer, CibError, Now, Outputs};
+use cluster_types::log;
 
 use super::CibManager;
 

@@ -28,6 +28,7 @@ use cluster_messages::{
     Address, Body, CibAnswer, CibError, CibOperation, CibOutdated, Ending, Envelope, GroupView,
     Membership, NodeId, Now, Outputs, Stable, Subsystem, SubsystemId, ToController,
 };
+use cluster_types::log;
 
 use self::backlog::Backlog;
 use crate::fencer::WatchdogCheck;

@@ -10,6 +10,7 @@ use cib_model::manager::LocalChanges;
 use cib_model::{Document, digest};
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::{QuorateVersion, SharedPatch};
+use cluster_types::log;
 
 use super::directory::{Directory, OpenFile, SystemDirectory};
 use super::journal::{self, Journal, Journals, Record, Turn};

@@ -10,6 +10,7 @@ use cib_model::Document;
 use cib_model::manager::LocalChanges;
 use cib_model::patch::versioned;
 use cluster_messages::{QuorateVersion, SharedPatch};
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use super::journal::Record;

@@ -5,6 +5,7 @@ use cib_model::{Document, Element};
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::Message;
 use cluster_messages::{AttributesAnswer, AttributesRequest, Outputs, SharedDocument, SubsystemId};
+use cluster_types::log;
 
 use super::authority::Right;
 use super::session::SessionId;

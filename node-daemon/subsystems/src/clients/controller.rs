@@ -6,6 +6,7 @@ use cluster_messages::{
     AgentName, CibAnswer, CibOperation, CibRequest, CibUpdate, ControllerAnswer, ControllerRequest,
     NodeId, Now, Outputs, PeerListing, Scope, SubsystemId, ToController,
 };
+use cluster_types::log;
 
 use super::authority::{Permit, Right};
 use super::envelope::{Answerer, Request};

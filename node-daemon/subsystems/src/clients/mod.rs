@@ -34,6 +34,7 @@ use cluster_ipc::endpoint::Endpoint;
 use cluster_ipc::frame::flag;
 use cluster_ipc::parts::{self, Message};
 use cluster_messages::{Body, CibError, Envelope, NodeId, Now, Outputs, SubsystemId};
+use cluster_types::log;
 
 use self::authority::{Permit, Right};
 use self::session::Session;

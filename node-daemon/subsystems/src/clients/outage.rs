@@ -4,6 +4,7 @@
 //! list, so their connections are closed, as they would be if a Pacemaker daemon died.
 
 use cluster_messages::{CibAnswer, CibError, Now, Outputs, RelayAnswer, SubsystemId, ToClients};
+use cluster_types::log;
 
 use super::{Clients, Kind};
 

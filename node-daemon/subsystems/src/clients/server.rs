@@ -13,6 +13,7 @@ use cluster_ipc::parts::Assembly;
 pub use cluster_ipc::server::{Authority, CLUSTER_USER, MAX_CONNECTIONS, groups_of};
 use cluster_ipc::server::{ConnectionId, News, Transport};
 use cluster_messages::{Envelope, NodeId, Now, Outputs, Subsystem, SubsystemId};
+use cluster_types::log;
 use mio::Registry;
 use mio::event::Event;
 

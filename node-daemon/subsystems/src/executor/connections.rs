@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_messages::{Now, RemoteNews};
+use cluster_types::log;
 use lrm::agent::{AgentSpec, Standard};
 use lrm::executor::{
     CancelError, Config, EventKind, ExecuteError, Executor, Input, Invocation, OperationResult,

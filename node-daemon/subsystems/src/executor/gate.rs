@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use cib_text::rust;
 use cluster_messages::tenure::{GatedAction, TenureRequest, Terms};
 use cluster_messages::{
     AgentName, ExecutorPlace, ExecutorRequest, Operation, OperationEnd, Outputs,
 };
-use cluster_tenure::Stamp;
 use cluster_tenure::evidence::{self, Evidence, Operations, Outcome};
-use lrm::in_process::{FENCING_TOKEN, PROVIDER};
+use cluster_tenure::{Claim, Stamp};
+use lrm::in_process::FENCING_TOKEN;
 
 /// A request of the controller.
 #[derive(Debug)]
@@ -52,7 +53,8 @@ impl Gate {
             self.queued(&asked.place, operation);
             return Some(asked);
         };
-        let (key, resource) = (operation.key.clone(), operation.resource.clone());
+        let (key, resource) =
+            (operation.key.clone(), claimed(&operation.agent, &operation.resource));
         self.waiting.insert(key.clone(), (asked.place.clone(), operation.clone()));
         TenureRequest::Claim { key, place: asked.place, resource, action, terms: asked.terms }
             .send(out);
@@ -75,7 +77,7 @@ impl Gate {
         if is_granted {
             self.queued(&place, &operation);
             // The last progress is that of this grant, and all nodes agree on the order of grants.
-            if operation.agent.provider.as_deref() == Some(PROVIDER)
+            if operation.agent.provider.as_deref().is_some_and(rust::is_provider)
                 && let Some(token) = self.progress.number()
             {
                 let token = (FENCING_TOKEN.to_owned(), token.to_string());
@@ -120,7 +122,7 @@ impl Gate {
             TenureRequest::Arrived { target, resource: end.resource.clone() }.send(out);
         }
         if !observed.is_empty() || !released.is_empty() {
-            let (place, resource) = (place.clone(), end.resource.clone());
+            let (place, resource) = (place.clone(), claimed(&end.agent, &end.resource));
             let (observed, released) = (observed.to_vec(), released.to_vec());
             TenureRequest::Result { place, resource, observed, released, began }.send(out);
         }
@@ -135,6 +137,12 @@ impl Gate {
 /// A fence device does no harm on two nodes, and a remote node keeps only its latest connection.
 fn needs_claims(agent: &AgentName) -> bool {
     !agent.is_fence_device() && !agent.is_connection()
+}
+
+/// The name in the resource's claims.
+fn claimed(agent: &AgentName, resource: &str) -> String {
+    let is_task = agent.provider.as_deref() == Some(rust::TASK);
+    if is_task { Claim::task(resource).resource } else { resource.to_owned() }
 }
 
 fn gated_action(operation: &Operation) -> Option<GatedAction> {

@@ -7,7 +7,9 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use cib_text::rust;
 use cluster_messages::Now;
+use cluster_types::log;
 use lrm::agent::AgentSpec;
 use lrm::driver::{Driver, DriverConfig, Fencer, LinkMonitor};
 use lrm::executor::{
@@ -203,10 +205,11 @@ impl RealExecutor {
         RealExecutor { gates_units, ..self }
     }
 
-    /// Leaves the operations of `ocf:rust` agents to the caller, who takes them from [`RealExecutor::driver_mut`].
+    /// Leaves the operations of Rust resources and tasks to the caller, who takes them from [`RealExecutor::driver_mut`].
     #[must_use]
     pub fn with_rust_resources(self) -> RealExecutor {
-        RealExecutor { driver: self.driver.with_own_provider(lrm::in_process::PROVIDER), ..self }
+        let driver = self.driver.with_own_provider(rust::RESOURCE).with_own_provider(rust::TASK);
+        RealExecutor { driver, ..self }
     }
 
     pub fn driver_mut(&mut self) -> &mut Driver {

@@ -34,6 +34,7 @@ use cluster_messages::{
     ToExecutor,
 };
 use cluster_tenure::Refusal;
+use cluster_types::log;
 use lrm::agent::AgentSpec;
 use lrm::executor::{Alert, Event, EventKind, FenceAction, OperationResult, RunId};
 use lrm::history;

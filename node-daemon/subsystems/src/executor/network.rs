@@ -9,6 +9,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use cluster_messages::Now;
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use lrm::remote::{ConnectionError, PresharedKey, RemoteExecutor, TlsError};
 use mio::{Interest, Registry, Token};

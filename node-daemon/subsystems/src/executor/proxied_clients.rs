@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use cluster_ipc::frame::flag;
 use cluster_messages::{HiddenText, Outputs, RelayAnswer, RelayedClient, SubsystemId};
+use cluster_types::log;
 use lrm::protocol::{Payload, ProxyMessage};
 
 /// Most of them at a time.

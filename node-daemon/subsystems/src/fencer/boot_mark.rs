@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 
 /// Names the boot of a machine.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";

@@ -29,6 +29,7 @@ use cluster_messages::{
     FenceDevice, FenceRequest, FencerEvent, FencerNotice, FencingTask, Interest, NodeId, Now,
     Outputs, RemoteState, Scope, Subsystem, SubsystemId, ToController, ToFencer,
 };
+use cluster_types::log;
 use fencing::agent::Action;
 use fencing::executor::CallId;
 use fencing::fencer::{Fencer, Input, Notification, Output, Request, Response};

@@ -9,6 +9,7 @@ use cluster_messages::{
     Ending, Membership, NodeId, Now, Outputs, ToFencer, ToWatchdog, WatchdogDuty, WatchdogState,
 };
 use cluster_tenure::State;
+use cluster_types::log;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 
 use super::configuration::watchdog_option;

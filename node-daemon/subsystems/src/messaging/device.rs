@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use cluster_types::log;
 use quorum::device::QuorumDevice;
 use quorum::votes::{DeviceRequest, Input, NodeState, Refusal, Request};
 use quorum::{NodeId, RingId, Votes};

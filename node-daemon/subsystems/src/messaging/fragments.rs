@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cluster_messages::{MAX_FRAME, NodeId, SubsystemId};
+use cluster_types::log;
 
 /// Maximum size of a fragment, in bytes.
 pub const MAX_CHUNK: usize = 256 << 10;

@@ -12,7 +12,7 @@ use cpg::Time;
 use cpg::endpoint::Endpoint;
 use cpg::link::Contact;
 
-use super::Messaging;
+use super::{Confirmations, Messaging};
 
 /// The ping intervals for which an answer counts. On a working link, answers are at most three apart.
 const ANSWER_VALIDITY: u32 = 4;
@@ -51,9 +51,21 @@ impl Lease {
     }
 }
 
+fn confirmations(endpoint: &Endpoint, now: Time) -> Confirmations {
+    let (evidence, protocol) = (endpoint.evidence(), endpoint.node().protocol());
+    let since = |contact: Contact| (contact.node.into(), contact.confirmed.max(evidence.confirmed));
+    Confirmations {
+        ring: protocol.ring().map(|(ring, _)| ring.sequence),
+        tolerance: evidence.tolerance,
+        received: endpoint.contacts(Duration::ZERO, now).map(since).collect(),
+        released: evidence.released,
+    }
+}
+
 impl Messaging {
     /// Reports the lease and the tolerance to the subsystems. Call this whenever the endpoint has run.
     pub(crate) fn check_lease(&mut self, endpoint: &Endpoint, now: Time) {
+        self.check_task_lease(now, || confirmations(endpoint, now));
         if now < self.lease.next_check {
             return;
         }

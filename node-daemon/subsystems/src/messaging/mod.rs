@@ -66,6 +66,7 @@ pub mod reload;
 mod reloading;
 mod sending;
 pub mod services;
+mod task_lease;
 mod tenures;
 mod verdict;
 mod waiting;
@@ -73,6 +74,7 @@ mod waiting;
 pub use cluster_ipc::control::report::{GroupReport, LinkReport, NodeReport, RingName, RingReport};
 pub use fragments::{Fragments, MAX_CHUNK, split};
 pub use orders::DeviceChange;
+pub use task_lease::{Confirmations, TaskLease};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -159,6 +161,7 @@ pub struct Messaging {
     tenures: Tenures,
     recorder: Recorder,
     lease: lease::Lease,
+    task_leases: task_lease::TaskLeases,
     calls: calls::Calls,
     releases: releases::Releases,
     /// Of each piece of a message of this node that came to its CIB manager and is not known to be everywhere:
@@ -215,6 +218,7 @@ impl Messaging {
             tenures: Tenures::new(me),
             recorder: Recorder::default(),
             lease: lease::Lease::default(),
+            task_leases: task_lease::TaskLeases::default(),
             calls: calls::Calls::default(),
             releases: releases::Releases::default(),
             unstable: VecDeque::new(),
@@ -401,10 +405,16 @@ impl Messaging {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let device = self.device.as_ref().and_then(Device::poll_timeout);
         let names = self.names.awaited(&self.membership.members);
-        [self.votes.poll_timeout(), device, names, self.reloads.poll_timeout()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.votes.poll_timeout(),
+            device,
+            names,
+            self.reloads.poll_timeout(),
+            self.task_leases.poll_timeout(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// A node's name, or its id if it is not in the configuration.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_messages::{NodeId, NodeName};
+use cluster_types::log;
 
 /// Before a name, among the votes' messages, none of which looks like it.
 const TELLS: &[u8] = b"the name of this node is ";

@@ -70,6 +70,7 @@ impl Messaging {
             .into_iter()
             .for_each(|node| self.tenures.gate.expect_newcomer(node));
         self.configured = configured;
+        self.task_leases.set_votes(&nodes);
         self.names.complete(&mut self.configured);
         self.membership.configured.clone_from(&self.configured);
         let reload = votes::Input::Reload { section, nodes };

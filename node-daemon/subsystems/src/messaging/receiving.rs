@@ -1,13 +1,14 @@
 //! Delivery of messages from the ring to local subsystems.
 
 use cluster_messages::{GroupView, NodeId, Now, Parcel, Sealed, Stable, SubsystemId, Target};
+use cluster_types::log;
 use cpg::group::{ClientId, Event, View};
 use cpg::node::NodeEvent;
 use quorum::votes;
 
 use super::fragments::whole;
 use super::orders::KILL;
-use super::{Connection, Messaging, Speaker, TENURES, calls, releases, reloading};
+use super::{Connection, Messaging, Speaker, TENURES, calls, releases, reloading, task_lease};
 
 impl Messaging {
     /// Handles an event from the CPG node.
@@ -43,6 +44,9 @@ impl Messaging {
                     TENURES if self.ring_events_message(sender, &message.payload) => {}
                     TENURES if message.payload.first() == Some(&releases::MARK) => {
                         self.release_announced(sender, &message.payload[1..]);
+                    }
+                    TENURES if message.payload.first() == Some(&task_lease::MARK) => {
+                        self.task_leases.announced(now.elapsed, sender, &message.payload[1..]);
                     }
                     TENURES => {
                         self.ask_release(sender);

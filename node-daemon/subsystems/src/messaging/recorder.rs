@@ -10,6 +10,7 @@ use cluster_incident::journal::Journal;
 use cluster_incident::millis;
 use cluster_incident::ring_watch::{RingWatch, Sample};
 use cluster_messages::{NodeId, NodeName, Now, SubsystemId, ToObserver};
+use cluster_types::log;
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 

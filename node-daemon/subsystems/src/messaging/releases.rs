@@ -12,6 +12,7 @@ use bytes::Bytes;
 use cluster_ipc::control::calls::MAX_TIMEOUT;
 use cluster_ipc::control::release::{OLDEST_PEER, RELEASE, is_too_old};
 use cluster_messages::NodeId;
+use cluster_types::log;
 use cpg::protocol::Configuration;
 
 use super::Messaging;

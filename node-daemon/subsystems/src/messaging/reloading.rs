@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use cluster_messages::{NodeId, Now, decode, encode};
+use cluster_types::log;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
 use super::reload::{Input, Output, Reloads};

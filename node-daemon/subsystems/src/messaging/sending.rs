@@ -1,6 +1,7 @@
 //! Sending of messages from local subsystems to the ring.
 
 use cluster_messages::{Body, Envelope, Sealed, SubsystemId, ToMessaging, encode};
+use cluster_types::log;
 use cpg::Guarantee;
 use cpg::node::Node;
 

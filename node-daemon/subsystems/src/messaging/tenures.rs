@@ -11,6 +11,7 @@ use cluster_messages::tenure::{HolderListing, TenureRequest};
 use cluster_messages::{
     GateOutput, NodeId, Now, Parcel, StartGate, SubsystemId, Target, ToMessaging,
 };
+use cluster_types::log;
 use cpg::Guarantee;
 use cpg::protocol::{Configuration, ConfigurationKind};
 
@@ -32,6 +33,8 @@ pub(super) struct Tenures {
     ring: Option<(u64, Vec<NodeId>)>,
     /// Nodes join the group before they vote, so it is complete once quorum is known.
     pub group: Vec<NodeId>,
+    /// The nodes that have left with the change of the ring that is under way.
+    left: Vec<NodeId>,
 }
 
 impl Tenures {
@@ -45,6 +48,7 @@ impl Tenures {
             greeting: None,
             ring: None,
             group: Vec::new(),
+            left: Vec::new(),
         }
     }
 
@@ -90,12 +94,21 @@ impl Messaging {
         if configuration.kind == ConfigurationKind::Transitional {
             self.tenures.group.retain(|node| members.contains(node));
             self.tenures.ring = None;
+            self.tenures.left.extend(configuration.left.iter().map(|node| NodeId::from(*node)));
             self.tenures.gate.suspend();
         } else {
             if let Some(store) = self.tenures.store_ring_time.as_mut().filter(|_| members.len() > 1)
             {
                 store(self.tenures.now.wall);
             }
+            // Only now has the gate all grants of the last ring.
+            if std::mem::take(&mut self.tenures.left)
+                .into_iter()
+                .any(|node| self.tenures.gate.may_run_task(node))
+            {
+                self.task_leases.holder_lost();
+            }
+            self.task_leases.ring_installed(self.tenures.now.elapsed, configuration.ring.sequence);
             self.tenures.ring = Some((configuration.ring.sequence, members));
             self.install_view();
         }
@@ -141,6 +154,7 @@ impl Messaging {
         if let Some(bytes) = greeting.take_if(|_| is_complete || !self.votes.is_synchronising()) {
             self.tenures.outbox.push_back((Guarantee::Agreed, releases::announcement()));
             self.tenures.send(Guarantee::Agreed, bytes);
+            self.task_leases.group_completed();
         }
     }
 

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cluster_messages::{NodeId, Now};
+use cluster_types::log;
 use cpg::node::Node;
 use cpg::protocol::{Configuration, ConfigurationKind};
 use quorum::notice::{Notice, Severity};

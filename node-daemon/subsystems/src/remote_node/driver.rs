@@ -11,6 +11,7 @@ use cluster_ipc::Place;
 use cluster_messages::{
     Address, Body, Envelope, NodeId, Now, Outputs, Subsystem, SubsystemId, Target,
 };
+use cluster_types::log;
 use fencing::watchdog::{WatchdogMismatch, check_own_watchdog};
 use lrm::driver::run_first;
 use lrm::remote::{Connection, PresharedKey, listen};

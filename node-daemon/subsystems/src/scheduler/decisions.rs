@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cib_text::without_number;
-use log::Level;
+use cluster_types::log::{self, Level};
 use policy_engine::Plan;
 
 /// The lines about the last transition that describe a lasting state.

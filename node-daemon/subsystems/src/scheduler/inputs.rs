@@ -16,6 +16,7 @@ use std::time::Duration;
 use cib_model::{CibVersion, Version};
 use cluster_messages::SharedDocument;
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 
 use crate::clients::legacy::for_old_clients;
 use crate::ownership::share;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::thread;
 
 use cluster_messages::{Envelope, SubsystemId};
+use cluster_types::log;
 
 pub use crate::transport::frame::frame;
 use crate::transport::incoming::Incoming;

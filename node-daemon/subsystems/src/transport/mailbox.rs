@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cluster_messages::{Envelope, NodeId, Parcel, Sealed, SubsystemId, Target};
+use cluster_types::log;
 use mio::Waker;
 
 use crate::transport::frame::frame;

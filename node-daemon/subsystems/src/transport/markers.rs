@@ -5,6 +5,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::{fs, io, thread};
 
 use cluster_messages::SubsystemId;
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 use crate::transport::make_private;

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use cluster_messages::{Address, NodeId, Parcel, Sealed, SubsystemId, decode};
+use cluster_types::log;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
 use rustix::net::sockopt::socket_peercred;

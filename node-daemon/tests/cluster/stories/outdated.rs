@@ -29,7 +29,8 @@ pub fn late_results(seed: u64) {
     let TransitionKey { action, transition, uuid, .. } = TransitionKey::parse(&awaited).unwrap();
     let earlier = format!("{action}:{}:0:{uuid}", transition - 1);
     let late = result("s", [("transition-key", &*earlier), ("rc-code", "0"), ("op-status", "0")]);
-    scene.world.deliver(scene.dc(), SubsystemId::Controller, late);
+    let dc = scene.dc();
+    scene.world.deliver(dc, SubsystemId::Controller, late);
     scene.run(2.0);
     assert_eq!(scene.did("d", "start"), []);
     scene.finish();
@@ -74,12 +75,12 @@ fn an_offer_that_overtakes_the_news_of_its_ring_is_accepted() {
     each_seed(|seed| {
         let mut scene = Bed::three().settled(seed);
         let (dc, node) = (scene.dc(), scene.other_than(&[]));
+        let now = Now { elapsed: scene.world.now, ..Now::default() };
         let sim = scene.world.nodes.get_mut(&node).unwrap();
         let whole = sim.membership().clone();
         let without_dc = Membership { members: vec![node], ..whole.clone() };
         let offer =
             ControllerPeer::JoinOffer { round: 9, leaving: false, feature_set: "3.20.5".into() };
-        let now = Now { elapsed: scene.world.now, ..Now::default() };
         for body in [without_dc.into(), Body::from(Box::new(offer)), whole.into()] {
             let (from, to) = (
                 Address { node: dc, subsystem: SubsystemId::Controller },

@@ -163,7 +163,7 @@ fn who_waits_for_a_dc_is_let_in_with_the_verdict_on_the_common_ring() {
             scene
                 .until("it waits", |world| world.nodes[&node].controller.state() == State::Pending);
             scene.world.fault(Fault::Heal);
-            scene.until("one ring", World::is_one_ring);
+            scene.until("one ring", |world| world.is_one_ring());
             let soon = scene.world.now + Duration::from_millis(500);
             let welcome = |world: &World| world.nodes[&node].controller.dc() == Some(dc);
             assert!(scene.world.run_until(soon, welcome), "{}", scene.world.states());

@@ -64,7 +64,7 @@ impl Player {
             cib
         });
         world.mend();
-        assert!(wait(&mut world, 60, World::is_stable), "the cluster does not form");
+        assert!(wait(&mut world, 60, |world| world.is_stable()), "the cluster does not form");
         let dc = world.nodes[&id(1)].controller.dc().unwrap().get();
         let names = Names::new(history, dc as usize, REMOTE as usize, AGENT);
         Player { world, names, failures: Vec::new(), prepared: 0, fencings: None }

@@ -25,7 +25,7 @@ pub enum Command {
 
 impl World {
     pub(super) fn administer(&mut self, node: NodeId, command: Command) {
-        if !self.nodes.contains_key(&node) {
+        if !self.core.nodes.contains_key(&node) {
             return;
         }
         match command {
@@ -65,7 +65,7 @@ impl World {
 
     fn note_maintenance(&mut self, scope: Option<NodeId>, on: bool) {
         if !on {
-            self.reality.lock().unwrap().exemptions.maintenance_ended.insert(scope, self.now);
+            self.reality.lock().unwrap().exemptions.maintenance_ended.insert(scope, self.core.now);
         }
     }
 
@@ -89,7 +89,7 @@ impl World {
             let resource = history.xml_id()?.to_owned();
             Some(ControllerRequest::CleanUp { token: 0, node: host, resource, agent: None })
         };
-        let failed = self.nodes[&node].cib.document().elements().filter(|history| {
+        let failed = self.core.nodes[&node].cib.document().elements().filter(|history| {
             history.name() == "lrm_resource" && history.children_named("lrm_rsc_op").any(is_failure)
         });
         let requests: Vec<_> = failed.filter_map(request).collect();

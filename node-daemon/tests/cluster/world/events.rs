@@ -12,7 +12,7 @@ use cluster_incident::{format, millis};
 use cluster_messages::{Body, NodeId, Outputs, SubsystemId, ToMessaging, ToObserver};
 use cluster_subsystems::messaging::Messaging;
 
-use super::{EPOCH, World, name};
+use super::{EPOCH, Simulated, World, name};
 
 type Lines = Arc<Mutex<Vec<(Stream, Arc<str>)>>>;
 

@@ -7,7 +7,7 @@ use cluster_subsystems::cib::CibManager;
 use cluster_subsystems::executor::ExecutorSubsystem;
 
 use super::remote::VirtualLinks;
-use super::{Command, Event, Traced, VirtualStore, World, attributes, name, with};
+use super::{Command, Event, Simulated, Traced, VirtualStore, World, attributes, name, with};
 use crate::agents::{Delay, FenceMode, VirtualExecutor};
 
 /// How long a subsystem may be silent before it is ended.
@@ -111,7 +111,7 @@ impl Fault {
 impl World {
     /// A stalled subsystem handles no message or timer. Unlike after [`Fault::Hang`], it is not restarted.
     pub fn set_stalled(&mut self, node: NodeId, subsystem: SubsystemId, is_stalled: bool) {
-        let hanging = &mut self.nodes.get_mut(&node).expect("a running node").hanging;
+        let hanging = &mut self.core.nodes.get_mut(&node).expect("a running node").hanging;
         assert!(if is_stalled { hanging.insert(subsystem) } else { hanging.remove(&subsystem) });
     }
 
@@ -120,19 +120,19 @@ impl World {
         if with(subsystem).contains(&SubsystemId::Controller) {
             self.trace_if_dc(node);
         }
-        let (time, seed, own) = (self.time(), self.random.u64(..), name(node));
-        let disk = self.disks[&node].clone();
+        let (time, seed, own) = (self.time(), self.core.random.u64(..), name(node));
+        let disk = self.core.disks[&node].clone();
         let (mut anew, mut fencer) =
             (Some(self.controller(node, seed)), Some(self.fencer(node, seed)));
-        let Some(sim) = self.nodes.get_mut(&node) else { return };
+        let Some(sim) = self.core.nodes.get_mut(&node) else { return };
         for subsystem in with(subsystem) {
-            sim.messaging.detach(*subsystem, &mut sim.ring, time);
+            sim.ring.messaging.detach(*subsystem, &mut sim.ring.node, time);
             sim.inboxes.remove(subsystem);
             sim.gone.insert(*subsystem);
             sim.hanging.remove(subsystem);
             match subsystem {
                 SubsystemId::Cib => {
-                    if self.random.bool() {
+                    if self.core.random.bool() {
                         // The process had handed it to the system already.
                         disk.lock().unwrap().sync();
                     } else {
@@ -144,7 +144,7 @@ impl World {
                 }
                 SubsystemId::Attributes => {
                     sim.attributes =
-                        attributes(node, &sim.attribute_snapshot).large_above(self.large_above)
+                        attributes(node, &sim.own.attribute_snapshot).large_above(self.large_above)
                 }
                 SubsystemId::Fencer => {
                     let fencer = fencer.take().unwrap();
@@ -162,7 +162,7 @@ impl World {
                     };
                 }
                 SubsystemId::Executor => {
-                    sim.executor.local_mut().orphan(self.now);
+                    sim.executor.local_mut().orphan(self.core.now);
                     let local = VirtualExecutor::new(node, self.reality.clone());
                     let links = VirtualLinks::new(node, self.lines.clone());
                     sim.executor = ExecutorSubsystem::new(&own, local).with_links(Box::new(links));
@@ -172,14 +172,14 @@ impl World {
                     sim.controller = anew.take().expect("one controller ends at a time");
                     // A new process has used no time yet.
                     sim.cpu = Duration::ZERO;
-                    sim.fence_answers.clear();
+                    sim.own.fence_answers.clear();
                 }
             }
         }
         if with(subsystem).contains(&SubsystemId::Fencer) {
             let cuts = self.reality.lock().unwrap().power_cuts.clone();
             for cut in cuts.into_iter().filter(|cut| cut.node == node) {
-                self.schedule(cut.at, Event::OrphanedFenceAgent(cut));
+                self.core.schedule(cut.at, Event::OrphanedFenceAgent(cut));
             }
         }
         if with(subsystem).contains(&SubsystemId::Cib) {
@@ -193,11 +193,11 @@ impl World {
         for subsystem_id in with(subsystem_id) {
             let now = self.moment(node);
             let mut out = Outputs::default();
-            let Some(sim) = self.nodes.get_mut(&node) else { return };
+            let Some(sim) = self.core.nodes.get_mut(&node) else { return };
             if !sim.gone.remove(subsystem_id) {
                 continue;
             }
-            sim.messaging.attach(*subsystem_id);
+            sim.ring.messaging.attach(*subsystem_id);
             if let Some(subsystem) = sim.subsystem(*subsystem_id) {
                 subsystem.start(now, &mut out);
             }
@@ -214,17 +214,17 @@ impl World {
     pub fn kill(&mut self, node: NodeId) {
         self.trace_if_dc(node);
         self.trace(node, Traced::PoweredOff);
-        self.paused.remove(&node);
-        self.stored_claims.remove(&node);
-        self.definitions.remove(&node);
-        self.events.lose_power(node, self.now);
+        self.core.paused.remove(&node);
+        self.core.stored_claims.remove(&node);
+        self.core.definitions.remove(&node);
+        self.events.lose_power(node, self.core.now);
         // Also what a node left behind that is gone already.
         self.reality.lock().unwrap().power_lost(node);
-        if self.nodes.remove(&node).is_none() {
+        if self.core.nodes.remove(&node).is_none() {
             return;
         }
         self.note(format!("kill {node}"));
-        self.disks[&node].lock().unwrap().lose_power();
+        self.core.disks[&node].lock().unwrap().lose_power();
         self.excuse_lost_quorum(node);
         self.disconnect(node);
     }
@@ -242,7 +242,7 @@ impl World {
         drop(reality);
         self.fault(Fault::Heal);
         self.fault(Fault::Fencing(true));
-        for node in self.everyone.clone() {
+        for node in self.core.everyone.clone() {
             self.fill_disk(node, false);
             self.start(node);
         }
@@ -259,33 +259,33 @@ impl World {
             Fault::CutLine(node, machine) => self.cut_line(node, machine),
             Fault::Kill(node) => self.kill(node),
             Fault::Start(node) => self.start(node),
-            Fault::Pause(node, time) => self.pause(node, time),
-            Fault::Clock(node, wrong) => drop(self.clocks.insert(node, wrong)),
+            Fault::Pause(node, time) if self.pause(node, time) => {
+                // What is on its way there stands still, too.
+                self.reality
+                    .lock()
+                    .unwrap()
+                    .without_quorum
+                    .entry(node)
+                    .and_modify(|since| *since += time);
+                if self.watchdogs_pause {
+                    self.resets.entry(node).and_modify(|due| *due += time);
+                }
+            }
+            Fault::Pause(..) => {}
+            Fault::Clock(node, wrong) => drop(self.core.clocks.insert(node, wrong)),
             Fault::OneWay(from, to) => {
-                self.cut.entry((from, to)).or_insert(self.now);
+                self.core.cut.entry((from, to)).or_insert(self.core.now);
                 self.spread_evidence(&[from]);
             }
-            Fault::Cut(side) => {
-                for a in &side {
-                    for b in self.everyone.clone().iter().filter(|b| !side.contains(b)) {
-                        self.cut.entry((*a, *b)).or_insert(self.now);
-                        self.cut.entry((*b, *a)).or_insert(self.now);
-                    }
-                }
-                self.spread_evidence(&side);
-            }
-            Fault::Heal => {
-                self.cut.clear();
-                self.slow_links.clear();
-                self.spread_evidence(&self.everyone.clone());
-            }
+            Fault::Cut(side) => self.separate(&side),
+            Fault::Heal => self.heal(),
             Fault::SlowLink(from, to, late) => {
-                self.slow_links.insert((from, to), Duration::from_millis(late));
+                self.core.slow_links.insert((from, to), Duration::from_millis(late));
             }
-            Fault::DiskErrors(node) => self.disks[&node].lock().unwrap().errors = 3,
+            Fault::DiskErrors(node) => self.core.disks[&node].lock().unwrap().errors = 3,
             Fault::Hang(node, subsystem) => {
-                if self.nodes.get_mut(&node).is_some_and(|sim| sim.hanging.insert(subsystem)) {
-                    self.schedule(self.now + SILENCE, Event::Unhang(node, subsystem));
+                if self.core.nodes.get_mut(&node).is_some_and(|sim| sim.hanging.insert(subsystem)) {
+                    self.core.schedule(self.core.now + SILENCE, Event::Unhang(node, subsystem));
                 }
             }
             Fault::FencingLies => self.reality.lock().unwrap().fencing = FenceMode::Lies,
@@ -321,13 +321,19 @@ impl World {
                 let mode = if works { FenceMode::Works } else { FenceMode::Fails };
                 self.reality.lock().unwrap().fencing = mode;
             }
-            Fault::Shutdown(node) if !self.nodes.contains_key(&node) => {}
+            Fault::Shutdown(node) if !self.core.nodes.contains_key(&node) => {}
             Fault::Shutdown(node) => {
                 // Asked twice, a node leaves at once, with whatever it runs.
                 if !self.leaving.insert(node) {
                     self.escalated.insert(node);
                 }
-                self.reality.lock().unwrap().exemptions.leaving.entry(node).or_insert(self.now);
+                self.reality
+                    .lock()
+                    .unwrap()
+                    .exemptions
+                    .leaving
+                    .entry(node)
+                    .or_insert(self.core.now);
                 self.deliver(node, SubsystemId::Controller, Body::Stop);
             }
             Fault::Standby(node, on) => {

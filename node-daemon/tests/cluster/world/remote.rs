@@ -116,7 +116,7 @@ impl World {
         self.reality.lock().unwrap().boot(node);
         self.trace(node, Traced::PoweredOn);
         let executor = VirtualExecutor::new(node, self.reality.clone());
-        let (since, clients) = (self.now, BTreeSet::new());
+        let (since, clients) = (self.core.now, BTreeSet::new());
         self.remotes.insert(node, RemoteHost { executor, since, clients, let_go: false });
     }
 
@@ -131,7 +131,7 @@ impl World {
 
     /// Nothing gets through between a node and a machine any more.
     pub fn cut_line(&mut self, node: NodeId, machine: NodeId) {
-        self.cut.entry((node, machine)).or_insert(self.now);
+        self.core.cut.entry((node, machine)).or_insert(self.core.now);
     }
 
     /// The machine asks to be let go.
@@ -139,7 +139,7 @@ impl World {
         let Some(host) = self.remotes.get(&node) else { return };
         if let Some(client) = host.clients.last() {
             let mut lines = self.lines.lock().unwrap();
-            lines.tell(self.now + DELAY, *client, &name(node), LinkEvent::Leaving);
+            lines.tell(self.core.now + DELAY, *client, &name(node), LinkEvent::Leaving);
         }
     }
 
@@ -164,20 +164,20 @@ impl World {
     pub(super) fn remote_work(&mut self) {
         while !self.remotes_suspended {
             let mut lines = self.lines.lock().unwrap();
-            let due = lines.orders.first_entry().filter(|first| first.key().0 <= self.now);
+            let due = lines.orders.first_entry().filter(|first| first.key().0 <= self.core.now);
             let Some((end, server, order)) = due.map(|first| first.remove()) else { break };
             drop(lines);
             self.remote_order(end, &server, order);
         }
         for node in self.remotes.keys().copied().collect::<Vec<_>>() {
             let now = self.moment(node);
-            let alive: BTreeSet<NodeId> = self.nodes.keys().copied().collect();
+            let alive: BTreeSet<NodeId> = self.core.nodes.keys().copied().collect();
             let Some(host) = self.remotes.get_mut(&node) else { continue };
             let gone = host.clients.iter().filter(|(client, _)| !alive.contains(client));
             for client in gone.copied().collect::<Vec<_>>() {
                 host.leave(now, client);
             }
-            if host.executor.poll_timeout().is_some_and(|at| at <= self.now) {
+            if host.executor.poll_timeout().is_some_and(|at| at <= self.core.now) {
                 host.executor.turn(now);
             }
             while let Some(event) = host.executor.poll_event() {
@@ -185,7 +185,7 @@ impl World {
                 let mut lines = self.lines.lock().unwrap();
                 for client in &host.clients {
                     let told = LinkEvent::Completed(result.clone());
-                    lines.tell(self.now + DELAY, *client, &name(node), told);
+                    lines.tell(self.core.now + DELAY, *client, &name(node), told);
                 }
             }
         }
@@ -195,7 +195,7 @@ impl World {
         let found = self.remotes.keys().copied().find(|node| name(*node) == server);
         let Some(node) = found.or(self.addresses.get(server).copied()) else { return };
         let now = self.moment(node);
-        let cut = self.cut.contains_key(&(end.0, node));
+        let cut = self.core.cut.contains_key(&(end.0, node));
         let Some(host) = self.remotes.get_mut(&node) else { return };
         if cut {
             // A stream that lacks something is broken, also once the line is whole again.
@@ -255,8 +255,8 @@ impl World {
         self.kill_remote(node);
         self.reality.lock().unwrap().is_clean(node);
         if again {
-            let at = self.now + Duration::from_millis(self.random.u64(500..3000));
-            self.schedule(at, Event::StartRemote(node));
+            let at = self.core.now + Duration::from_millis(self.core.random.u64(500..3000));
+            self.core.schedule(at, Event::StartRemote(node));
         }
         true
     }

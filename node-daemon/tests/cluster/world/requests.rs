@@ -3,33 +3,14 @@
 use cib_model::Document;
 use cluster_messages::tenure::TenureRequest;
 use cluster_messages::{
-    Address, AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
-    ControllerPeer, ControllerRequest, Envelope, FenceRequest, FenceVerb, FencingTask,
-    HistoryRecord, NodeId, Outputs, Scope, SharedDocument, SubsystemId, Target, UpdateOrigin,
+    AgentName, AttributesRequest, Body, CibOperation, CibPeer, CibRequest, CibUpdate,
+    ControllerPeer, ControllerRequest, FenceRequest, FenceVerb, FencingTask, HistoryRecord, NodeId,
+    Outputs, Scope, SharedDocument, SubsystemId, UpdateOrigin,
 };
 
-use super::{World, name};
+use super::{Simulated, World, name};
 
 impl World {
-    /// Sends a body to a subsystem as a local client.
-    pub fn deliver(&mut self, node: NodeId, subsystem: SubsystemId, body: Body) {
-        self.deliver_from(SubsystemId::Clients, node, subsystem, body);
-    }
-
-    pub fn deliver_from(
-        &mut self,
-        sender: SubsystemId,
-        node: NodeId,
-        subsystem: SubsystemId,
-        body: Body,
-    ) {
-        let from = Address { node, subsystem: sender };
-        if let Some(sim) = self.nodes.get_mut(&node) {
-            let envelope = Envelope { from, to: Target::Here(subsystem), body };
-            sim.put(subsystem, envelope);
-        }
-    }
-
     /// Sends a request as `node-daemon claims` does.
     pub fn ask_tenures(&mut self, node: NodeId, request: TenureRequest) {
         let mut out = Outputs::default();
@@ -126,13 +107,13 @@ impl World {
     /// Gives each DC the successes of its history and the answers of its fencer again.
     pub(super) fn repeat_results(&mut self) {
         let mut late = Vec::new();
-        for (node, sim) in self.nodes.iter().filter(|(_, sim)| sim.controller.leads()) {
+        for (node, sim) in self.core.nodes.iter().filter(|(_, sim)| sim.controller.leads()) {
             let entries = sim.cib.document().root().descendants();
             for entry in entries.filter(|entry| entry.attribute("rc-code") == Some("0")) {
                 let resource = entry.parent().and_then(|parent| parent.xml_id()).unwrap();
                 late.push((*node, result(resource, entry.attributes())));
             }
-            late.extend(sim.fence_answers.iter().map(|answer| (*node, answer.clone())));
+            late.extend(sim.own.fence_answers.iter().map(|answer| (*node, answer.clone())));
         }
         for (node, body) in late {
             self.deliver(node, SubsystemId::Controller, body);
@@ -140,7 +121,7 @@ impl World {
     }
 
     pub(super) fn write_option(&mut self, node: NodeId, key: &str) {
-        if !self.nodes.contains_key(&node) {
+        if !self.core.nodes.contains_key(&node) {
             return;
         }
         let token = self.next_write;

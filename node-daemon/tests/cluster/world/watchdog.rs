@@ -8,7 +8,7 @@ use cluster_subsystems::messaging::driver::has_claims;
 use fencing::watchdog::FeedingPlan;
 use tempfile::TempDir;
 
-use super::{Event, World};
+use super::{Event, Simulated, World};
 use crate::agents::VirtualFence;
 
 /// The mark that a fencer finds when it restarts on a node that has taken part in the cluster.
@@ -22,7 +22,7 @@ pub(super) fn has_taken_part() -> BootMark {
 impl World {
     pub(super) fn fencer(&mut self, node: NodeId, seed: u64) -> FencerSubsystem<VirtualFence> {
         let agents = VirtualFence::new(node, self.reality.clone());
-        let claims = self.stored_claims.entry(node).or_default().clone();
+        let claims = self.core.stored_claims.entry(node).or_default().clone();
         FencerSubsystem::new(node, &super::name(node), agents, seed)
             .unwrap()
             .with_shared_quorum(self.quorum_options.contains(&("two_node", "1")))
@@ -35,18 +35,18 @@ impl World {
         let plan = FeedingPlan::new(timeout);
         let going = self.going().map(|(node, sim)| (*node, sim.fencer.may_live()));
         for (node, is_well) in going.collect::<Vec<_>>() {
-            let sim = self.nodes.get_mut(&node).unwrap();
+            let sim = self.core.nodes.get_mut(&node).unwrap();
             if is_well && !sim.hanging.contains(&SubsystemId::Fencer) {
-                sim.trusted_until = self.now + plan.trust;
+                sim.own.trusted_until = self.core.now + plan.trust;
             }
-            let is_fed = sim.trusted_until >= self.now;
-            self.events.keepalives(&mut sim.messaging, node, is_fed);
+            let is_fed = sim.own.trusted_until >= self.core.now;
+            self.events.keepalives(&mut sim.ring.messaging, node, is_fed);
             if !is_fed {
                 continue;
             }
-            let due = self.now + plan.device;
+            let due = self.core.now + plan.device;
             if self.resets.insert(node, due).is_none() {
-                self.schedule(due, Event::Watchdog(node));
+                self.core.schedule(due, Event::Watchdog(node));
             }
         }
     }
@@ -54,7 +54,7 @@ impl World {
     /// The end of a clean shutdown. A node for whose reset others may be waiting stays armed.
     pub(super) fn disarm(&mut self, node: NodeId) {
         let now = self.moment(node);
-        let Some(sim) = self.nodes.get_mut(&node).filter(|_| self.watchdog_timeout.is_some())
+        let Some(sim) = self.core.nodes.get_mut(&node).filter(|_| self.watchdog_timeout.is_some())
         else {
             return;
         };
@@ -73,8 +73,8 @@ impl World {
 
     pub(super) fn watchdog_due(&mut self, node: NodeId) {
         let Some(due) = self.resets.get(&node).copied() else { return };
-        if due > self.now {
-            return self.schedule(due, Event::Watchdog(node));
+        if due > self.core.now {
+            return self.core.schedule(due, Event::Watchdog(node));
         }
         self.resets.remove(&node);
         self.note(format!("the watchdog resets {node}"));
@@ -83,6 +83,6 @@ impl World {
         reality.is_clean(node);
         reality.fenced.push(super::name(node));
         drop(reality);
-        self.schedule(self.now + Duration::from_secs(8), Event::Start(node));
+        self.core.schedule(self.core.now + Duration::from_secs(8), Event::Start(node));
     }
 }

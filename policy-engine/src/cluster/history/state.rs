@@ -34,6 +34,10 @@ pub(super) fn process<'d>(
     lrm_resource: Element<'d>,
     run: &mut Run,
 ) -> Option<ResourceId> {
+    // A task ends with the lease of its node, and the start gate waits for that.
+    if !cluster.node(node).online && crate::cluster::rust_agents::is_task(lrm_resource) {
+        return None;
+    }
     let entries = Entry::all(lrm_resource);
     if entries.is_empty() && !cluster.options.shutdown_lock {
         return None;

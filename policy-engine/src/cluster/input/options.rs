@@ -63,16 +63,17 @@ pub(super) fn unpack<'d>(cluster: &mut Cluster<'d>, sections: &Sections<'d>) {
         cluster.fill_from(&blocks, Context::default(), &mut table);
     }
     let mut values = Values { table: &table, notes: Notes::default() };
-    let options = read(&mut values, cluster.document.root(), cluster.quorate);
+    let only_tasks = crate::cluster::rust_agents::has_only_tasks(cluster.document);
+    let options = read(&mut values, cluster.document.root(), cluster.quorate, only_tasks);
     cluster.options = options;
     cluster.notes.extend(&values.notes);
     cluster.fence_device_exists = cluster.options.have_watchdog;
     cluster.unfencing = unfencing_in_use(sections);
 }
 
-fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
+fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool, only_tasks: bool) -> Options {
     options::of_scheduler().for_each(|name| values.validate(name));
-    let fencing_enabled = values.flag(ClusterOption::FencingEnabled);
+    let fencing_enabled = values.flag(ClusterOption::FencingEnabled) && !only_tasks;
     let health_strategy = match lower(values.text(ClusterOption::NodeHealthStrategy)).as_str() {
         "migrate-on-red" => HealthStrategy::MigrateOnRed,
         "only-green" => HealthStrategy::OnlyGreen,
@@ -90,6 +91,7 @@ fn read(values: &mut Values<'_>, root: Element<'_>, quorate: bool) -> Options {
         start_failure_is_fatal: values.flag(ClusterOption::StartFailureIsFatal),
         startup_probes: values.flag(ClusterOption::EnableStartupProbes),
         fencing_enabled,
+        only_tasks,
         fencing_action: values.text(ClusterOption::FencingAction).to_owned(),
         fencing_timeout: values.text(ClusterOption::FencingTimeout).to_owned(),
         have_watchdog: values.flag(ClusterOption::HaveWatchdog),

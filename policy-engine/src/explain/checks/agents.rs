@@ -166,6 +166,10 @@ impl Cache {
     pub fn new(cluster: &Cluster<'_>, agents: &dyn Agents) -> Cache {
         let mut known = BTreeMap::new();
         for r in super::primitives::configured(cluster) {
+            // These are in the program of an embedded node, which an apply asks for them.
+            if cluster.resource(r).provider.is_some_and(cib_text::rust::is_provider) {
+                continue;
+            }
             known
                 .entry(full_name(cluster.resource(r)))
                 .or_insert_with_key(|name| agents.lookup(name));

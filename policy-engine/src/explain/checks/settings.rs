@@ -282,12 +282,11 @@ impl Setting<'_> {
             "is not supported for a fence device or a remote connection".to_owned()
         } else if health_check::Check::parse(self.pair.attribute("value")?).is_none() {
             format!("must be {}", health_check::FORMS)
-        } else if let Some(address) = self.later_address() {
-            format!(
-                "uses the address of {address}, which starts only after the check has passed; use 127.0.0.1"
-            )
         } else {
-            return None;
+            format!(
+                "uses the address of {}, which starts only after the check has passed; use 127.0.0.1",
+                self.later_address()?
+            )
         };
         Some(
             self.finding(
@@ -322,7 +321,7 @@ fn risky_options(cluster: &Cluster<'_>) -> Vec<Finding> {
         && cluster.nodes.iter().any(|node| !node.utilization.is_empty());
     let candidates = [
         (
-            !options.fencing_enabled,
+            options.is_unprotected(),
             Code::FencingDisabled,
             "fencing-enabled",
             "fencing is disabled: a node that stops answering may keep running its resources while others start them",

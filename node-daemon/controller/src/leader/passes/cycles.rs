@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use cluster_types::log;
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
 use policy_engine::transition::{ActionRef, GraphAction, Synapse, Transition};

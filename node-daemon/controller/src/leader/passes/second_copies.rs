@@ -9,6 +9,7 @@ use std::sync::Arc;
 use cib_model::agents::AgentKind;
 use cib_model::settings::{MetaAttribute, Settings};
 use cib_model::{DateTime, Document};
+use cluster_types::log;
 use policy_engine::related_resources;
 use policy_engine::transition::{ActionKind, Transition};
 

@@ -8,6 +8,7 @@ use cluster_configuration::directories;
 use cluster_configuration::sbd::Sbd;
 use cluster_messages::{Body, HealthQuestion, SubsystemId};
 use cluster_types::files::AtomicFile;
+use cluster_types::log;
 use fencing::watchdog::least_wait;
 
 use super::{Input, Link, now};

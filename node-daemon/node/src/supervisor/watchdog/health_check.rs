@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster_incident::event::Event;
 use cluster_messages::{HealthAnswer, SubsystemId};
+use cluster_types::log;
 use fencing::watchdog::{Feeder, FeederInput, FeederOutput, FeedingPlan};
 
 /// Subsystems that must answer. The scheduler may calculate for long, and the others follow these.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster_admin::watchdog::{Host, Record};
 use cluster_configuration::WatchdogSettings;
 use cluster_messages::{Body, HealthQuestion, ToFencer, WatchdogDuty};
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use fencing::watchdog::{FeederInput, FeedingPlan, Watchdog, WatchdogError};
 

@@ -27,6 +27,7 @@ use cluster_messages::{
 };
 use cluster_subsystems::fencer::BootMark;
 use cluster_subsystems::transport::Mailbox;
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use rustix::time::{ClockId, clock_gettime};
 

@@ -171,7 +171,11 @@ fn failed_operations(cluster: &Cluster<'_>) -> Vec<Finding> {
 }
 
 pub(super) fn summary(cluster: &Cluster<'_>) -> String {
-    let state = if cluster.status.facts.fencing_enabled { "enabled" } else { "disabled" };
+    let state = match (cluster.status.facts.fencing_enabled, cluster.status.facts.only_tasks) {
+        (true, _) => "enabled",
+        (false, true) => "not needed for tasks",
+        (false, false) => "disabled",
+    };
     let mut text = format!("{state}, {}", counted(devices(cluster).len(), "device"));
     if let Some(timeout) = watchdog_timeout(cluster) {
         text += &format!(", by watchdog after {timeout}");

@@ -6,6 +6,7 @@ use cluster_ipc::parts::Message;
 use cluster_messages::{
     CibAnswer, CibOperation, CibRequest, CibUpdate, FencingTask, Outputs, Scope, SubsystemId,
 };
+use cluster_types::log;
 
 use super::{Call, orders};
 use crate::clients::session::SessionId;

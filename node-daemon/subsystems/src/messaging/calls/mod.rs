@@ -8,6 +8,7 @@ mod protocol;
 use bytes::Bytes;
 pub use cluster_ipc::control::calls::{CallError, Here, MAX_PAYLOAD, MAX_TIMEOUT, Request};
 use cluster_messages::{NodeId, decode, encode};
+use cluster_types::log;
 
 pub(crate) use self::protocol::Calls;
 pub use self::protocol::{Action, Origin};

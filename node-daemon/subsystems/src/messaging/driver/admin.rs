@@ -4,6 +4,7 @@ use cluster_configuration::keys::{Effect, KeyChange};
 use cluster_ipc::control::Response;
 use cluster_ipc::control::admin::{Answer, Code, Counters, Order};
 use cluster_ipc::control::server::Caller;
+use cluster_types::log;
 use cpg::node::NodeEvent;
 use mio::Token;
 use quorum::votes::{Refusal, Request};

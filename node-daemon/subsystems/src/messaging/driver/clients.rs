@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cluster_ipc::server::{ConnectionId, News};
 use cluster_ipc::{Place, Transport};
+use cluster_types::log;
 use cpg::group::ClientId;
 use cpg::node::Node;
 use cpg::{NodeId, Time};

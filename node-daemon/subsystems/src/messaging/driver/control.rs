@@ -11,6 +11,7 @@ use cluster_ipc::control::calls::CallError;
 use cluster_ipc::control::server::{Caller, Framing, Limits, Server};
 use cluster_ipc::control::{Failure, MAX_REQUEST, Request, Response, socket};
 use cluster_messages::NodeId;
+use cluster_types::log;
 use mio::{Registry, Token};
 
 use super::{RingError, RingLoop};

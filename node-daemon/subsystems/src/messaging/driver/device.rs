@@ -13,6 +13,7 @@ use std::time::Duration;
 use cluster_configuration::candidate::Device;
 use cluster_ipc::Place;
 use cluster_ipc::control::server::{Framing, Server};
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use mio::{Registry, Token, Waker};
 use quorum::Votes;

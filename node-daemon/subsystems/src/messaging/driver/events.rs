@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use cluster_incident::event::Event;
 use cluster_incident::files;
+use cluster_types::log;
 use cpg::driver::Driver;
 
 use super::claims_file::BOOT_ID;

@@ -10,6 +10,7 @@ mod events;
 pub mod health;
 pub mod logging;
 mod reload;
+mod resolver;
 mod ring_floor;
 mod ring_time;
 #[cfg(test)]
@@ -27,6 +28,7 @@ use cluster_configuration::{NodeSettings, SettingsError, directories};
 use cluster_ipc::control::admin::Answer;
 use cluster_ipc::control::server::Caller;
 use cluster_messages::{Address, Body, Ending, Envelope, HealthQuestion, Now, SubsystemId, Target};
+use cluster_types::log;
 use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
 use mio::{Token, Waker};
@@ -47,7 +49,7 @@ use self::device::DeviceHost;
 use self::health::HealthChecks;
 use self::reload::Reloading;
 use self::votes_file::VotesFile;
-use crate::messaging::{Messaging, RingReport};
+use crate::messaging::{Messaging, RingReport, TaskLease};
 
 /// The longest wait for a clean leave.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -85,6 +87,7 @@ pub struct RingLoop {
     /// User-defined cmap keys.
     own_keys: OwnKeys,
     reloading: Reloading,
+    resolver: resolver::Resolver,
     inbox: Inbox,
     mailbox: Mailbox,
     clock: Clock,
@@ -154,7 +157,7 @@ impl RingLoop {
         let running = Loaded::read_without_conversion(node.clone())?;
         let votes = Votes::new(node.votes()?.0, remembered);
         let messaging = Messaging::new(node.id, node.node_names(), votes, Box::new(store));
-        let messaging = messaging.with_reloads();
+        let messaging = messaging.with_reloads().with_votes(&node.quorum_section()?.1);
         let messaging = events::open(messaging, node)?;
         let runtime = directories::runtime(&node.state, &node.ipc);
         let claims = ClaimsFile::in_directory(&runtime);
@@ -208,6 +211,7 @@ impl RingLoop {
             links: events::LinkWatch::default(),
             own_keys: OwnKeys::default(),
             reloading: Reloading::new(waker),
+            resolver: resolver::Resolver::default(),
             inbox,
             mailbox,
             clock: clock.ageless(),
@@ -232,6 +236,16 @@ impl RingLoop {
     #[must_use]
     pub fn telling(self, notify_supervisor: Box<dyn Fn(SupervisorRequest) + Send>) -> RingLoop {
         RingLoop { notify_supervisor, ..self }
+    }
+
+    /// See [`Messaging::observe_task_lease`].
+    pub fn observe_task_lease(&mut self, observer: impl FnMut(TaskLease) + Send + 'static) {
+        self.messaging.observe_task_lease(observer);
+    }
+
+    /// The time on the ring's clock.
+    pub fn time(&self) -> cpg::Time {
+        self.driver.now()
     }
 
     /// Whether corosync clients can connect to this node.
@@ -260,6 +274,7 @@ impl RingLoop {
             let wait = if behind { Some(Duration::ZERO) } else { timer };
             let ready = self.driver.turn(wait)?;
             self.links.turned(&self.driver, &mut self.messaging);
+            self.follow_names()?;
             self.messaging.check_lease(self.driver.endpoint(), self.driver.now());
             if ready.is_empty() && !behind && self.is_idle() {
                 continue; // the ring has only turned

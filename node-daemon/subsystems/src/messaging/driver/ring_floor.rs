@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use cluster_types::log;
 use cpg::NodeId;
 use cpg::driver::RingStore;
 

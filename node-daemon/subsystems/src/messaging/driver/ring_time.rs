@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, UNIX_EPOCH};
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 
 const NAME: &str = "last-ring";

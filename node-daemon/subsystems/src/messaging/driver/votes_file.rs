@@ -5,6 +5,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use quorum::store::{Directory, Persistent, Store, StoreError};
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cluster_ipc::Credentials;
+use cluster_types::log;
 use cpg::group::ClientId;
 use cpg::node::Node;
 use cpg::{GroupName, NodeId, Time};

@@ -18,6 +18,17 @@ pub(super) fn set(cluster: &mut Cluster<'_>, id: ResourceId) {
     let fencing_enabled = cluster.options.fencing_enabled;
     let name = cluster.resource(id).id.clone();
     let requires = match text.as_deref() {
+        text if cluster.resource(id).is_task() => {
+            if text.is_some_and(|text| text != "quorum") {
+                cluster.message(
+                    Level::Warning,
+                    format!(
+                        "Ignoring \"requires\" of {name}, because a task always runs under a lease"
+                    ),
+                );
+            }
+            QUORUM
+        }
         Some("nothing") => NOTHING,
         Some("quorum") => QUORUM,
         Some("fencing") => {

@@ -15,6 +15,7 @@ use cluster_configuration::staged::{Staged, Vote};
 use cluster_ipc::control::admin::{Answer, Code};
 use cluster_ipc::control::server::Caller;
 use cluster_messages::NodeId;
+use cluster_types::log;
 use cpg::driver::DriverConfiguration;
 use cpg::security::{Key, KeyId};
 use mio::Waker;

@@ -6,6 +6,7 @@
 use cluster_configuration::candidate::Candidate;
 use cluster_configuration::staged::{Staged, Vote};
 use cluster_messages::NodeId;
+use cluster_types::log;
 use cpg::security::Key;
 
 use super::{Done, NodeSettings, RingError, RingLoop, Stage, text};

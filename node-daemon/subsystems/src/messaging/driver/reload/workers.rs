@@ -4,6 +4,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 
+use cluster_types::log;
 use cluster_types::threads::inherit;
 use mio::Waker;
 

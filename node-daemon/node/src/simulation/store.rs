@@ -34,15 +34,15 @@ pub struct Disk {
     pending: Vec<(Arc<Document>, QuorateVersion, Option<Record>)>,
     local_changes: Vec<LocalChanges>,
     /// The manager has stopped protecting its local changes, because a majority has them.
-    pub(super) confirmed: bool,
+    pub confirmed: bool,
     kept: u64,
-    pub(super) votes: Persistent,
-    pub(super) ring_sequence: u64,
+    pub votes: Persistent,
+    pub ring_sequence: u64,
     /// Which store writes.
-    pub(super) store: u64,
-    pub(super) syncing: bool,
+    pub store: u64,
+    pub syncing: bool,
     /// It takes nothing.
-    pub(super) full: bool,
+    pub full: bool,
     /// So many writes fail somewhere in their middle.
     pub errors: u32,
 }
@@ -74,14 +74,14 @@ impl Disk {
     }
 
     /// Stores the limit of the ring numbers, which needs no space and cannot tear. False if the disk fails.
-    pub(super) fn reserve(&mut self, limit: u64) -> bool {
+    pub fn reserve(&mut self, limit: u64) -> bool {
         if self.errors == 0 {
             self.ring_sequence = limit;
         }
         self.errors == 0
     }
 
-    pub(super) fn has_work(&self) -> bool {
+    pub fn has_work(&self) -> bool {
         !self.full && !self.pending.is_empty()
     }
 
@@ -132,14 +132,14 @@ impl Disk {
     }
 
     /// The texts of the CIBs that were saved because they lost a join.
-    pub(super) fn superseded(&self) -> Vec<String> {
+    pub fn superseded(&self) -> Vec<String> {
         let names = self.system.latest_first().into_iter();
         let saved = names.filter(|name| name.starts_with("cib.superseded."));
         saved.map(|name| String::from_utf8(self.system.read(&name).unwrap()).unwrap()).collect()
     }
 
     /// Whether the configuration that was last called durable has this text.
-    pub(super) fn holds(&self, text: &str) -> bool {
+    pub fn holds(&self, text: &str) -> bool {
         self.allowed.first().is_some_and(|(configuration, _)| configuration.contains(text))
     }
 }
