@@ -12,5 +12,8 @@ pub mod process;
 pub mod recovery;
 pub mod scale;
 
+// Only for its features; see the manifest.
+use smallvec as _;
+
 #[cfg(feature = "criterion")]
 pub use criterion;

@@ -94,12 +94,17 @@ fn run_candidate(me: u8, tasks: usize) -> Result<(), Failure> {
     for number in 0..tasks {
         // The name is valid Base64.
         let campaign = json!({ "name": format!("task{number:04}"), "lease": lease });
-        spawn(move || call_etcd(me, "election/campaign", &campaign).map(|_| println!()));
+        spawn(move || match call_etcd(me, "election/campaign", &campaign) {
+            Ok(_) => println!(),
+            Err(error) => eprintln!("{error}"),
+        });
     }
     let id = json!({ "ID": lease });
     let renewed = id.clone();
     spawn(move || {
-        while call_etcd(me, "lease/keepalive", &renewed).is_ok() {
+        loop {
+            let _ = call_etcd(me, "lease/keepalive", &renewed)
+                .inspect_err(|error| eprintln!("{error}"));
             sleep(LEASE / 3);
         }
     });

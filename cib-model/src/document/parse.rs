@@ -66,7 +66,6 @@ fn draft(text: &str, limits: &ParseLimits) -> Result<Draft, ParseError> {
 pub(super) fn read(text: &str, limits: &ParseLimits) -> Result<Draft, ParseError> {
     guard::check(text, limits).map_err(|(at, kind)| error_at(text, at, kind))?;
     let options = roxmltree::ParsingOptions {
-        nodes_limit: limits.nodes,
         allow_dtd: guard::declares_nothing(text),
         ..Default::default()
     };
@@ -227,9 +226,9 @@ fn translate(text: &str, error: roxmltree::Error, limits: &ParseLimits) -> Parse
             ParseErrorKind::Unexpected { found: found as char, expected: expected.to_owned() }
         }
         E::InvalidString(expected, _) => ParseErrorKind::Expected(expected.to_owned()),
-        E::NodesLimitReached | E::AttributesLimitReached => {
-            ParseErrorKind::TooManyNodes(limits.nodes)
-        }
+        // The guard has limited their number, which leaves the reader's own limit on the depth.
+        E::NodesLimitReached => ParseErrorKind::TooDeep(limits.depth),
+        E::AttributesLimitReached => ParseErrorKind::TooManyNodes(limits.nodes),
         E::UnknownNamespace(prefix, _) => {
             ParseErrorKind::Namespace(format!("prefix '{prefix}' is not declared"))
         }

@@ -528,3 +528,39 @@ fn links_come_move_and_go_beside_one_that_stays() {
     pair.step();
     assert!(pair.events[0].contains(&LinkEvent::Reachable(id(2), false)), "without links it is");
 }
+
+#[test]
+fn only_a_movable_link_that_is_down_follows_its_peer() {
+    let new = SocketAddr::from(([10, 1, 0, 99], 5405));
+    let second_link = |pair: &Pair| pair.ends[0].states()[0].1[1].clone();
+    for (is_movable, key, follows) in [(true, 7, true), (false, 7, false), (true, 8, false)] {
+        let mut pair = Pair::new([links(1, 2, 7, 1), links(2, 2, key, 2)]);
+        pair.ends[0].set_movable(is_movable.then_some((id(2), 1)));
+        pair.run(Duration::from_secs(1));
+        pair.moved = Some(new);
+        for _ in 0..50 {
+            // A name server that still has the old address.
+            pair.ends[0].resolved(id(2), 1, address(2, 1).ip(), pair.now);
+            pair.run(Duration::from_millis(100));
+        }
+        let state = second_link(&pair);
+        assert_eq!(
+            (state.address == new, state.connected),
+            (follows, follows),
+            "{is_movable} {key}"
+        );
+    }
+}
+
+#[test]
+fn a_peer_without_an_address_gets_nothing_until_its_name_resolves() {
+    let mut absent = configuration(1, 1);
+    absent.peers[1].addresses[0].address.set_ip([0; 4].into());
+    let mut links = Links::new(absent, Some(keyring(7)), [1; 32], Time::ZERO);
+    links.set_movable([(id(2), 0)]);
+    links.handle_timeout(Time::ZERO);
+    assert!(links.poll_transmit().is_none());
+    links.resolved(id(2), 0, address(2, 0).ip(), Time::ZERO);
+    links.handle_timeout(Time::ZERO);
+    assert_eq!(links.poll_transmit().map(|transmit| transmit.to), Some(address(2, 0)));
+}

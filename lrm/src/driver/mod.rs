@@ -561,7 +561,7 @@ impl Driver {
                 return self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
             }
             self.own_runs.push_back(invocation);
-            return self.tell_core(Input::Started { run, what: Started::Service });
+            return self.tell_core(Input::Started { run, what: Started::Caller });
         }
         let (standard, path) = match &invocation.task {
             Task::Alert(alert) => (Standard::Alert, Some(alert.path.clone())),

@@ -40,7 +40,7 @@ impl Executor {
                     return;
                 }
                 Means::Blocked => drop(self.runs.remove(&run)),
-                Means::Service => {
+                Means::Service | Means::Caller => {
                     self.runs.remove(&run);
                     self.outputs.push_back(Output::Abandon(run));
                 }

@@ -213,7 +213,7 @@ fn settle_process(
     let request = &operation.request;
     let pid = match running.means {
         Means::Process(pid) => pid,
-        Means::Service | Means::Fencer | Means::Blocked => None,
+        Means::Service | Means::Caller | Means::Fencer | Means::Blocked => None,
     };
     if log::log_enabled!(log::Level::Debug) {
         for line in mask(&String::from_utf8_lossy(&stdout)).lines() {

@@ -466,6 +466,7 @@ impl Executor {
         let means = match what {
             Started::Process { pid } => Means::Process(Some(pid)),
             Started::Service => Means::Service,
+            Started::Caller => Means::Caller,
         };
         match self.runs.get(&run).copied() {
             Some(Runner::Operation(op)) => self.operation_started(op, means),

@@ -70,6 +70,8 @@ pub enum Started {
     /// The run consists of calls to a service manager, which enforces the timeout. The executor only applies a fallback
     /// timeout.
     Service,
+    /// The caller runs it, and alone enforces the timeout.
+    Caller,
 }
 
 /// How a run ended.

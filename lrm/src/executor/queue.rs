@@ -128,7 +128,7 @@ impl Executor {
         let margin = match running.means {
             Means::Process(_) | Means::Blocked => Some(Duration::ZERO),
             Means::Service => Some(SERVICE_MARGIN),
-            Means::Fencer => None,
+            Means::Fencer | Means::Caller => None,
         };
         let at = margin.filter(|_| !timeout.is_zero()).map(|m| running.since + timeout + m);
         self.timers.set(Owner::Operation(op), at);

@@ -136,6 +136,7 @@ pub(super) enum Means {
     Process(Option<u32>),
     /// Calls to a service manager.
     Service,
+    Caller,
     /// An action that the fencer carries out.
     Fencer,
     /// None yet: it waits for an agent that cannot be killed.

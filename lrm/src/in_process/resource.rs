@@ -36,7 +36,7 @@ impl Activity {
 ///
 /// Each resource has a thread of its own, so a method may block. An error, a panic or a timeout is a failure. A method
 /// that has timed out cannot be interrupted and later operations wait for it; if the stop times out too, the node is
-/// fenced. So a monitor's timeout is reported only when it returns, or 2 minutes late, unless it has `on-fail = "fence"`.
+/// fenced. A stop that waits behind a monitor has 60 s more than its timeout.
 pub trait Resource: Send + 'static {
     /// Starts the resource, and returns once it is running. It must succeed if the resource is already running.
     fn start(&mut self, context: &mut Context) -> Result<(), Failure>;

@@ -21,15 +21,14 @@ use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessKind};
 
 /// Operations that can wait behind one that hangs.
 const QUEUED: usize = 8;
-/// How long after its timeout a monitor may return. Until then its failure is not reported, because the stop that
-/// follows would wait behind it, time out, and get the node fenced.
-const MONITOR_GRACE: Duration = Duration::from_secs(120);
+/// The extra time of an operation that waits behind a monitor. A stop that times out gets the node fenced. The DC gives
+/// up after `cluster-delay` anyway, which has this default.
+const MONITOR_GRACE: Duration = Duration::from_secs(60);
 
 type Factory = Arc<Mutex<dyn Fn() -> Box<dyn Resource> + Send>>;
 /// The node attributes that an operation has set or deleted.
 type Attributes = Vec<(String, Option<String>)>;
-/// Without a result, the operation has timed out in the queue.
-type Finished = (RunId, Option<(Outcome, Attributes)>);
+type Finished = (RunId, (Outcome, Attributes));
 
 /// The constructors of resources, by agent name.
 #[derive(Clone, Default)]
@@ -73,18 +72,12 @@ struct Job {
     deadline: Option<Instant>,
 }
 
-struct Unanswered {
-    timeout: Duration,
-    deadline: Option<Instant>,
-    /// When it is answered even if it has not returned.
-    limit: Option<Instant>,
-}
-
 struct Thread {
     jobs: SyncSender<Job>,
     /// Returns whether the resource is stopped.
     handle: JoinHandle<bool>,
     last_start: Option<RunId>,
+    is_monitoring: Arc<AtomicBool>,
 }
 
 /// Runs the operations that a [`Driver`] leaves to its caller.
@@ -96,7 +89,8 @@ pub struct Workers {
     /// By resource and agent name.
     threads: BTreeMap<(ResourceId, String), Thread>,
     finished: (Sender<Finished>, Receiver<Finished>),
-    running: BTreeMap<RunId, Unanswered>,
+    /// The deadline and the timeout of each unanswered operation.
+    running: BTreeMap<RunId, (Option<Instant>, Duration)>,
     attributes: VecDeque<(String, Option<String>)>,
     is_stopping: Arc<AtomicBool>,
 }
@@ -145,7 +139,7 @@ impl Workers {
 
     /// The time until an operation times out.
     pub fn timeout(&self) -> Option<Duration> {
-        let first = self.running.values().filter_map(|operation| operation.limit).min()?;
+        let first = self.running.values().filter_map(|(deadline, _)| *deadline).min()?;
         Some(first.saturating_duration_since(Instant::now()))
     }
 
@@ -176,29 +170,24 @@ impl Workers {
         if key.action.is("start") {
             thread.last_start = Some(run);
         }
-        let deadline = Instant::now().checked_add(timeout).filter(|_| !timeout.is_zero());
-        let may_be_late =
-            key.action.is("monitor") && parameters.get("CRM_meta_on_fail") != Some("fence");
-        let limit = deadline.map(|at| if may_be_late { at + MONITOR_GRACE } else { at });
+        let is_held_up = !key.action.is("monitor") && thread.is_monitoring.load(Ordering::Acquire);
+        let grace = if is_held_up { MONITOR_GRACE } else { Duration::ZERO };
+        let deadline = (Instant::now() + grace).checked_add(timeout).filter(|_| !timeout.is_zero());
         let job = Job { run, action: key.action, parameters, deadline };
         thread.jobs.try_send(job).map_err(|_| failure("an earlier operation has not returned"))?;
-        self.running.insert(run, Unanswered { timeout, deadline, limit });
+        self.running.insert(run, (deadline, timeout));
         Ok(())
     }
 
     fn next_result(&mut self) -> Option<(RunId, Outcome)> {
-        for (run, result) in self.finished.1.try_iter() {
-            let Some(Unanswered { timeout, deadline, .. }) = self.running.remove(&run) else {
-                continue;
-            };
-            let Some((outcome, attributes)) = result.filter(|_| !has_passed(deadline)) else {
-                return Some((run, Outcome::timed_out(ProcessKind::Resource, timeout)));
-            };
-            self.attributes.extend(attributes);
-            return Some((run, outcome));
+        for (run, (outcome, attributes)) in self.finished.1.try_iter() {
+            if self.running.remove(&run).is_some() {
+                self.attributes.extend(attributes);
+                return Some((run, outcome));
+            }
         }
-        let (&run, &Unanswered { timeout, .. }) =
-            self.running.iter().find(|(_, it)| has_passed(it.limit))?;
+        let (&run, &(_, timeout)) =
+            self.running.iter().find(|(_, (deadline, _))| has_passed(*deadline))?;
         self.running.remove(&run);
         Some((run, Outcome::timed_out(ProcessKind::Resource, timeout)))
     }
@@ -250,12 +239,15 @@ impl Instance {
         is_stopping: Arc<AtomicBool>,
     ) -> Result<Thread, Outcome> {
         let (jobs, queue) = sync_channel::<Job>(QUEUED);
+        let is_monitoring = Arc::<AtomicBool>::default();
+        let monitoring = is_monitoring.clone();
         let work = move || {
             let is_stopping = || is_stopping.load(Ordering::Acquire);
-            for job in queue.iter().filter(|_| !is_stopping()) {
-                // An operation that has timed out in the queue counts as failed, and must not run after that.
-                let result = (!has_passed(job.deadline))
-                    .then(|| self.run(job.action.as_str(), &job.parameters));
+            // An operation that has timed out in the queue was reported as failed, and must not run after that.
+            for job in queue.iter().filter(|job| !has_passed(job.deadline) && !is_stopping()) {
+                monitoring.store(job.action.is("monitor"), Ordering::Release);
+                let result = self.run(job.action.as_str(), &job.parameters);
+                monitoring.store(false, Ordering::Release);
                 if finished.send((job.run, result)).is_err() || waker.wake().is_err() {
                     break;
                 }
@@ -266,7 +258,7 @@ impl Instance {
             self.active.is_none()
         };
         match std::thread::Builder::new().name("resource".to_owned()).spawn(inherit(work)) {
-            Ok(handle) => Ok(Thread { jobs, handle, last_start: None }),
+            Ok(handle) => Ok(Thread { jobs, handle, last_start: None, is_monitoring }),
             Err(error) => Err(failure(&format!("failed to start a thread: {error}"))),
         }
     }

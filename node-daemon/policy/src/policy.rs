@@ -268,9 +268,6 @@ impl Policy {
         let rendered = target.render(&self.configuration, None, secrets, OnConflict::Overwrite);
         let rendered = rendered.map_err(|error| self.locate(error))?;
         let mut cib = rendered.recorded();
-        if target.pacemaker().is_none() {
-            configuration::initial::add_to(&mut cib);
-        }
         if self.configuration.assume.as_ref().and_then(|assume| assume.watchdog_fencing)
             == Some(true)
         {

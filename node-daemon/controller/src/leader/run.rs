@@ -266,10 +266,15 @@ pub(super) fn connection(action: &GraphAction) -> Option<&str> {
 
 /// Whether all there is to an action is to wait: for the fencer, a fence device or a Pacemaker Remote node. The start of
 /// a management board that has lost power takes its whole timeout, just when its node's resources need recovery.
+/// An operation on a task starts no process either.
 fn burdens_nobody(action: &GraphAction) -> bool {
     let is_device = action.resource.as_ref().is_some_and(|resource| resource.class == "stonith");
     action.head.kind != ActionKind::Resource
         || connection(action).is_some()
+        || action
+            .resource
+            .as_ref()
+            .is_some_and(|it| it.provider.as_deref() == Some(cib_text::rust::TASK))
         || is_device && task(action) == Task::Start
 }
 

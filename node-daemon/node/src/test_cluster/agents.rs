@@ -129,7 +129,7 @@ impl Agents {
                 Output::Fence(request) => self.fences.push_back(request),
                 Output::Start(invocation) => {
                     let run = invocation.run;
-                    self.core.handle(at, Input::Started { run, what: Started::Service });
+                    self.core.handle(at, Input::Started { run, what: Started::Caller });
                     if let Some(end) = self.run(now.elapsed, invocation) {
                         self.core.handle(at, Input::Ended { run, end });
                     }

@@ -18,27 +18,7 @@ use crate::{Builder, Error};
 ///
 /// The nodes run the real ring, scheduler and start gate. The seed decides the order and the delay of all messages, so
 /// a run can be repeated. **Any method that lets time pass panics if something runs twice.**
-///
-/// ```
-/// use std::time::Duration;
-///
-/// use cluster_node::{Node, TestCluster};
-///
-/// let mut cluster = TestCluster::new(["a", "b", "c"], 7, |name| {
-///     Node::builder(name, "unused")
-///         .policy("resource.api = { agent = 'ocf:rust-task:Api', prefers = { a = 20, b = 10 } }")
-///         .task("Api", async |run| {
-///             run.ready();
-///             run.stopping().await;
-///             Ok(())
-///         })
-/// })?;
-/// let minute = Duration::from_secs(60);
-/// assert!(cluster.run_until(minute, |cluster| cluster.holders("api") == ["a"]));
-/// cluster.partition(["a"]);
-/// assert!(cluster.run_until(minute, |cluster| cluster.holders("api") == ["b"]));
-/// # Ok::<(), cluster_node::Error>(())
-/// ```
+/// [The crate's page](crate#test-your-program) has an example.
 ///
 /// Of a builder, it uses the policy, the tasks, the resources, the token timeout, and whether there is an arbiter. All
 /// other agents succeed at once, and each fence device switches its target off until you [start](TestCluster::start) it.

@@ -53,10 +53,12 @@ fn a_panic_and_a_hang_are_failed_operations() {
     let policy = format!(
         "{POWER}[resource.writer]\nagent = 'ocf:rust:Probe'\nmonitor = {{ interval = '1s', timeout = '2s' }}"
     );
+    // The stop waits behind the monitor for longer than its timeout.
+    let policy = policy + "\nop.stop.timeout = '2s'";
     let nodes = bed.start_all(&policy);
     bed.record.take_until("start writer anna");
     for (fault, reason) in
-        [(Fault::Panic, "panicked"), (Fault::Hang(Duration::from_secs(4)), "within 2s")]
+        [(Fault::Panic, "panicked"), (Fault::Hang(Duration::from_secs(6)), "within 2s")]
     {
         bed.record.fail("monitor writer anna", fault);
         assert_eq!(

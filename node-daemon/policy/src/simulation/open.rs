@@ -51,7 +51,8 @@ impl Simulation {
         })
     }
 
-    /// A new cluster with this policy and its assumptions. Secrets are not read.
+    /// A new cluster with this policy and its assumptions. Unless it assumes Pacemaker, the cluster has the defaults
+    /// of `understudy init` and of `cluster-node`. Secrets are not read.
     ///
     /// # Errors
     /// If the policy is invalid.
@@ -59,7 +60,10 @@ impl Simulation {
         if let Some(cib) = policy.xml() {
             return Simulation::from_cib(cib.clone());
         }
-        let (cib, _) = policy.offline(&|_| Ok(None))?;
+        let (mut cib, _) = policy.offline(&|_| Ok(None))?;
+        if policy.target()?.pacemaker().is_none() {
+            cib_model::configuration::initial::add_to(&mut cib);
+        }
         let environment = policy.environment(&cib)?;
         Ok(Simulation {
             notes: policy.target()?.caveat().into_iter().collect(),
