@@ -20,7 +20,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 /// The shortest that etcd grants with its default timers.
 const LEASE: Duration = Duration::from_secs(2);
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Parser)]
 struct Options {
@@ -201,15 +201,17 @@ fn main() -> Result<(), Failure> {
                     let time = sample(is_ours, tasks, signal);
                     // The leases of the last candidates must end.
                     sleep(if is_ours { Duration::ZERO } else { LEASE + LEASE / 2 });
-                    time.map(|time| time.as_millis())
+                    time.inspect_err(|error| eprintln!("{error}")).map(|time| time.as_millis())
                 });
-                let mut times: Vec<u128> = times.collect::<Result<_, _>>()?;
+                let mut times: Vec<u128> = times.flatten().collect();
                 times.sort_unstable();
+                let [least, most] = [times.first(), times.last()].map(|it| it.ok_or("no sample"));
                 print!(
-                    " {} ({} to {}) |",
+                    " {1} ({0} to {2}; {3} samples) |",
+                    least?,
                     times[times.len() / 2],
-                    times[0],
-                    times[times.len() - 1]
+                    most?,
+                    times.len()
                 );
             }
             println!();

@@ -51,6 +51,8 @@ impl Crashes {
         if !saved.has_shut_down {
             record.crashes.clone_from(&saved.crashes);
             record.crashes.retain(|_, (_, last)| last.abs_diff(epoch) <= EXPIRY);
+            // Until a probe, in case this process crashes too.
+            record.active.extend(saved.active.clone().into_iter().filter(|(_, is_task)| !is_task));
             for id in saved.active.keys() {
                 log::warn!(resource = id.as_str(); "executor: the program has ended without a shutdown, which counts as a failure of {id}");
                 let (count, last) = record.crashes.entry(id.clone()).or_default();
@@ -66,10 +68,19 @@ impl Crashes {
         Crashes { node: node.to_owned(), interrupted, record, saved, save, joined: None }
     }
 
+    /// Before any operation: whether the last process has crashed while it ran a Rust resource.
+    pub fn has_orphans(&self) -> bool {
+        !self.record.active.is_empty()
+    }
+
     /// Takes a message before the executor does.
     pub fn handle(&mut self, now: Now, body: &Body, out: &mut Outputs) {
         match body {
             Body::Stop => self.record.has_shut_down = true,
+            // A cleanup.
+            Body::ExecutorRequest(ExecutorRequest::Unregister { resource }) => {
+                _ = self.record.crashes.remove(resource)
+            }
             // The controller asks for this when the DC has let it join.
             Body::ExecutorRequest(ExecutorRequest::Echo(_)) if self.joined.is_none() => {
                 self.joined = Some(now.elapsed);

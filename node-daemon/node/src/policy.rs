@@ -178,10 +178,23 @@ fn upgrade(node: &Shared, policy: &Policy, version: u32) {
     while let Some(status) = await_cluster(node) {
         let event = match policy_version::read(status.cib()) {
             Some((current, true)) if current == version => {
-                return report(node, Event::PolicyInEffect);
+                let differs = connect(node)
+                    .and_then(|live| plan(&live, policy, status.cib()))
+                    .map(|it| it.has_changes());
+                let reason = format!(
+                    "the cluster has another policy as version {version}; raise the version"
+                );
+                return report(
+                    node,
+                    match differs {
+                        Ok(false) => Event::PolicyInEffect,
+                        Ok(true) => Event::PolicyNotApplied(reason),
+                        Err(error) => refusal(error),
+                    },
+                );
             }
-            Some((current, is_unchanged)) if current >= version => {
-                let reason = match current > version || is_unchanged {
+            Some((current, _)) if current >= version => {
+                let reason = match current > version {
                     true => format!(
                         "the cluster has version {current}, and this node version {version}"
                     ),

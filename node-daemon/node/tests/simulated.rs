@@ -167,6 +167,38 @@ fn a_quick_restart_gets_the_node_of_a_resource_fenced() {
 }
 
 #[test]
+fn so_does_a_crash_of_all_nodes_but_only_once() {
+    let (mut cluster, _) = start(3, 1, &format!("{DISK}{POWER}"));
+    await_on(&mut cluster, "disk", &["a"]);
+    NAMES[..3].iter().for_each(|name| cluster.crash(name));
+    NAMES[..3].iter().for_each(|name| cluster.start(name));
+    await_on(&mut cluster, "disk", &["b"]);
+    cluster.start("a");
+    cluster.run_for(MINUTE);
+    assert!(NAMES[..3].iter().all(|name| cluster.is_running(name)));
+}
+
+#[test]
+fn groups_and_clones_of_tasks_follow_their_nodes_in_maintenance() {
+    let policy = "options.maintenance-mode = true\nresource.every.clone = 'each'\n\
+        resource.both = { group = ['first', 'second'], prefers = { a = 20, b = 10 } }\n";
+    let tasks = ["each", "first", "second"]
+        .map(|id| format!("resource.{id}.agent = 'ocf:rust-task:Polite'\n"));
+    for fault in [TestCluster::crash, TestCluster::shut_down] {
+        let (mut cluster, _) = start(3, 1, &format!("{policy}{}", tasks.concat()));
+        await_on(&mut cluster, "second", &["a"]);
+        cluster.run_for(Duration::from_secs(5));
+        fault(&mut cluster, "a");
+        cluster.run_for(Duration::from_secs(5));
+        assert_eq!(
+            (cluster.holders("second"), cluster.holders("each")),
+            (vec!["b"], vec!["b", "c"])
+        );
+        assert!(!cluster.is_running("a"));
+    }
+}
+
+#[test]
 fn a_node_that_cannot_be_fenced_holds_up_only_its_other_resources() {
     let (mut cluster, _) = start(
         3,

@@ -25,8 +25,9 @@ pub(super) fn has_only_tasks(document: &Document) -> bool {
     services.peek().is_some() && services.all(is_task)
 }
 
-/// Maintenance leaves a resource to the administrator, who cannot start these. So a task is left alone only while it
-/// runs on a node that stays, and a Rust resource is started again if it has ended with its node's process.
+/// Maintenance leaves a resource to the administrator, who cannot start these. A task is due unless it runs on a node
+/// that stays, and a Rust resource if it has ended with its node's process. While any is due, it is managed together
+/// with all tasks, which may depend on it, and with the groups and clones that contain them.
 pub(super) fn resume_in_maintenance(cluster: &mut Cluster<'_>) {
     let is_due = |r: &Resource<'_>| match r.provider {
         Some(rust::TASK) => {
@@ -40,16 +41,29 @@ pub(super) fn resume_in_maintenance(cluster: &mut Cluster<'_>) {
         }
         _ => false,
     };
-    let due = cluster.resources.iter().enumerate().filter(|(_, r)| {
+    let is_held = |r: &Resource<'_>| {
         r.flags.maintenance
             && !r.flags.blocked
             && !r.flags.removed
-            && is_due(r)
             && r.meta(MetaAttribute::IsManaged).and_then(parse_boolean) != Some(false)
-    });
-    for index in Vec::from_iter(due.map(|(index, _)| index)) {
-        let flags = &mut cluster.resources[index].flags;
-        (flags.managed, flags.maintenance) = (true, false);
+    };
+    if !cluster.resources.iter().any(|r| is_held(r) && is_due(r)) {
+        return;
+    }
+    let resumed = cluster
+        .resources
+        .iter()
+        .enumerate()
+        .filter(|(_, r)| is_held(r) && (r.is_task() || is_due(r)));
+    let manage = |r: &mut Resource<'_>| {
+        (r.flags.managed, r.flags.maintenance) = (true, false);
+        r.parent
+    };
+    for index in Vec::from_iter(resumed.map(|(index, _)| index)) {
+        let mut next = manage(&mut cluster.resources[index]);
+        while let Some(parent) = next {
+            next = manage(cluster.resource_mut(parent));
+        }
     }
 }
 

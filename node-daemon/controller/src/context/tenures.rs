@@ -1,6 +1,8 @@
 //! Tracks each node's tenure, and derives the `expected` attribute of its `node_state` from it. No other code sets
 //! `expected`.
 
+use std::collections::BTreeSet;
+
 use cluster_messages::NodeId;
 use cluster_messages::mutation::{Mutation, planted};
 use cluster_messages::tenure::TenureRequest;
@@ -11,19 +13,25 @@ use super::{Context, Expected, Peer};
 #[derive(Debug)]
 pub(crate) struct Tenures {
     summary: Summary,
+    /// The nodes that any summary has shown as fenced.
+    fenced: BTreeSet<NodeId>,
     /// The cluster option `startup-fencing`, as of the last transition.
     pub startup_fencing: bool,
 }
 
 impl Default for Tenures {
     fn default() -> Tenures {
-        Tenures { summary: Summary::default(), startup_fencing: true }
+        Tenures { summary: Summary::default(), fenced: BTreeSet::new(), startup_fencing: true }
     }
 }
 
 impl Tenures {
     pub fn state(&self, node: NodeId) -> State {
         self.summary.state(node)
+    }
+
+    pub fn was_fenced(&self, node: NodeId) -> bool {
+        self.fenced.contains(&node)
     }
 
     pub fn is_interrupted(&self, node: NodeId) -> bool {
@@ -58,6 +66,8 @@ impl Context {
     }
 
     pub fn take_tenures(&mut self, new: Summary) {
+        let nodes = self.peers.iter().map(|(node, _)| node);
+        self.tenures.fenced.extend(nodes.filter(|node| new.state(*node) == State::Fenced));
         self.tenures.summary = new;
     }
 

@@ -159,6 +159,13 @@ impl Controller {
         self
     }
 
+    /// Whether the node's last process has crashed while it ran a Rust resource. The DC then has the node fenced.
+    #[must_use]
+    pub fn after_crash(mut self, has_crashed: bool) -> Controller {
+        self.resources.has_crashed = has_crashed;
+        self
+    }
+
     /// Overrides the cluster option `node-action-limit` for this node; 0 keeps the option's value.
     #[must_use]
     pub fn with_action_limit(mut self, limit: u32) -> Controller {

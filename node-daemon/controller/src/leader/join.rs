@@ -16,6 +16,7 @@ use super::{Leader, Next, Timer};
 use crate::context::{Call, Context, Peer, Phase};
 use crate::joiner::compatible;
 use crate::remote::removal_of_unheard_of;
+use crate::resources::CRASHED;
 use crate::resources::Confirmation;
 use crate::status::modify_status;
 use crate::{attributes, status, summary};
@@ -229,7 +230,9 @@ impl Leader {
         cx.peers.entry(from).phase = Phase::Confirmed;
         self.adopt_pending(cx, cx.peers.name(from), &confirmation);
         let Confirmation { state, mut remote, connected } = confirmation;
-        if self.join.interrupted.remove(&from) {
+        // If all nodes have crashed, none remembers the tenure, and only the node's own word is left.
+        let has_crashed = state.root().attribute(CRASHED).is_some() && !cx.tenures.was_fenced(from);
+        if (self.join.interrupted.remove(&from) || has_crashed) && cx.options.fencing_enabled {
             fence_for_rust_resources(cx, from, &state);
         }
         if summary::is_one(&state) {

@@ -24,6 +24,8 @@ pub struct Options {
     pub shutdown_escalation: Duration,
     /// Whether resources stay locked to their node during its clean shutdown, instead of being recovered elsewhere.
     pub shutdown_lock: bool,
+    /// Whether nodes may be fenced.
+    pub fencing_enabled: bool,
     /// The delay before a new transition is calculated; zero for none.
     pub transition_delay: Duration,
     /// How often to rerun the scheduler for time-based changes; zero disables this.
@@ -72,6 +74,7 @@ impl Options {
             finalization_timeout: time(ClusterOption::JoinFinalizationTimeout),
             shutdown_escalation: time(ClusterOption::ShutdownEscalation),
             shutdown_lock: values.flag(ClusterOption::ShutdownLock),
+            fencing_enabled: values.flag(ClusterOption::FencingEnabled),
             transition_delay: time(ClusterOption::TransitionDelay),
             recheck_interval: time(ClusterOption::ClusterRecheckInterval),
             node_pending_timeout: time(ClusterOption::NodePendingTimeout),

@@ -23,11 +23,16 @@ use history::Places;
 /// What runs on this node, and on the Pacemaker Remote nodes to which it is connected.
 #[derive(Default)]
 pub(crate) struct Resources {
+    /// The last process of this embedded node has ended without a shutdown, and no DC has been told yet.
+    pub has_crashed: bool,
     places: Places,
     abandoned: abandoned::Abandoned,
     default_monitors: default_monitors::DefaultMonitors,
     pub definitions: Definitions,
 }
+
+/// Marks the first [`Confirmation::state`] of an embedded node after a crash.
+pub(crate) const CRASHED: &str = "understudy-crashed";
 
 /// What a node tells the DC that has let it in.
 pub(crate) struct Confirmation {
@@ -56,7 +61,11 @@ impl Resources {
     }
 
     pub fn confirm(&mut self, cx: &Context) -> Confirmation {
-        let state = self.places.node_state(cx.me, &cx.name).into();
+        let mut state = self.places.node_state(cx.me, &cx.name);
+        if std::mem::take(&mut self.has_crashed) {
+            state.set_attribute(state.root_id(), CRASHED, "true");
+        }
+        let state = state.into();
         let is_connected = |node: &str| cx.remotes.host(node) == Some(cx.me);
         let remote =
             self.places.elsewhere(is_connected).into_iter().map(SharedDocument::new).collect();

@@ -87,6 +87,8 @@ pub(super) struct Machine {
     live: BTreeMap<ResourceId, Live>,
     /// The failures of tasks that have not been stopped since, for a monitor that is already due.
     failed: BTreeMap<ResourceId, Outcome>,
+    /// The monitors that wait for [`Machine::polled`], with their deadlines.
+    pub monitors: Vec<(RunId, Option<Time>)>,
     is_closed: bool,
     pub starts: VecDeque<Start>,
     pub outputs: VecDeque<Output>,
@@ -110,10 +112,8 @@ impl Machine {
         let has_lease = |token: &u64| {
             *token > self.lease.void_token && now < self.lease.notice && !self.is_closed
         };
-        let failure = self
-            .failed
-            .remove(&id)
-            .filter(|_| parameters.get("CRM_meta_interval").is_some_and(|it| it != "0"));
+        let is_recurring = parameters.get("CRM_meta_interval").is_some_and(|it| it != "0");
+        let failed = self.failed.remove(&id).filter(|_| is_recurring);
         let outcome = match (action, self.live.get_mut(&id)) {
             ("start", None) => match token.filter(has_lease) {
                 Some(token) => {
@@ -142,9 +142,14 @@ impl Machine {
                 task.stopping = Some((run, deadline));
                 return self.ask(now, &id);
             }
+            // Its lease was renewed too late. The stop that follows limits its time.
+            ("monitor", Some(task)) if is_recurring && task.is_asked() => {
+                failure("the task has not returned when it was asked to")
+            }
+            ("monitor", Some(_)) if is_recurring => return self.monitors.push((run, deadline)),
             // The end of a task that is asked to return is reported anyway.
             ("start" | "monitor", Some(_)) | ("stop", None) => done(OcfExit::Ok),
-            ("monitor", None) => failure.unwrap_or(done(OcfExit::NotRunning)),
+            ("monitor", None) => failed.unwrap_or(done(OcfExit::NotRunning)),
             _ => Outcome::new(
                 OcfExit::Unimplemented,
                 ExecStatus::Done,
@@ -152,6 +157,12 @@ impl Machine {
             ),
         };
         self.outputs.push_back(Output::Answer(run, outcome));
+    }
+
+    /// The program's runtime is polling the tasks, so none of them blocks it.
+    pub fn polled(&mut self) {
+        self.outputs
+            .extend(self.monitors.drain(..).map(|(run, _)| Output::Answer(run, done(OcfExit::Ok))));
     }
 
     pub fn ready(&mut self, id: &ResourceId, token: u64) {
@@ -219,6 +230,13 @@ impl Machine {
     /// # Errors
     /// With the reason, if the process must end.
     pub fn check(&mut self, now: Time) -> Result<(), String> {
+        for (run, _) in self.monitors.extract_if(.., |(_, end)| end.is_some_and(|at| at <= now)) {
+            let reason = "the program does not poll Node::run; a task may block it";
+            self.outputs.push_back(Output::Answer(
+                run,
+                Outcome::new(OcfExit::Error, ExecStatus::Timeout, reason),
+            ));
+        }
         let mut expiring = Vec::new();
         for (id, task) in &mut self.live {
             if let Some((_, limit)) = task.limit().filter(|(at, _)| *at <= now) {
@@ -253,6 +271,6 @@ impl Machine {
                 Some(task.limit().map_or(task.lease.notice, |(at, _)| at)),
             ]
         });
-        times.flatten().min()
+        times.chain(self.monitors.iter().map(|(_, end)| *end)).flatten().min()
     }
 }

@@ -91,7 +91,7 @@ impl Tasks {
     }
 
     fn wake(&self, machine: &Machine) {
-        if !machine.starts.is_empty() {
+        if !machine.starts.is_empty() || !machine.monitors.is_empty() {
             self.runtime.wake();
         }
         if let Some(executor) = self.executor.get().filter(|_| !machine.outputs.is_empty()) {
@@ -148,7 +148,14 @@ impl Tasks {
     pub fn poll(self: &Arc<Tasks>, context: &mut task::Context<'_>) {
         let mut futures = lock(&self.futures);
         self.runtime.register(context.waker());
-        for start in std::mem::take(&mut lock(&self.machine).starts) {
+        let starts = {
+            let mut machine = lock(&self.machine);
+            machine.polled();
+            let starts = std::mem::take(&mut machine.starts);
+            self.wake(&machine);
+            starts
+        };
+        for start in starts {
             let (id, function) = (start.id.clone(), self.functions.0[&start.agent].clone());
             let run = Run::new(start, &self.node, Arc::downgrade(self));
             let task = async move {

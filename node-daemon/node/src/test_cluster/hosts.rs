@@ -119,6 +119,7 @@ impl Hosts {
         let crashes = Crashes::new(&name, self.core.moment(node).epoch(), &stored, save);
         let (seed, reality) = (self.core.random.u64(..), self.reality.clone());
         let fencer = FencerSubsystem::new(node, &name, PowerSwitch::new(reality.clone()), seed);
+        let controller = self.core.new_controller(node, seed).after_crash(crashes.has_orphans());
         let host = Host {
             ring,
             cib: self.core.cib_manager(node),
@@ -126,7 +127,7 @@ impl Hosts {
             executor: Executor::new(node, &name, agents.resources, tasks, crashes, reality),
             fencer: fencer.unwrap_or_else(|error| panic!("{name}: {error}")),
             scheduler: Scheduler::new(0),
-            controller: self.core.new_controller(node, seed),
+            controller,
             inboxes: BTreeMap::new(),
             gone: BTreeSet::new(),
             hanging: BTreeSet::new(),

@@ -1,5 +1,6 @@
 //! The executor subsystem of an embedded node, which also runs the program's Rust resources and tasks.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -51,6 +52,7 @@ impl Executor {
             }
         };
         let crashes = Crashes::new(&node.name, clock.now().epoch(), &stored, Box::new(save));
+        program.has_orphans.store(crashes.has_orphans(), Ordering::Release);
         program.tasks.executor.get_or_init(|| driver.waker());
         let lease_clock = *program.lease_clock.wait();
         guard::spawn(program.tasks.clone(), lease_clock)?;

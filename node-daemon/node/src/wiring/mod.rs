@@ -16,6 +16,7 @@ pub(crate) mod stall;
 pub mod subsystems;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use cib_text::rust;
@@ -57,14 +58,16 @@ pub(crate) struct Program {
     pub tasks: Arc<Tasks>,
     /// Set when messaging has started.
     pub lease_clock: Arc<OnceLock<LeaseClock>>,
+    /// From the executor to the first controller; see [`Controller::after_crash`](cluster_controller::Controller::after_crash).
+    pub has_orphans: Arc<AtomicBool>,
     /// Set when the executor has ended: the resources that have failed to stop.
     pub unstopped: Arc<OnceLock<Vec<ResourceId>>>,
 }
 
 impl Program {
     pub fn new(node: &str, agents: Agents) -> Program {
-        let (tasks, (lease_clock, unstopped)) =
+        let (tasks, (lease_clock, has_orphans, unstopped)) =
             (Tasks::new(node, agents.tasks.clone()), Default::default());
-        Program { agents, tasks, lease_clock, unstopped }
+        Program { agents, tasks, lease_clock, has_orphans, unstopped }
     }
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 
 use cluster_admin::calls::drill_result;
 use cluster_admin::preflight;
@@ -152,7 +153,9 @@ pub(crate) fn run_with(
             let start_state = variable("PCMK_node_start_state");
             let standby = start_state.as_deref().and_then(preflight::variables::standby);
             let limit = variable("PCMK_node_action_limit").and_then(|text| text.parse().ok());
-            let controller = controller.with_start_state(standby);
+            let has_crashed =
+                program.is_some_and(|it| it.has_orphans.swap(false, Ordering::AcqRel));
+            let controller = controller.with_start_state(standby).after_crash(has_crashed);
             let controller = controller.with_action_limit(limit.unwrap_or(0));
             let controller = controller.with_meter(Box::new(load_average));
             let controller = controller.with_clients_of(&Understood::here().feature_set);

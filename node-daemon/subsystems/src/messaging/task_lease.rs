@@ -229,7 +229,7 @@ impl Messaging {
             }
         }
         let mut lease = leases.lease;
-        if lease.notice <= now && lease.end > Time::ZERO {
+        if lease.end <= now && lease.end > Time::ZERO {
             lease =
                 TaskLease { void_token: self.tenures.gate.last_token(), ..TaskLease::default() };
         }
