@@ -284,7 +284,7 @@ fn random_faults_cause_no_overlap_and_no_old_token() {
             cluster.run_for(Duration::from_millis(random.u64(0..longest)));
         }
         cluster.heal();
-        // A shutdown may still be under way.
+        // A shutdown may still be in progress.
         let has_recovered = (0..12).any(|_| {
             names.iter().for_each(|name| cluster.start(name));
             cluster.run_for(Duration::from_secs(10));

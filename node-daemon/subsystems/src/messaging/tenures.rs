@@ -33,7 +33,7 @@ pub(super) struct Tenures {
     ring: Option<(u64, Vec<NodeId>)>,
     /// Nodes join the group before they vote, so it is complete once quorum is known.
     pub group: Vec<NodeId>,
-    /// The nodes that have left with the change of the ring that is under way.
+    /// The nodes that have left in the current membership change.
     left: Vec<NodeId>,
 }
 
