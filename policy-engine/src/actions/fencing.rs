@@ -75,7 +75,8 @@ pub fn create(graph: &mut Graph<'_, '_>) {
     }
 }
 
-/// Creates the shutdown of a node, which waits until all resources are stopped there.
+/// Creates the shutdown of a node, which waits until all resources are stopped there. It also waits for the tasks of other
+/// nodes that shut down, whose leases may need its vote.
 fn shut_down(graph: &mut Graph<'_, '_>, node: NodeId) -> ActionId {
     let name = format!("do_shutdown-{}", graph.node(node).name);
     let (id, _) = graph.named_action(Task::DoShutdown, &name, Some(node));
@@ -88,6 +89,11 @@ fn shut_down(graph: &mut Graph<'_, '_>, node: NodeId) -> ActionId {
             continue;
         };
         let flags = graph.resource(r).flags;
+        let is_leaving = |other| other != node && graph.presence(other).shutdown;
+        if graph.resource(r).is_task() && a.node.is_some_and(is_leaving) {
+            graph.defer(End::Action(stop), End::Action(id), Order::ORDER);
+            continue;
+        }
         if a.node != Some(node)
             || node_maintenance
             || flags.maintenance
