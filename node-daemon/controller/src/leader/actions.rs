@@ -76,7 +76,7 @@ impl Run {
             .map(|promotes| if promotes { Role::Promoted } else { Role::Active });
         let terms = policy.terms(role, *is_quorate);
         // Nothing is waived for a task, and nobody is fenced for it.
-        if action.resource.as_ref()?.provider.as_deref() == Some(cib_text::rust::TASK) {
+        if super::tasks::is_of_task(action) {
             return Some(Terms { requires: Requires::NoKnownClaim, ..terms });
         }
         Some(if self.waived.contains(resource) { terms.waived() } else { terms })

@@ -25,6 +25,7 @@ mod stage;
 mod stale_history;
 mod start_waits;
 mod startup_fencing;
+mod tasks;
 mod transition;
 mod trial;
 mod unrecovered;
@@ -117,6 +118,7 @@ pub(crate) struct Leader {
     /// The last transition. What is in flight of it ends in whatever phase follows.
     run: Option<Run>,
     failover: overtaking::Failover,
+    tasks: tasks::Tasks,
     scores: promotion::ScoreCheck,
     /// The rules for claims, with the `admin_epoch` and `epoch` of the configuration that they come from.
     rules: Option<([i64; 2], Arc<StartRules>)>,
@@ -160,6 +162,7 @@ impl Leader {
             join: Join::default(),
             run,
             failover,
+            tasks: tasks::Tasks::default(),
             scores: promotion::ScoreCheck::default(),
 
             rules: None,

@@ -271,10 +271,7 @@ fn burdens_nobody(action: &GraphAction) -> bool {
     let is_device = action.resource.as_ref().is_some_and(|resource| resource.class == "stonith");
     action.head.kind != ActionKind::Resource
         || connection(action).is_some()
-        || action
-            .resource
-            .as_ref()
-            .is_some_and(|it| it.provider.as_deref() == Some(cib_text::rust::TASK))
+        || super::tasks::is_of_task(action)
         || is_device && task(action) == Task::Start
 }
 

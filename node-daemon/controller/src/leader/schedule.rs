@@ -100,7 +100,8 @@ impl Leader {
     /// Begins a calculation if one is wanted, nothing of ours is in flight and the ring is settled.
     pub(super) fn calculate_if_wanted(&mut self, cx: &mut Context) {
         let may = cx.is_ring_settled() && self.stage.is_joined() && self.join.has_cib;
-        let busy = cx.calls.any_awaited() || self.run.as_ref().is_some_and(|run| !run.is_over());
+        let is_running = self.run.as_ref().is_some_and(|run| !run.is_over());
+        let busy = cx.calls.any_awaited() || is_running && !self.may_plan_tasks();
         let pauses = [
             Timer::TransitionDelay,
             Timer::Count,
@@ -119,7 +120,7 @@ impl Leader {
             return self.timers.arm(Timer::Pace, due - PACE * BURST);
         }
         self.paced = due + PACE;
-        self.wanted = false;
+        (self.wanted, self.tasks.is_planning) = (false, is_running);
         let token = cx.sync_tenures();
         self.enter(cx, Stage::Planning(Planning::Syncing { token }));
     }
@@ -171,6 +172,9 @@ impl Leader {
             }
         }
         self.wait_limit = None;
+        if self.tasks.is_planning {
+            return self.plan_tasks(cx, cib);
+        }
         if self.pause_for_trial(cx, &cib) {
             return;
         }
@@ -215,7 +219,7 @@ impl Leader {
         self.calculate(cx, cib, rules, input);
     }
 
-    fn calculate(
+    pub(super) fn calculate(
         &mut self,
         cx: &mut Context,
         cib: SharedDocument,
@@ -230,12 +234,14 @@ impl Leader {
         cx.out.here(SubsystemId::Scheduler, ScheduleRequest { token, cib });
     }
 
-    fn start_rules(&mut self, cx: &mut Context, cib: &Document) -> Arc<StartRules> {
+    pub(super) fn start_rules(&mut self, cx: &mut Context, cib: &Document) -> Arc<StartRules> {
         let [admin_epoch, epoch, _] = CibVersion::of(cib.root(), -1).fields();
         self.rules.take_if(|(version, _)| *version != [admin_epoch, epoch]);
         let (_, rules) = self.rules.get_or_insert_with(|| {
             crate::recorder::configured(cx, cib);
             cx.handover.configured(cib);
+            self.tasks.are_configured =
+                cib.elements().any(|it| it.attribute("provider") == Some(cib_text::rust::TASK));
             let date = cx.date();
             ([admin_epoch, epoch], Arc::new(start_rules(cib, date)))
         });
@@ -266,6 +272,9 @@ impl Leader {
         };
         let transition = answer.transition.map(SharedTransition::into_transition);
         match transition.map(|plan| super::startup_fencing::postpone(plan, &input.unfenced)) {
+            Ok(transition) if self.tasks.is_planning => {
+                self.run_tasks(cx, transition, answer.input, rules)
+            }
             Ok(transition) if input.reprobes.is_some() => {
                 let due = input.reprobes.unwrap_or_default();
                 let mut probes = self.reprobes.select(transition, &due);

@@ -140,9 +140,7 @@ impl Leader {
             log::info!("controller: transition {} aborted: {reason}", run.id);
             let priority = if planted(Mutation::AbortTooLow) { 0 } else { priority };
             run.executor.abort(priority, completion, reason);
-            if planning {
-                self.wanted = true;
-            }
+            self.wanted |= planning || self.tasks.are_configured && run.is_fencing();
             return;
         }
         if planning || completion == CompletionAction::Restart {
