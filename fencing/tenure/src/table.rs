@@ -251,8 +251,11 @@ impl Table {
         self.entries.get(holder)?.claims.get(claim)
     }
 
+    /// Tasks do not count: they end with the lease, whatever the tenure.
     pub(crate) fn is_idle(&self, node: NodeId) -> bool {
-        self.entries.get(&Holder::Node(node)).is_none_or(|entry| entry.claims.is_empty())
+        self.entries
+            .get(&Holder::Node(node))
+            .is_none_or(|entry| entry.claims.keys().all(|it| it.task_id().is_some()))
     }
 
     pub(crate) fn remote_claims(&self) -> impl Iterator<Item = (&Holder, &Claim, &Held)> {

@@ -1,8 +1,11 @@
 //! Tasks and resources in a [`TestCluster`], which panics if anything runs twice.
 
+use std::cell::Cell;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 
+use cluster_node::cluster_client::NodeState;
 use cluster_node::{Activity, Builder, Context, Failure, Node, Resource, TestCluster, Token};
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -12,6 +15,11 @@ const JOB: &str =
 const DISK: &str = "resource.disk = { agent = 'ocf:rust:Flag', prefers = { a = 20, b = 10 } }\n";
 const POWER: &str =
     "resource.power = { agent = 'stonith:fence_any', params.pcmk_host_list = 'a b c' }\n";
+
+thread_local! {
+    /// Lets the task `Slow` return.
+    static HAS_DRAINED: Cell<bool> = const { Cell::new(false) };
+}
 
 /// The resource and the token of each start of a task.
 type Starts = Arc<Mutex<Vec<(String, Token)>>>;
@@ -45,6 +53,15 @@ fn builder(name: &str, policy: &str, starts: &Starts) -> Builder {
             assert!(run.parameter("broken-on").ok() != Some(run.node()), "out of order");
             run.stopping().await;
             Ok(())
+        })
+        .task("Slow", async move |run| {
+            run.ready();
+            run.stopping().await;
+            std::future::poll_fn(|task| {
+                task.waker().wake_by_ref();
+                if HAS_DRAINED.get() { Poll::Ready(Ok(())) } else { Poll::Pending }
+            })
+            .await
         })
         .task("Deaf", async |run| {
             run.ready();
@@ -214,6 +231,106 @@ fn a_node_that_cannot_be_fenced_holds_up_only_its_other_resources() {
     assert!(await_on(&mut cluster, "job", &["b"]) < Duration::from_secs(4));
     cluster.run_for(MINUTE);
     assert_eq!(cluster.holders("disk"), ["a"]);
+}
+
+#[test]
+fn a_task_is_recovered_while_fencing_is_slow() {
+    let power = POWER.replace("params.", "params.pcmk_delay_base = '50s', params.");
+    let job = JOB.replace("b = 10", "b = 10, c = 5");
+    for seed in 0..4 {
+        let (mut cluster, _) =
+            start(5, seed, &format!("{job}{DISK}{}", power.replace("a b c", "a b c d e")));
+        await_on(&mut cluster, "disk", &["a"]);
+        await_on(&mut cluster, "job", &["a"]);
+        cluster.run_for(Duration::from_secs(5));
+        for (lost, next) in [("a", "b"), ("b", "c")] {
+            cluster.crash(lost);
+            assert!(await_on(&mut cluster, "job", &[next]) < Duration::from_secs(4), "seed {seed}");
+            cluster.run_for(Duration::from_secs(5));
+        }
+        assert_eq!(cluster.holders("disk"), ["a"]);
+        cluster.run_for(3 * MINUTE);
+        assert!(
+            matches!(cluster.holders("disk")[..], ["c" | "d" | "e"])
+                && cluster.holders("job") == ["c"]
+        );
+    }
+}
+
+#[test]
+fn a_stop_that_times_out_costs_the_process_and_not_the_host() {
+    // Fencing would take longer than the test, and leave the node unclean.
+    let power = POWER.replace("params.", "prefers.a = 9, params.pcmk_delay_base = '100s', params.");
+    for seed in 0..4 {
+        let (mut cluster, _) = start(
+            3,
+            seed,
+            &format!("{}{power}{}", JOB.replace("Polite", "Deaf"), DISK.replace("a = 20", "c = 5")),
+        );
+        await_on(&mut cluster, "job", &["a"]);
+        cluster.run_for(Duration::from_secs(5));
+        cluster.shut_down("a");
+        await_on(&mut cluster, "job", &["b"]);
+        cluster.run_for(Duration::from_secs(5));
+        assert_eq!(
+            cluster.status("b").unwrap().node("a").unwrap().state,
+            NodeState::Offline,
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn a_task_may_drain_after_a_short_cut_a_pause_of_all_nodes_or_a_shutdown_of_all() {
+    let faults: [fn(&mut TestCluster); 3] = [
+        |it| {
+            it.partition(["a"]);
+            it.run_for(Duration::from_millis(1500));
+            it.heal();
+        },
+        |it| NAMES[..3].iter().for_each(|name| it.pause(name, Duration::from_secs(5))),
+        |it| NAMES[..3].iter().for_each(|name| it.shut_down(name)),
+    ];
+    for (seed, fault) in (0..9).zip(faults.iter().cycle()) {
+        HAS_DRAINED.set(false);
+        let (mut cluster, _) = start(3, seed, &JOB.replace("Polite", "Slow"));
+        await_on(&mut cluster, "job", &["a"]);
+        cluster.run_for(Duration::from_secs(5));
+        fault(&mut cluster);
+        cluster.run_for(Duration::from_secs(12));
+        assert!(cluster.is_running("a") && cluster.holders("job") == ["a"], "seed {seed}");
+        HAS_DRAINED.set(true);
+        cluster.run_for(Duration::from_secs(5));
+        assert_eq!(cluster.holders("job").len(), usize::from(seed % 3 < 2), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_node_that_resumes_does_not_disturb_its_successor() {
+    for seed in 0..4 {
+        HAS_DRAINED.set(false);
+        let (mut cluster, _) = start(3, seed, "resource.job.agent = 'ocf:rust-task:Slow'");
+        assert!(cluster.run_until(MINUTE, |it| it.holders("job").len() == 1));
+        cluster.run_for(Duration::from_secs(5));
+        let paused = cluster.holders("job")[0].to_owned();
+        cluster.pause(&paused, Duration::from_secs(5));
+        cluster.run_for(Duration::from_millis(5600));
+        let successor =
+            cluster.holders("job").into_iter().find(|it| *it != paused).unwrap().to_owned();
+        HAS_DRAINED.set(true);
+        assert!(
+            !cluster.run_until(MINUTE, |it| !it.holders("job").contains(&&*successor)),
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn a_task_that_always_fails_starts_once_a_second() {
+    let (mut cluster, starts) =
+        start(1, 1, &JOB.replace("prefers = { a = 20, b = 10 }", "params.broken-on = 'a'"));
+    cluster.run_for(MINUTE);
+    assert!((30..=60).contains(&starts.lock().unwrap().len()), "{}", starts.lock().unwrap().len());
 }
 
 #[test]

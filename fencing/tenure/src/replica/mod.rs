@@ -194,7 +194,7 @@ impl Replica {
         self.submit(Change::Close { only_if_idle: false });
     }
 
-    /// Calls [`Replica::close`] if this node holds no claim on any resource.
+    /// Calls [`Replica::close`] if this node holds no claim, except for tasks.
     pub fn close_if_idle(&mut self) {
         self.submit(Change::Close { only_if_idle: true });
     }

@@ -110,6 +110,7 @@ impl Controller {
             ToController::TaskEnded { resource, agent, failure: Some(reason) } => self
                 .resources
                 .fail_resource(&mut self.cx, &ExecutorPlace::Here, &resource, agent, &reason),
+            ToController::TaskOverdue => self.resources.leave_tasks_behind(&mut self.cx),
             // The scheduler then probes it, and finds it stopped.
             ToController::TaskEnded { resource, failure: None, .. } => {
                 self.resources.delete_resource(&mut self.cx, &ExecutorPlace::Here, &resource)

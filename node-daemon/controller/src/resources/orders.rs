@@ -1,5 +1,6 @@
 //! Passes actions from the DC and from clients to the executor.
 
+use cluster_messages::tenure::TenureRequest;
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
     ActionRequest, ControllerPeer, ExecutorPlace, ExecutorRequest, NodeId, Operation, ToExecutor,
@@ -277,6 +278,20 @@ impl Resources {
         };
         cx.change_history(delete_all(expression));
         self.list_unstopped(cx);
+    }
+
+    /// The process is about to end. That ends its tasks and its fence devices, so unless the node runs anything else,
+    /// it closes its tenure and is not fenced.
+    pub fn leave_tasks_behind(&mut self, cx: &mut Context) {
+        cx.ask_tenures(TenureRequest::Close { only_if_idle: true });
+        let devices = self
+            .places
+            .of(&ExecutorPlace::Here)
+            .iter()
+            .filter(|(_, known)| known.agent.is_fence_device());
+        for device in Vec::from_iter(devices.map(|(id, _)| id.clone())) {
+            delete_record(cx, &cx.name.clone(), &device);
+        }
     }
 
     /// After a cleanup, lists the resources whose stop has failed without operations. The DC then probes one that is no

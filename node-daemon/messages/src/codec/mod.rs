@@ -157,6 +157,7 @@ enum Wire {
     Review(Box<ReviewRequest>),
     Reviewed(Box<ReviewAnswer>),
     TaskEnded(String, crate::AgentName, Option<String>),
+    TaskOverdue,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -251,6 +252,7 @@ impl ToController {
             | Self::DeadLinks(_)
             | Self::StuckAgents(_)
             | Self::TaskEnded { .. }
+            | Self::TaskOverdue
             | Self::Alerted(_) => sender == SubsystemId::Executor,
             Self::Invoke { .. }
             | Self::ActionRefused { .. }
@@ -318,6 +320,7 @@ impl Wire {
                 ToController::Alerted(delivery) => Wire::Alerted(delivery),
                 ToController::TestAlerts(id) => Wire::TestAlerts(id),
                 ToController::DcTerminates => Wire::DcTerminates,
+                ToController::TaskOverdue => Wire::TaskOverdue,
                 ToController::CancelWait(resource) => Wire::CancelWait(resource),
                 ToController::TaskEnded { resource, agent, failure } => {
                     Wire::TaskEnded(resource, agent, failure)
@@ -403,6 +406,7 @@ impl Wire {
             Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
             Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
             Wire::DcTerminates => ToController::DcTerminates.into(),
+            Wire::TaskOverdue => ToController::TaskOverdue.into(),
             Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
             Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),
             Wire::TaskEnded(resource, agent, failure) => {

@@ -121,7 +121,9 @@ pub enum ToController {
     StuckAgents(BTreeMap<String, String>),
     /// From the CIB manager: whether it refuses changes because of its disk.
     DiskFailing(bool),
-    /// From the executor: a task has ended without a stop.
+    /// From the executor: the stop of a task has timed out, and the process is about to end.
+    TaskOverdue,
+    /// From the executor: a task has failed, or lost its lease.
     TaskEnded {
         /// The id of the task.
         resource: String,

@@ -13,7 +13,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{self, Poll};
 
-use cluster_messages::{AgentName, Outputs, ToController};
+use cluster_messages::{AgentName, Body, ExecutorRequest, Outputs, ToController};
 use cluster_subsystems::messaging::TaskLease;
 use cpg::Time;
 use futures_util::future::BoxFuture;
@@ -25,8 +25,6 @@ use lrm::in_process::panic_reason;
 use lrm::operation::ResourceId;
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 
-#[cfg(feature = "test-cluster")]
-pub(crate) use self::machine::GRACE;
 use self::machine::{Machine, Operation, Output};
 pub use self::run::Run;
 pub use self::token::Token;
@@ -68,6 +66,15 @@ fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn ended(id: ResourceId, agent: String, failure: Option<String>) -> ToController {
+    let agent = AgentName {
+        class: "ocf".to_owned(),
+        provider: Some(cib_text::rust::TASK.to_owned()),
+        kind: agent,
+    };
+    ToController::TaskEnded { resource: id.to_string(), agent, failure }
+}
+
 impl Tasks {
     pub fn new(node: &str, functions: Functions) -> Arc<Tasks> {
         let (machine, futures, runtime, executor, changed) = Default::default();
@@ -91,7 +98,7 @@ impl Tasks {
     }
 
     fn wake(&self, machine: &Machine) {
-        if !machine.starts.is_empty() || !machine.monitors.is_empty() {
+        if machine.awaits_poll() {
             self.runtime.wake();
         }
         if let Some(executor) = self.executor.get().filter(|_| !machine.outputs.is_empty()) {
@@ -130,12 +137,19 @@ impl Tasks {
         loop {
             match lock(&self.machine).outputs.pop_front()? {
                 Output::Answer(run, outcome) => return Some((run, outcome)),
-                Output::Ended { id, agent, failure } => {
-                    let provider = Some(cib_text::rust::TASK.to_owned());
-                    let agent = AgentName { class: "ocf".to_owned(), provider, kind: agent };
-                    out.send(ToController::TaskEnded { resource: id.to_string(), agent, failure });
-                }
+                Output::Overdue => out.send(ToController::TaskOverdue),
+                Output::Ended { id, agent, failure } => out.send(ended(id, agent, failure)),
             }
+        }
+    }
+
+    /// Takes a message before the executor does.
+    pub fn handle(&self, now: Time, body: &Body, out: &mut Outputs) {
+        // The controller asks for this when the DC has let it join.
+        if matches!(body, Body::ExecutorRequest(ExecutorRequest::Echo(_))) {
+            self.update(|machine| machine.expired(now))
+                .into_iter()
+                .for_each(|(id, agent)| out.send(ended(id, agent, None)));
         }
     }
 

@@ -356,6 +356,7 @@ impl Subsystem for Executor {
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         let mut results = Outputs::default();
         self.crashes.handle(now, &envelope.body, out);
+        self.tasks().handle(Time::ZERO + now.elapsed, &envelope.body, out);
         self.subsystem.handle(now, envelope, &mut results);
         self.finish(now, results, out);
     }

@@ -22,7 +22,7 @@ use quorum::options::TieBreaker;
 use super::agents::{Executor, PowerSwitch, Reality};
 use crate::crashes::Crashes;
 use crate::simulation::{Core, EPOCH, Host, World};
-use crate::tasks::{GRACE, Tasks};
+use crate::tasks::Tasks;
 use crate::{Builder, Error, policy};
 
 /// The default of [`Builder::token_timeout`].
@@ -152,7 +152,10 @@ impl Hosts {
 
     pub fn pause(&mut self, node: NodeId, time: Duration) {
         if self.core.pause(node, time) {
-            self.reality.borrow_mut().paused_until.insert(node, self.core.now + time + GRACE);
+            self.reality
+                .borrow_mut()
+                .paused_until
+                .insert(node, self.core.now + time + self.core.token_timeout / 3);
         }
     }
 

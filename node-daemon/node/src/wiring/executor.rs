@@ -98,6 +98,7 @@ impl Subsystem for Executor {
 
     fn handle(&mut self, now: Now, envelope: Envelope, out: &mut Outputs) {
         self.crashes.handle(now, &envelope.body, out);
+        self.program.tasks.handle(self.lease_clock.now(), &envelope.body, out);
         self.subsystem.handle(now, envelope, out);
         self.turn_workers(now, out);
     }

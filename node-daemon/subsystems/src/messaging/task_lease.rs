@@ -59,6 +59,8 @@ pub(super) struct TaskLeases {
     length: Duration,
     /// A node has left that may run a task.
     has_lost_holder: bool,
+    /// A node has left since the members last gave this one a whole lease.
+    has_lost_member: bool,
     ring: Ring,
     next_check: Time,
     /// When the state changes without an event.
@@ -97,8 +99,8 @@ impl TaskLeases {
         (self.ring.is_complete, self.ring.announced, self.due) = (true, None, Some(Time::ZERO));
     }
 
-    pub fn holder_lost(&mut self) {
-        self.has_lost_holder = true;
+    pub fn member_lost(&mut self, may_run_task: bool) {
+        (self.has_lost_member, self.has_lost_holder) = (true, self.has_lost_holder || may_run_task);
     }
 
     pub fn announced(&mut self, now: Duration, from: NodeId, bytes: &[u8]) {
@@ -180,7 +182,7 @@ impl Messaging {
             self.announce_task_lease(now, length, released);
         }
         if self.task_leases.observer.is_some() {
-            self.renew_task_lease(now, length, received);
+            self.renew_task_lease(now, length, received, is_installed);
         }
     }
 
@@ -202,7 +204,13 @@ impl Messaging {
         }
     }
 
-    fn renew_task_lease(&mut self, now: Time, length: Duration, received: Vec<(NodeId, Time)>) {
+    fn renew_task_lease(
+        &mut self,
+        now: Time,
+        length: Duration,
+        received: Vec<(NodeId, Time)>,
+        is_installed: bool,
+    ) {
         let (leases, me) = (&mut self.task_leases, self.me);
         let arbiter = self.votes.settings().device.as_ref().map_or(0, |device| device.votes);
         let lengths = leases.ring.members.values().map(|(length, _)| *length);
@@ -228,14 +236,25 @@ impl Messaging {
                 leases.ring.arbiter.get_or_insert(now + with_margin(longest));
             }
         }
+        let is_member = |voter: &Option<NodeId>| {
+            voter.is_none_or(|node| leases.ring.members.contains_key(&node))
+        };
+        let is_fresh = |end: &Time| *end > now + shortest / 3;
         let mut lease = leases.lease;
+        let mut end = leases.end(arbiter, |_| true).filter(|end| is_fresh(end) && *end > lease.end);
         if lease.end <= now && lease.end > Time::ZERO {
-            lease =
-                TaskLease { void_token: self.tenures.gate.last_token(), ..TaskLease::default() };
+            // After a pause of all nodes, the same majority is still there, and has started nothing elsewhere.
+            let is_same_majority =
+                leases.end(arbiter, Option::is_some).as_ref().is_some_and(is_fresh);
+            if !is_installed {
+                end = None;
+            } else if leases.has_lost_member || end.is_some() && !is_same_majority {
+                lease = TaskLease {
+                    void_token: self.tenures.gate.last_token(),
+                    ..TaskLease::default()
+                };
+            }
         }
-        let end = leases
-            .end(arbiter, |_| true)
-            .filter(|end| *end > lease.end && *end > now + shortest / 3);
         if let Some(end) = end {
             (lease.notice, lease.end) = (now + (end.since(now) - shortest / 3), end);
         }
@@ -244,10 +263,8 @@ impl Messaging {
         }
 
         // A node that has left may have been told that this one runs no task.
-        let is_member = |voter: &Option<NodeId>| {
-            voter.is_none_or(|node| leases.ring.members.contains_key(&node))
-        };
         let is_held = now < lease.notice && leases.end(arbiter, is_member) >= Some(lease.end);
+        leases.has_lost_member &= !(is_held && is_installed);
         let others_end = leases.others_end(arbiter);
         let deadline = Time::ZERO + leases.ring.began + longest * LEASES_TO_WAIT;
         let state =

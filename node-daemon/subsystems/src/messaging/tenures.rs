@@ -102,11 +102,8 @@ impl Messaging {
                 store(self.tenures.now.wall);
             }
             // Only now has the gate all grants of the last ring.
-            if std::mem::take(&mut self.tenures.left)
-                .into_iter()
-                .any(|node| self.tenures.gate.may_run_task(node))
-            {
-                self.task_leases.holder_lost();
+            for node in std::mem::take(&mut self.tenures.left) {
+                self.task_leases.member_lost(self.tenures.gate.may_run_task(node));
             }
             self.task_leases.ring_installed(self.tenures.now.elapsed, configuration.ring.sequence);
             self.tenures.ring = Some((configuration.ring.sequence, members));
