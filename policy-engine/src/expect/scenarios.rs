@@ -9,8 +9,7 @@ use crate::survey::Fault;
 use crate::survey::faults::{domains, nodes_up, resource_faults};
 use std::fmt;
 
-/// More scenarios would take hours.
-const MOST: usize = 100_000;
+use crate::survey::scenario::MOST_SCENARIOS as MOST;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Scenario {

@@ -160,6 +160,8 @@ pub(crate) struct State {
     lost_remote_nodes: Vec<String>,
     damage: Damage,
     options: Options,
+    /// The CIB with its index, of which each forecast from here takes a copy.
+    start: OnceLock<Working>,
 }
 
 /// Simulates transitions until the cluster is stable. If the status section lists no nodes, all nodes are assumed to be
@@ -219,7 +221,11 @@ impl Forecast {
     /// The cluster's reaction once the clock has advanced to `now`.
     pub(crate) fn at(&self, now: DateTime, trace: bool) -> Result<Forecast, Error> {
         let model = estimate::model(&self.state.assumptions, self.cib(), now);
-        State { now, model, ..self.state.clone() }.forecast(self.after.clone(), &[], trace)
+        State { now, model, start: OnceLock::new(), ..self.state.clone() }.forecast(
+            self.after.clone(),
+            &[],
+            trace,
+        )
     }
 
     /// The number of transitions up to the last one that changes or calls anything.
@@ -289,6 +295,7 @@ impl State {
                 lost_remote_nodes: Vec::new(),
                 damage: Damage::default(),
                 options: Options::default(),
+                start: OnceLock::new(),
             },
             places,
         ))
@@ -296,7 +303,10 @@ impl State {
 
     fn forecast(&self, before: Places, events: &[Event], trace: bool) -> Result<Forecast, Error> {
         let mut state = self.clone();
-        let working = Working::live(Arc::clone(&self.cib), self.now.epoch());
+        let working = self
+            .start
+            .get_or_init(|| Working::live(Arc::clone(&self.cib), self.now.epoch()).indexed())
+            .clone();
         let mut run = Run::new(working, self.now, Arc::clone(&self.model));
         run.lost_remote_nodes.clone_from(&self.lost_remote_nodes);
         run.membership.basis.damage.dead.clone_from(&self.damage.dead);
@@ -331,7 +341,8 @@ impl State {
             state.model = estimate::model(&self.assumptions, &cib, self.now);
         }
         let damage = membership.basis.damage.clone();
-        let (state, record) = (State { cib, damage, ..state }, OnceLock::new());
+        let (state, record) =
+            (State { cib, damage, start: OnceLock::new(), ..state }, OnceLock::new());
         Ok(Forecast {
             changes,
             operations,

@@ -8,6 +8,7 @@ use std::fmt;
 
 pub(crate) const OPERATIONS_SUCCEED: &str = "operations succeed, unless the scenario fails them";
 pub(crate) const LOST_NODE_IS_OFF: &str = "a lost node is really off, since fencing is disabled";
+const OR_SUPPRESS: &str = "; or, if it is true, pass --suppress unconfirmed:";
 
 /// The part of a cluster that a [`Condition`] is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -42,8 +43,7 @@ impl Condition {
     /// Lets the user state the missing fact, by suppressing `unconfirmed` for `subject`.
     #[must_use]
     pub fn about(self, subject: &str) -> Condition {
-        let offer =
-            |remedy| format!("{remedy}; or, if it is true, pass --suppress unconfirmed:{subject}");
+        let offer = |remedy| format!("{remedy}{OR_SUPPRESS}{subject}");
         Condition { remedy: self.remedy.map(offer), subject: Some(subject.to_owned()), ..self }
     }
 
@@ -78,6 +78,17 @@ impl Condition {
     pub fn with_remedies<'c>(conditions: impl IntoIterator<Item = &'c Condition> + Copy) -> String {
         let mut parts = vec![Condition::joined(conditions)];
         parts.extend(conditions.into_iter().filter_map(|condition| condition.remedy.clone()));
+        parts.dedup();
+        parts.join("; ")
+    }
+
+    /// The same, for a command that has no `--suppress`.
+    pub fn with_sources<'c>(conditions: impl IntoIterator<Item = &'c Condition> + Copy) -> String {
+        let sources = conditions
+            .into_iter()
+            .filter_map(|condition| condition.remedy()?.split(OR_SUPPRESS).next());
+        let joined = Condition::joined(conditions);
+        let mut parts = Vec::from_iter([&*joined].into_iter().chain(sources));
         parts.dedup();
         parts.join("; ")
     }

@@ -12,6 +12,16 @@ pub fn merge_sort<T: Copy>(items: &mut [T], compare: &mut dyn FnMut(&T, &T) -> O
     sort_within(items, &mut Vec::with_capacity(items.len() / 2), compare);
 }
 
+/// The item that [`merge_sort`] would put first.
+pub fn first_sorted<T: Copy>(items: &[T], compare: &impl Fn(&T, &T) -> Ordering) -> Option<T> {
+    if items.len() < 2 {
+        return items.first().copied();
+    }
+    let (left, right) = items.split_at(items.len() / 2);
+    let (left, right) = (first_sorted(left, compare)?, first_sorted(right, compare)?);
+    Some(if compare(&left, &right) == Ordering::Greater { right } else { left })
+}
+
 /// `left` is room for the left half while the two are merged.
 fn sort_within<T: Copy>(
     items: &mut [T],
@@ -51,11 +61,13 @@ mod tests {
         assert_eq!(plain.map(|p| p.1), ['b', 'e', 'd', 'a', 'c']);
         // Rock, scissors, paper: 0 before 1 before 2 before 0. The split is [0] and [1, 2].
         let mut cycle = [2, 0, 1];
-        merge_sort(&mut cycle, &mut |x, y| match (y + 3 - x) % 3 {
+        let mut beats = |x: &i32, y: &i32| match (y + 3 - x) % 3 {
             0 => Ordering::Equal,
             1 => Ordering::Less,
             _ => Ordering::Greater,
-        });
+        };
+        assert_eq!(first_sorted(&cycle, &beats), Some(2));
+        merge_sort(&mut cycle, &mut beats);
         assert_eq!(cycle, [2, 0, 1]);
     }
 }

@@ -97,6 +97,11 @@ fn assign_with<'c, 'd>(cluster: &'c Cluster<'d>, bans: Vec<Ban>) -> Placement<'c
         trace: Trace { scores: cluster.trace.clone(), ..Trace::default() },
         notes: Notes::default(),
     };
+    for colocation in
+        cluster.colocations.iter().filter(|it| cluster.resource(it.dependent).is_clone())
+    {
+        placement.of_mut(colocation.primary).has_clone_dependent = true;
+    }
     for Ban { resource, node, cause } in bans {
         placement.add_score(resource, node, Score::MINUS_INFINITY, Cause::DefaultThreshold(cause));
     }

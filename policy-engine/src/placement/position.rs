@@ -43,6 +43,10 @@ pub(super) struct Position<'c> {
     /// Whether the resource's node preferences are currently being merged into a colocated resource's scores. Used to
     /// break colocation cycles.
     pub merging: bool,
+    /// Whether a merge has reached its limit in the colocations that lead here.
+    pub has_too_many_chains: bool,
+    /// Whether a clone is colocated with it.
+    pub has_clone_dependent: bool,
     /// Whether the resource's final (not tentative) assignment found no node.
     pub left_out: bool,
     /// For a clone, whether promotion scores have been added to its instances' node scores. This is done only once.
@@ -77,6 +81,8 @@ impl<'c> Position<'c> {
             unassigned: true,
             assigning: false,
             merging: false,
+            has_too_many_chains: false,
+            has_clone_dependent: false,
             left_out: false,
             promotion_scores_added: false,
             roles_begun: false,

@@ -7,7 +7,7 @@ use crate::cluster::node::Presence;
 use crate::cluster::options::PlacementStrategy;
 use crate::cluster::situation::Situation;
 use crate::model::ids::NodeId;
-use crate::model::merge_sort::merge_sort;
+use crate::model::merge_sort::{first_sorted, merge_sort};
 use crate::model::table::NodeTable;
 use crate::placement::utilization::Load;
 use cib_model::Score;
@@ -21,7 +21,9 @@ pub fn node_preference<'d>(
     current: Option<NodeId>,
 ) -> Vec<NodeId> {
     if at.cluster().options.placement_strategy == PlacementStrategy::Balanced {
-        return by_capacity(at, loads, table, current);
+        let mut nodes = unsorted(at, table);
+        merge_sort(&mut nodes, &mut |x, y| compare(loads, *x, *y, current));
+        return nodes.into_iter().map(|(node, _)| node).collect();
     }
     let mut ranked: Vec<_> = ranks(at, loads, table, current).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
@@ -37,7 +39,8 @@ pub fn preferred_node<'d>(
     current: Option<NodeId>,
 ) -> Option<NodeId> {
     if at.cluster().options.placement_strategy == PlacementStrategy::Balanced {
-        return by_capacity(at, loads, table, current).first().copied();
+        return first_sorted(&unsorted(at, table), &|x, y| compare(loads, *x, *y, current))
+            .map(|(node, _)| node);
     }
     ranks(at, loads, table, current).min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
 }
@@ -73,24 +76,15 @@ fn score_there(node: Presence, score: Score) -> Score {
     if node.available() { score } else { Score::MINUS_INFINITY }
 }
 
-/// As [`node_preference`], with free capacity before load. This comparison is not transitive, so
-/// the result depends on the initial order and on the sort algorithm.
-fn by_capacity<'d>(
-    at: &impl Situation<'d>,
-    loads: &[Load<'_>],
-    table: &NodeTable,
-    current: Option<NodeId>,
-) -> Vec<NodeId> {
-    let mut keyed: Vec<(NodeId, Score)> = iteration_order(at, table)
+/// The nodes and their scores before a sort by [`compare`]. That is not transitive, so the result depends on this order
+/// and on the sort algorithm.
+fn unsorted<'d>(at: &impl Situation<'d>, table: &NodeTable) -> Vec<(NodeId, Score)> {
+    let score = |n| table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
+    iteration_order(at, table)
         .into_iter()
         .rev()
-        .map(|n| {
-            let score = table.get(n).map_or(Score::MINUS_INFINITY, |e| e.score);
-            (n, score_there(at.presence(n), score))
-        })
-        .collect();
-    merge_sort(&mut keyed, &mut |x, y| compare(loads, *x, *y, current));
-    keyed.into_iter().map(|(n, _)| n).collect()
+        .map(|n| (n, score_there(at.presence(n), score(n))))
+        .collect()
 }
 
 /// The nodes of a table in the order in which Pacemaker walks it.
@@ -101,6 +95,7 @@ pub(super) fn iteration_order<'d>(at: &impl Situation<'d>, table: &NodeTable) ->
     hash_order(&ids).into_iter().map(|i| nodes[i]).collect()
 }
 
+/// Free capacity counts before the load.
 fn compare(
     loads: &[Load<'_>],
     (x, x_score): (NodeId, Score),

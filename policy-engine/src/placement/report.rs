@@ -70,12 +70,8 @@ pub(super) fn capacities(placement: &mut Placement<'_, '_>, comment: &'static st
             continue;
         }
         let n = placement.node(node);
-        let values = placement
-            .load(node)
-            .capacity
-            .iter()
-            .map(|(k, v)| (k.to_string(), v.to_string()))
-            .collect();
+        let values =
+            placement.load(node).capacity().map(|(k, v)| (k.to_string(), v.to_string())).collect();
         let line = ScoreLine::Capacity {
             comment,
             node: n.name.as_ref().into(),

@@ -17,6 +17,7 @@ use cib_model::scalar::parse_integer;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// By name of the utilization attribute.
 type Needs = BTreeMap<String, i32>;
@@ -32,8 +33,10 @@ fn amount(text: &str) -> i32 {
 pub(crate) struct Load<'d> {
     /// Number of primitives.
     pub(super) count: u32,
-    /// What is left of each utilization attribute.
-    pub(super) capacity: BTreeMap<Cow<'d, str>, i32>,
+    /// The utilization attributes, sorted. Nodes with the same ones share the list, which makes their comparison fast.
+    names: Arc<[Cow<'d, str>]>,
+    /// What is left of each.
+    left: Vec<i32>,
     /// How many nodes have a smaller name, byte by byte. It decides between equal loads.
     pub(super) name_rank: u32,
 }
@@ -43,12 +46,25 @@ impl<'d> Load<'d> {
     pub(super) fn none(nodes: &[Node<'d>]) -> Vec<Load<'d>> {
         let mut names: Vec<&str> = nodes.iter().map(|node| &*node.name).collect();
         names.sort_unstable();
-        let load = |node: &Node<'d>| Load {
-            count: 0,
-            capacity: node.capacity.clone(),
-            name_rank: names.partition_point(|name| **name < *node.name) as u32,
+        let mut lists = BTreeMap::new();
+        let load = |node: &Node<'d>| {
+            let list = lists.entry(Vec::from_iter(node.capacity.keys().cloned()));
+            Load {
+                count: 0,
+                names: Arc::clone(list.or_insert_with_key(|names| Arc::from(&names[..]))),
+                left: node.capacity.values().copied().collect(),
+                name_rank: names.partition_point(|name| **name < *node.name) as u32,
+            }
         };
         nodes.iter().map(load).collect()
+    }
+
+    pub(super) fn capacity(&self) -> impl Iterator<Item = (&str, i32)> {
+        self.names.iter().map(|name| &**name).zip(self.left.iter().copied())
+    }
+
+    fn position(&self, name: &str) -> Result<usize, usize> {
+        self.names.binary_search_by(|other| (**other).cmp(name))
     }
 
     pub(super) fn add(&mut self, primitive: &Resource<'d>) {
@@ -66,28 +82,27 @@ impl<'d> Load<'d> {
     /// If the node does not have an attribute, the first change only creates it with 0.
     fn change(&mut self, primitive: &Resource<'d>, by: fn(i32, i32) -> i32) {
         for (name, value) in &primitive.utilization {
-            self.capacity
-                .entry(name.clone())
-                .and_modify(|left| *left = by(*left, amount(value)))
-                .or_insert(0);
+            match self.position(name) {
+                Ok(at) => self.left[at] = by(self.left[at], amount(value)),
+                Err(at) => {
+                    self.names = [&self.names[..at], std::slice::from_ref(name), &self.names[at..]]
+                        .concat()
+                        .into();
+                    self.left.insert(at, 0);
+                }
+            }
         }
     }
 }
 
 /// `Less` if the first node has more capacity left.
 pub(super) fn compare_capacity(x: &Load<'_>, y: &Load<'_>) -> Ordering {
-    let value = |n: &Load<'_>, name: &str| n.capacity.get(name).copied().unwrap_or(0);
-    let only_y = y.capacity.keys().filter(|k| !x.capacity.contains_key(*k));
-    let balance: i32 = x
-        .capacity
-        .keys()
-        .chain(only_y)
-        .map(|name| match value(x, name).cmp(&value(y, name)) {
-            Ordering::Less => 1,
-            Ordering::Equal => 0,
-            Ordering::Greater => -1,
-        })
-        .sum();
+    let balance: i32 = if Arc::ptr_eq(&x.names, &y.names) {
+        x.left.iter().zip(&y.left).map(|(x, y)| y.cmp(x) as i32).sum()
+    } else {
+        let only_y = y.names.iter().filter(|name| x.position(name).is_err());
+        x.names.iter().chain(only_y).map(|name| left(y, name).cmp(&left(x, name)) as i32).sum()
+    };
     balance.cmp(&0)
 }
 
@@ -99,6 +114,9 @@ pub(super) fn ban_incapable(placement: &mut Placement<'_, '_>, r: ResourceId) ->
         return None;
     }
     let needs = needs_of_set(placement, r);
+    if placement.loads.iter().all(|load| fits(load, &needs)) {
+        return None;
+    }
     let candidates: Vec<NodeId> = iteration_order(placement, placement.table(r))
         .into_iter()
         .filter(|n| {
@@ -131,7 +149,7 @@ pub(super) fn ban_incapable(placement: &mut Placement<'_, '_>, r: ResourceId) ->
 }
 
 fn left(node: &Load<'_>, name: &str) -> i32 {
-    node.capacity.get(name).copied().unwrap_or(0)
+    node.position(name).map_or(0, |at| node.left[at])
 }
 
 fn fits(node: &Load<'_>, needs: &Needs) -> bool {
@@ -198,6 +216,10 @@ fn collect(
         if primary != asked && together(x, primary, c) {
             with_stack(|| collect(placement, primary, asked, set));
         }
+    }
+    // A clone may have thousands of dependents, each of which comes here.
+    if resource.is_clone() && resource.parent.is_none() && !placement.of(x).has_clone_dependent {
+        return;
     }
     for c in lists::with_this(placement, x) {
         let dependent = placement.colocation(c).dependent;

@@ -15,9 +15,7 @@ use cib_model::{DateTime, Document};
 
 use super::places::Places;
 use super::working::Working;
-use crate::healing::{
-    INCIDENT, Memory, Moment, Occasion, Step, apply, failure_attributes, has_failed_stop, review,
-};
+use crate::healing::{INCIDENT, Memory, Moment, Occasion, Step, apply, failure_attributes, review};
 
 /// Retries never end, so a simulation follows them only this far. By then a limit on fencing has expired.
 const HORIZON: Duration = INCIDENT.saturating_add(Duration::from_secs(30));
@@ -59,7 +57,7 @@ impl Healing {
     }
 
     pub fn before_scheduling(&mut self, working: &mut Working) {
-        if has_failed_stop(working.document()) {
+        if working.has_failed_stop() {
             self.review(working, Occasion::BeforeScheduling, &BTreeMap::new());
         }
     }
@@ -78,11 +76,12 @@ impl Healing {
 
     /// Lets time pass in an idle cluster. Returns whether the scheduler's input has changed.
     pub fn wait(&mut self, working: &mut Working, places: &Places) -> bool {
+        let has_failed_stop = working.has_failed_stop();
         let cib = working.document();
         let has_dead_links =
             DeadLink::read(cib).next().is_some() || LinkBan::read(cib).next().is_some();
         let curable = self.curable(cib, places);
-        let may_change = has_dead_links || has_failed_stop(cib) || !curable.is_empty();
+        let may_change = has_dead_links || has_failed_stop || !curable.is_empty();
         while may_change && self.elapsed <= HORIZON {
             let (has_changed, deadline) =
                 self.review(working, Occasion::Routine { in_flight: &BTreeSet::new() }, &curable);

@@ -52,6 +52,8 @@ pub(crate) struct Run {
     skipped: Vec<String>,
     /// States seen, by signature: the round that began there.
     seen: HashMap<u64, usize>,
+    /// The first state, whose signature is needed only if a second one has actions too.
+    first: Option<Arc<Document>>,
     /// Operations that fail whenever they are executed.
     fails: Vec<String>,
     /// The status shows them as online for as long as no member takes over their connection.
@@ -73,6 +75,7 @@ impl Run {
             rounds: Vec::new(),
             skipped: Vec::new(),
             seen: HashMap::new(),
+            first: None,
             fails: Vec::new(),
             lost_remote_nodes: Vec::new(),
             actions: 0,
@@ -256,12 +259,14 @@ impl Run {
     }
 
     /// Why a transition with so many actions is not executed, if it is not.
-    fn ending(&mut self, state: &Document, actions: usize, bounds: &Bounds) -> Option<Ending> {
+    fn ending(&mut self, state: &Arc<Document>, actions: usize, bounds: &Bounds) -> Option<Ending> {
         let number = self.rounds.len();
         if actions == 0 {
             return Some(Ending::Stable);
         }
-        match self.seen.insert(signature::of(state), number) {
+        self.seen.extend(self.first.take().map(|first| (signature::of(&first), 0)));
+        self.first = (number == 0).then(|| Arc::clone(state));
+        match (number > 0).then(|| self.seen.insert(signature::of(state), number)).flatten() {
             Some(first) if self.stalled && first + 1 == number => Some(Ending::Stuck),
             Some(first) => Some(Ending::Loop { first, length: number - first }),
             None if number >= bounds.transitions => Some(Ending::TransitionBound(number)),

@@ -48,7 +48,7 @@ pub(crate) mod services;
 
 pub use idle::Idle;
 pub use outcome::{Fewer, Move, Outcome};
-pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, UnknownDomain};
+pub use scenario::{Depth, Fault, QuorumRule, Scenario, Survey, TooManyPairs, UnknownDomain};
 
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
@@ -98,6 +98,7 @@ pub struct Surveyor {
     /// The subjects of the conditions that the user has stated.
     confirmed: BTreeSet<String>,
     scenarios: Vec<Scenario>,
+    too_many_pairs: Option<TooManyPairs>,
     idle: Vec<Idle>,
     unknown_domains: Vec<UnknownDomain>,
     survey: Survey,
@@ -138,16 +139,18 @@ impl Surveyor {
             .for_each(|(_, condition)| common.add(condition));
         let domains = survey.domains.iter().map(|name| faults::domains(&cluster, &up, name));
         let idle = idle::all(&cluster, &services, &idle::working(&baseline.after, &damage));
+        let (scenarios, too_many_pairs) = scenario::all(&cluster, survey, &*model);
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
-            scenarios: scenario::all(&cluster, survey, &*model),
+            scenarios,
+            too_many_pairs,
             model,
             idle: idle::with_reasons(&cluster, &damage, idle),
             damage,
             confirmed: Suppression::subjects(&cib, Code::Unconfirmed),
             services,
             common,
-            working: Working::live(Arc::clone(&cib), now.epoch()),
+            working: Working::live(Arc::clone(&cib), now.epoch()).indexed(),
             baseline,
             survey: survey.clone(),
             now,
@@ -157,6 +160,11 @@ impl Surveyor {
     /// The attributes in [`Survey::domains`] that no online node has, and which therefore produce no scenario.
     pub fn unknown_domains(&self) -> &[UnknownDomain] {
         &self.unknown_domains
+    }
+
+    /// If there is one, the scenarios are only the single failures.
+    pub fn too_many_pairs(&self) -> Option<TooManyPairs> {
+        self.too_many_pairs
     }
 
     /// The resources that should be running or promoted, but are not, even without a failure.

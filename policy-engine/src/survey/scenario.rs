@@ -10,6 +10,16 @@ use crate::simulate::{Bounds, Event};
 use serde::Serialize;
 use std::fmt;
 
+/// More would take hours.
+pub(crate) const MOST_SCENARIOS: usize = 100_000;
+
+/// A survey selects more pairs of failures than can be simulated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{0} pairs of failures exceed the limit of {MOST_SCENARIOS} scenarios; survey single failures"
+)]
+pub struct TooManyPairs(usize);
+
 /// How many simultaneous failures of one kind to simulate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Depth {
@@ -166,7 +176,11 @@ impl Scenario {
 }
 
 /// All scenarios of a survey: singles before pairs, nodes before domains before resources.
-pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey, model: &dyn Model) -> Vec<Scenario> {
+pub(super) fn all(
+    cluster: &Cluster<'_>,
+    survey: &Survey,
+    model: &dyn Model,
+) -> (Vec<Scenario>, Option<TooManyPairs>) {
     let up: Vec<NodeId> = nodes_up(cluster).collect();
     let name = |n: &NodeId| cluster.node(*n).name.to_string();
     let mut kinds: Vec<(Depth, Vec<Fault>)> = Vec::new();
@@ -199,17 +213,20 @@ pub(super) fn all(cluster: &Cluster<'_>, survey: &Survey, model: &dyn Model) -> 
             out.extend(faults.iter().map(|f| finish(vec![f.clone()])));
         }
     }
-    for (depth, faults) in &kinds {
-        if *depth < Depth::Pairs {
-            continue;
-        }
+    kinds.retain(|(depth, _)| *depth == Depth::Pairs);
+    let pairs =
+        kinds.iter().map(|(_, faults)| faults.len() * faults.len().saturating_sub(1) / 2).sum();
+    if pairs > MOST_SCENARIOS {
+        return (out, Some(TooManyPairs(pairs)));
+    }
+    for (_, faults) in &kinds {
         for (i, first) in faults.iter().enumerate() {
             for second in &faults[i + 1..] {
                 out.push(finish(vec![first.clone(), second.clone()]));
             }
         }
     }
-    out
+    (out, None)
 }
 
 /// A requested fault domain attribute that no online node has.

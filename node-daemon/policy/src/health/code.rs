@@ -44,7 +44,7 @@ codes! {
     ShortTimeout DuplicateOperation InvalidFencingLevel NoMonitor IneffectiveConstraint Contradiction DependencyCycle
     OrderWithoutColocation NotPromotable NoNode QuorumIgnored Scheduler WrongFenceTarget FenceRace AnyInstance
     NoNotify MisreadNumber InvalidCalendar ParameterType UnexpandedVariable RingAddress OtherCluster MissingAgent
-    UnsupportedSetting PowerLoss NoSelfHealing ServiceDown Unconfirmed NotEnabled
+    UnsupportedSetting PowerLoss NoSelfHealing ServiceDown BrokenExpectation Unconfirmed NotEnabled
 }
 
 #[cfg(test)]

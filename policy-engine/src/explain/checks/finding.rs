@@ -365,6 +365,9 @@ codes! {
     /// A failure leaves a service down. Suppress it for a resource whose loss you accept.
     ServiceDown = "service-down", Warning, Note,
         "Let another node run the resource.";
+    /// An expectation of the policy that the web UI shows does not hold.
+    BrokenExpectation = "broken-expectation", Error, Warning,
+        "Change the policy, or the expectation.";
     /// A forecast depends on a fact that its input lacks. Suppress it if you know that the fact is true.
     Unconfirmed = "unconfirmed", Note, Note,
         "Supply the fact as the forecast describes.";

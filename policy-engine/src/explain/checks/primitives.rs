@@ -350,6 +350,10 @@ impl<'c, 'd> Primitive<'c, 'd> {
             ""
         } else if self.is_promotable() && !roles.contains(&Some(Role::Promoted)) {
             " for the promoted role"
+        } else if self.is_promotable()
+            && roles.iter().all(|role| matches!(role, Some(Role::Promoted | Role::Stopped)))
+        {
+            " for the unpromoted role"
         } else {
             return None;
         };

@@ -128,6 +128,17 @@ impl Decider<'_, '_> {
             }
             Cause::ColocationWith(c) => self.follows(r, c, it),
             Cause::DependentPreference(c) => {
+                // Without the setting, the two would only explain each other.
+                let id = self.graph.placement.colocation(c).dependent;
+                let dependent = self.graph.resource(id);
+                if dependent.locations.is_empty()
+                    && dependent.stickiness > Score::ZERO
+                    && dependent.active_on.contains(&node)
+                {
+                    let setting =
+                        origin::of_meta(self.graph.cluster, id, MetaAttribute::ResourceStickiness);
+                    return format!("{} is already there and {setting}", self.dependent(c, it));
+                }
                 format!("{} prefers {name}", self.dependent(c, it))
             }
             Cause::Stickiness => {

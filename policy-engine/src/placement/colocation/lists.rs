@@ -34,6 +34,7 @@ pub(in crate::placement) fn add<'d>(placement: &mut Placement<'_, 'd>, colocatio
     let Colocation { dependent, primary, .. } = colocation;
     let id = ColocationId::from(placement.cluster.colocations.len() + placement.colocations.len());
     placement.colocations.push(colocation);
+    placement.of_mut(primary).has_clone_dependent |= placement.resource(dependent).is_clone();
     let at = position(placement, &placement.of(dependent).this_with, id, Direction::ThisWith);
     placement.of_mut(dependent).this_with.to_mut().insert(at, id);
     let at = position(placement, &placement.of(primary).with_this, id, Direction::WithThis);

@@ -34,6 +34,8 @@ struct Work(Vec<i32>);
 /// Limit for the resources visited in one merge. Every path through the colocations is followed,
 /// and their number can grow exponentially with that of the colocations.
 const MOST_SOURCES: u32 = 200_000;
+/// The limit for later merges of the same resources. Otherwise each colocation of a large set would cost the whole one.
+const FEW_SOURCES: u32 = 200;
 
 /// Marks a score that dependents would have made negative.
 const UNUSABLE: i32 = -100_000_000;
@@ -136,6 +138,8 @@ struct Merge {
     mode: Mode,
     /// Number of resources that may still be visited.
     budget: u32,
+    /// Whether an earlier merge has reported the limit.
+    is_reported: bool,
     /// Buffers for copies of the scores.
     spare: Vec<Work>,
     /// Buffer for the best score of each class of nodes.
@@ -144,7 +148,14 @@ struct Merge {
 
 impl Merge {
     fn new(target: ResourceId, mode: Mode) -> Merge {
-        Merge { target, mode, budget: MOST_SOURCES, spare: Vec::new(), best: Vec::new() }
+        Merge {
+            target,
+            mode,
+            budget: MOST_SOURCES,
+            is_reported: false,
+            spare: Vec::new(),
+            best: Vec::new(),
+        }
     }
 
     fn copy(&mut self, of: &Work) -> Work {
@@ -162,7 +173,13 @@ impl Merge {
         c: ColocationId,
         factor: f32,
     ) {
-        if placement.of(source).merging || !self.may_visit(placement) {
+        if placement.of(source).has_too_many_chains && self.budget > FEW_SOURCES {
+            (self.budget, self.is_reported) = (FEW_SOURCES, true);
+        }
+        if placement.of(source).merging {
+            return;
+        } else if !self.may_visit(placement) {
+            placement.of_mut(source).has_too_many_chains = true;
             return;
         }
         placement.of_mut(source).merging = true;
@@ -180,7 +197,7 @@ impl Merge {
 
     fn may_visit(&mut self, placement: &mut Placement<'_, '_>) -> bool {
         let left = self.budget;
-        if left == 1 {
+        if left == 1 && !self.is_reported {
             let text = format!(
                 "Colocations of {} are too complex: considering only {MOST_SOURCES} colocation chains",
                 placement.resource(self.target).id

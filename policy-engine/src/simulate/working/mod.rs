@@ -67,6 +67,8 @@ pub(crate) struct Working {
     live: bool,
     now: i64,
     index: Option<Index>,
+    /// A search has found no failed stop, and none was recorded since.
+    has_no_failed_stop: bool,
     /// There are changes since the version was last raised.
     changed: bool,
 }
@@ -75,7 +77,7 @@ pub(crate) struct Working {
 #[derive(Debug, Clone, Default)]
 struct Index {
     states: HashMap<String, Vec<ElementId>>,
-    histories: HashMap<ElementId, Histories>,
+    histories: HashMap<ElementId, Arc<Histories>>,
     /// Nodes with a history that has an instance number, or with two of the same id.
     irregular: HashSet<ElementId>,
     /// Epoch seconds of the newest history entry.
@@ -94,7 +96,7 @@ impl Index {
             if let Some(name) = state.attribute("uname") {
                 index.states.entry(name.to_owned()).or_default().push(state.id());
             }
-            let histories = index.histories.entry(state.id()).or_default();
+            let histories = Arc::make_mut(index.histories.entry(state.id()).or_default());
             for resource in state.descendants().filter(|e| e.name() == "lrm_resource") {
                 if let Some(id) = resource.xml_id() {
                     if id.contains(':') || histories.contains_key(id) {
@@ -117,13 +119,34 @@ impl Working {
     /// Creates a simulated CIB from `document`. `now`, in seconds since the epoch, is the timestamp of all new status
     /// entries.
     pub fn new(document: Arc<Document>, now: i64) -> Working {
-        Working { document, create_nodes: false, live: false, now, index: None, changed: false }
+        Working {
+            document,
+            create_nodes: false,
+            live: false,
+            now,
+            index: None,
+            has_no_failed_stop: false,
+            changed: false,
+        }
     }
 
     /// Like [`Working::new`], but for a simulation of several transitions, in which each scheduler run reads the
     /// results of the previous transition.
     pub fn live(document: Arc<Document>, now: i64) -> Working {
         Working { live: true, ..Working::new(document, now) }
+    }
+
+    /// Does the searches now that each copy would otherwise repeat.
+    pub fn indexed(mut self) -> Working {
+        self.index();
+        self.has_failed_stop();
+        self
+    }
+
+    pub fn has_failed_stop(&mut self) -> bool {
+        self.has_no_failed_stop =
+            self.has_no_failed_stop || !crate::healing::has_failed_stop(&self.document);
+        !self.has_no_failed_stop
     }
 
     pub fn is_live(&self) -> bool {
@@ -347,7 +370,8 @@ impl Working {
         let below = self.document.element(parent).descendants();
         let found: Vec<ElementId> = below.filter(|e| matches(*e)).map(Element::id).collect();
         if let Some(histories) = self.index().histories.get_mut(&parent) {
-            histories.retain(|_, history| history.is_none_or(|history| !found.contains(&history)));
+            Arc::make_mut(histories)
+                .retain(|_, history| history.is_none_or(|history| !found.contains(&history)));
         }
         for element in found {
             self.changed = true;
@@ -493,7 +517,7 @@ impl Working {
             self.set(made, "provider", provider);
         }
         self.set(made, "type", agent.agent);
-        let known = self.index().histories.entry(state).or_default();
+        let known = Arc::make_mut(self.index().histories.entry(state).or_default());
         known.insert(preferred.to_owned(), Some(made));
         Ok(made)
     }

@@ -62,6 +62,7 @@ impl Working {
             result.parameters?.iter().find(|(key, _)| is_named(key)).map(|(_, value)| *value)
         };
         let failed = rc != result.target_rc;
+        self.has_no_failed_stop &= !(failed && task == "stop");
         let mut ids = Vec::new();
         match task {
             "notify" => {
