@@ -76,6 +76,11 @@ impl Document {
         self.nodes[element.index()].len = 0;
     }
 
+    /// Sets the line that findings give for an element that was not parsed from XML.
+    pub fn set_line(&mut self, element: ElementId, line: u32) {
+        self.nodes[element.index()].line = line;
+    }
+
     /// Changes an element's tag name.
     pub fn rename(&mut self, element: ElementId, name: &str) {
         let name = self.names.intern(name);

@@ -79,6 +79,9 @@ pub enum OperationError {
     /// The CIB manager does not have the role (primary or secondary) that the operation requires.
     #[error("Operation not permitted")]
     NotPermitted,
+    /// An XPath expression exceeds the limit of [`MAX_VISITS`](crate::xpath::MAX_VISITS).
+    #[error("The XPath expression exceeds the limit of visited nodes")]
+    TooExpensive,
 }
 
 impl OperationError {
@@ -87,6 +90,7 @@ impl OperationError {
         -match self {
             OperationError::NotPermitted => 1,
             OperationError::NotFound | OperationError::NoTransaction => 6,
+            OperationError::TooExpensive => 7,
             OperationError::Denied => 13,
             OperationError::Exists => 17,
             OperationError::Invalid => 22,
@@ -105,7 +109,7 @@ impl OperationError {
     /// The exit status that a CLI tool uses for this error.
     pub fn exit_code(self) -> u8 {
         match self {
-            OperationError::DiffFailed => 1,
+            OperationError::DiffFailed | OperationError::TooExpensive => 1,
             OperationError::NotSupported => 3,
             OperationError::Denied | OperationError::NotPermitted => 4,
             OperationError::Invalid => 70,

@@ -9,7 +9,7 @@ use super::request::Request;
 use super::section::section_element;
 use crate::document::{Document, Element};
 use crate::patch::path_of;
-use crate::xpath::{Match, XPath};
+use crate::xpath::{Match, XPath, XPathError};
 
 /// Copies the selected part of a CIB into a new document. Multiple XPath matches are wrapped in an `xpath-query`
 /// element.
@@ -51,6 +51,9 @@ pub(super) fn query(document: &Document, request: &Request) -> Result<Document, 
 fn select<'d>(document: &'d Document, expression: &str) -> Result<Vec<Match<'d>>, OperationError> {
     let path = XPath::parse(expression);
     path.and_then(|path| path.select(document)).map_err(|error| {
+        if error == XPathError::TooExpensive {
+            return OperationError::TooExpensive;
+        }
         log::info!("{expression:?} matches nothing: {error}");
         OperationError::NotFound
     })

@@ -4,7 +4,7 @@ use cluster_types::log;
 
 use super::error::OperationError;
 use crate::document::{Document, Element, ElementId};
-use crate::xpath::{Match, XPath};
+use crate::xpath::{Match, XPath, XPathError};
 
 /// The sections below `configuration`.
 pub const SECTIONS: [&str; 10] = [
@@ -76,7 +76,11 @@ pub(super) fn matches(
     };
     let found = path.select(document).map_err(|error| {
         log::warn!("XPath query {expression:?} failed: {error}");
-        OperationError::Invalid
+        if error == XPathError::TooExpensive {
+            OperationError::TooExpensive
+        } else {
+            OperationError::Invalid
+        }
     })?;
     let elements = found.into_iter().filter_map(|one| match one {
         Match::Root => Some(document.root_id()),

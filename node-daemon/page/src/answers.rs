@@ -218,11 +218,9 @@ impl Answers {
             "/api/what-if" => whatif::what_if(&seen, &question.changes)
                 .map(|answer| json(&answer))
                 .map_err(refused),
-            "/api/survey" => {
-                whatif::survey_in(&seen.environment, &seen.cib, seen.now, &question.changes)
-                    .map(|failures| json(&failures))
-                    .map_err(refused)
-            }
+            "/api/survey" => whatif::survey(&seen, &question.changes)
+                .map(|failures| json(&failures))
+                .map_err(refused),
             "/api/policy" => {
                 let text = policy::export(&seen, &question.changes, &secrets(), self.board.program)
                     .map_err(unreadable)?;

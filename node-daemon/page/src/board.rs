@@ -3,10 +3,11 @@
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use cib_model::configuration::Secrets;
+use cib_model::configuration::{Expectation, Secrets};
 use cib_model::{DateTime, Document};
 use cluster_incident::exchange::Records;
 use cluster_infrastructure::Environment;
+use cluster_policy::Verification;
 use cluster_policy::health::Assessment;
 use policy_engine::{Options, Plan};
 use serde::Serialize;
@@ -46,7 +47,9 @@ pub struct Seen {
     /// The view model that the web UI renders for this CIB snapshot.
     pub picture: Picture,
     pub(crate) environment: Environment,
+    pub(crate) expectations: Vec<Expectation>,
     explained: OnceLock<Plan>,
+    verified: OnceLock<Result<Verification, String>>,
     /// The health that this CIB alone shows.
     pub(crate) assessed: OnceLock<Assessment>,
 }
@@ -54,8 +57,12 @@ pub struct Seen {
 impl Seen {
     pub(crate) fn new(number: u64, cib: Document, now: DateTime, environment: Environment) -> Seen {
         let picture = Picture::of(&cib, now);
-        let (explained, assessed) = Default::default();
-        Seen { number, cib, now, picture, environment, explained, assessed }
+        let (expectations, explained, verified, assessed) = Default::default();
+        Seen { number, cib, now, picture, environment, expectations, explained, verified, assessed }
+    }
+
+    pub(crate) fn verified(&self) -> &Result<Verification, String> {
+        self.verified.get_or_init(|| crate::checks::verified(self, &self.cib, true))
     }
 
     /// The scheduler's result for this CIB snapshot, with the reasons for its decisions. Calculated on first use.
@@ -278,9 +285,20 @@ impl Board {
 
     /// The same, with what forecasts need besides the CIB.
     pub fn show_in(&self, environment: Environment, cib: Document, now: DateTime) {
+        self.show_expecting(Vec::new(), environment, cib, now);
+    }
+
+    /// The same for the cluster of a policy, with its expectations.
+    pub fn show_expecting(
+        &self,
+        expectations: Vec<Expectation>,
+        environment: Environment,
+        cib: Document,
+        now: DateTime,
+    ) {
         let number = self.lock().number + 1;
         // The cluster is looked at without the lock: others go on seeing the state before.
-        let seen = Arc::new(Seen::new(number, cib, now, environment));
+        let seen = Arc::new(Seen { expectations, ..Seen::new(number, cib, now, environment) });
         self.change(|state| {
             state.seen = Some(seen);
             state.contact = Contact::Present;

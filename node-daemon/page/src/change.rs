@@ -34,6 +34,20 @@ pub enum Change {
         /// Name of the node on which it is active.
         node: String,
     },
+    /// A resource, or the promoted role of a clone, is moved to a node.
+    Move {
+        /// Id of the resource.
+        resource: String,
+        /// Name of the node.
+        node: String,
+    },
+    /// A resource is banned from a node.
+    Ban {
+        /// Id of the resource.
+        resource: String,
+        /// Name of the node.
+        node: String,
+    },
     /// A ticket is granted to this site, or withdrawn.
     Ticket {
         /// The id of the ticket.
@@ -110,14 +124,26 @@ impl Change {
         }
     }
 
-    /// Fails if an event names a node or resource that is not configured.
+    /// Fails if it names a node, resource or ticket that is not configured.
     pub(crate) fn check_names(&self, cib: &Document) -> Result<(), ChangeError> {
         match self {
             Change::NodeFails { node } | Change::NodeJoins { node } => {
                 known_node(cib, node).map(drop)
             }
-            Change::ResourceFails { resource, node } => {
+            Change::ResourceFails { resource, node }
+            | Change::Move { resource, node }
+            | Change::Ban { resource, node } => {
                 known_node(cib, node).and(known_resource(cib, resource)).map(drop)
+            }
+            Change::Ticket { ticket, .. } => {
+                let names = |it: Element<'_>| {
+                    it.attribute(if it.name() == "ticket_state" { "id" } else { "ticket" })
+                        == Some(ticket)
+                };
+                cib.elements()
+                    .any(names)
+                    .then_some(())
+                    .ok_or_else(|| ChangeError::Unknown { kind: "ticket", id: ticket.clone() })
             }
             _ => Ok(()),
         }
@@ -160,6 +186,12 @@ impl Change {
                 let set = |value: &String| Edit::meta(resource, name, value);
                 let edit = value.as_ref().map_or(Edit::unset_meta(resource, name), set);
                 (edit, Some(known_resource(cib, resource)?), &**name)
+            }
+            Change::Move { resource, node } => {
+                (self.check_names(cib).map(|()| Edit::move_to(resource, node))?, None, "move")
+            }
+            Change::Ban { resource, node } => {
+                (self.check_names(cib).map(|()| Edit::ban(resource, node))?, None, "ban")
             }
             Change::Constraint { id, set } => {
                 let edit = |(name, value): &(String, String)| Edit::constraint(id, name, value);
@@ -211,6 +243,12 @@ impl Change {
             Change::Ticket { ticket, granted } => {
                 let order = if *granted { "--grant" } else { "--revoke" };
                 vec!["crm_ticket", "--ticket", ticket, order, "--force"]
+            }
+            Change::Move { resource, node } => {
+                vec!["crm_resource", "--move", "--resource", resource, "--node", node]
+            }
+            Change::Ban { resource, node } => {
+                vec!["crm_resource", "--ban", "--resource", resource, "--node", node]
             }
             Change::Constraint { id, set: Some(_) } => {
                 let element = after.get_by_id(id)?.to_xml_compact();
@@ -272,9 +310,13 @@ fn is_plain(owner: Element<'_>, name: &str) -> bool {
         && !whole.children().filter_map(Element::xml_id).any(is_shared)
 }
 
+/// A remote node has only a state, unless it has permanent attributes.
 fn known_node<'d>(cib: &'d Document, name: &str) -> Result<Element<'d>, ChangeError> {
-    let nodes = cib.root().child("configuration").and_then(|c| c.child("nodes"));
-    let mut nodes = nodes.into_iter().flat_map(|nodes| nodes.children_named("node"));
+    let sections = [
+        cib.root().child("configuration").and_then(|it| it.child("nodes")),
+        cib.root().child("status"),
+    ];
+    let mut nodes = sections.into_iter().flatten().flat_map(Element::children);
     let found = nodes.find(|node| node.attribute("uname") == Some(name));
     let unknown = || ChangeError::Unknown { kind: "node", id: name.to_owned() };
     found.ok_or_else(unknown)

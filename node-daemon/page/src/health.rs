@@ -23,6 +23,7 @@ pub(crate) fn of_cib<'s>(seen: &'s Seen, program: &'static str) -> &'s Assessmen
         let cib = Probe::Known(with_masked_reasons(&seen.cib));
         masked(assess(&Facts {
             environment: seen.environment.clone(),
+            broken_expectations: crate::checks::broken_expectations(seen),
             ..Facts::of_cib(cib, seen.now, program)
         }))
     })

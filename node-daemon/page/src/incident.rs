@@ -4,7 +4,8 @@ use crate::board::Seen;
 use crate::picture::Picture;
 use cib_model::{DateTime, Document};
 use cluster_infrastructure::Environment;
-use cluster_policy::post_mortem::{State, changes};
+use cluster_policy::post_mortem::{Item, State, Transition};
+use cluster_policy::target::Target;
 use cluster_policy::{Facts, Simulation};
 use policy_engine::report::summary::Summary;
 use policy_engine::simulate::Bounds;
@@ -37,6 +38,8 @@ pub struct Step {
     /// Descriptions of how this transition's scheduler input differs from the previous one, in nodes, quorum, failures,
     /// attributes and configuration.
     pub news: Vec<String>,
+    /// The decisions, with the reasons that `history` gives.
+    decisions: Vec<Item>,
     /// The predicted cluster state after the transition, if every action succeeds.
     pub after: Picture,
 }
@@ -107,11 +110,17 @@ impl Incident {
     pub fn step(&self, index: usize) -> Result<Step, String> {
         let before = index.checked_sub(1).map(|before| self.seen(before));
         let seen = self.seen(index)?;
+        let state = |seen: &Seen| {
+            let mut cib = seen.cib.clone();
+            Target::of(&cib).restrict(&mut cib);
+            State::new(cib, seen.now)
+        };
+        let previous = before.iter().flatten().next().map(|it| state(it));
+        let is_native = Target::of(&seen.cib).pacemaker().is_none();
+        let Transition { changes, decisions, .. } =
+            Transition::new(previous.as_ref(), &state(&seen), is_native);
         let mut news = match before {
-            Some(Ok(before)) => {
-                let [old, new] = [&before, &seen].map(|it| State::new(it.cib.clone(), it.now));
-                changes(Some(&old), &new).into_iter().map(|item| item.text).collect()
-            }
+            Some(Ok(_)) => changes.into_iter().map(|item| item.text).collect(),
             Some(Err(_)) => vec!["unknown: failed to read the previous scheduler input".to_owned()],
             None => Vec::new(),
         };
@@ -124,6 +133,10 @@ impl Incident {
             .without_reasons()
             .with_bounds(Bounds { transitions: 1, ..Bounds::default() });
         let end = cluster.settle().map_err(|error| error.to_string())?.then();
-        Ok(Step { news, after: Picture::before(end.cib(), seen.now, Summary::default()) })
+        Ok(Step {
+            news,
+            decisions,
+            after: Picture::before(end.cib(), seen.now, Summary::default()),
+        })
     }
 }

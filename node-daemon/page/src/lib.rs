@@ -36,6 +36,8 @@ pub mod change;
 
 pub mod whatif;
 
+mod checks;
+
 mod steps;
 
 mod survival;

@@ -3,7 +3,7 @@
 use crate::board::Seen;
 use crate::change::{Change, command};
 use crate::secrets::mask_sentence;
-use crate::whatif::changed_at;
+use crate::whatif::changed_with;
 use cib_model::configuration::{Configuration, ExportOptions, Secrets, is_secret_name};
 use std::fmt::Write;
 
@@ -16,8 +16,8 @@ pub(crate) fn export(
     program: &str,
 ) -> Result<String, String> {
     let mut commands = Vec::new();
-    let (changed, _) = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)
-        .map_err(|error| error.to_string())?;
+    let (changed, _) =
+        changed_with(seen, changes, &mut commands).map_err(|error| error.to_string())?;
     let mut options = ExportOptions::default();
     options.hide_secrets = true;
     let mut export = Configuration::export_with(&changed, options, secrets)
@@ -30,6 +30,7 @@ pub(crate) fn export(
         seen.environment.votes.as_ref(),
     )
     .map_err(|error| error.to_string())?;
+    export.configuration.expect.clone_from(&seen.expectations);
     let toml = export.configuration.to_toml();
     let mut notes = introduction(changes, &commands, program);
     notes.extend(export.notes);

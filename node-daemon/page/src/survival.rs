@@ -3,6 +3,7 @@
 //! It advances only while a client asks for it, in slices, on one thread of low priority, and within a budget.
 
 use cib_text::without_number;
+use cluster_policy::Conclusion;
 use policy_engine::forecast::{Affected, Basis, Impact};
 use policy_engine::survey::{Depth, Move, Outcome, Surveyor};
 
@@ -73,6 +74,7 @@ pub(crate) struct Survival {
 #[derive(Debug, Clone, Serialize)]
 struct Failure {
     nodes: Vec<String>,
+    conclusion: Conclusion,
     quorum_lost: bool,
     moved: usize,
     lost: Names,
@@ -220,6 +222,7 @@ fn fold_bundles(lost: &mut Vec<String>, picture: &Picture) {
 
 impl Failure {
     fn of(outcome: Outcome, basis: &Basis) -> Failure {
+        let conclusion = Conclusion::of(&outcome, basis);
         let skipped = outcome.skipped.into_iter().next();
         let named = |wanted: fn(&&Affected) -> bool| {
             let ids = basis.affected.iter().filter(wanted).map(|service| service.resource.clone());
@@ -233,6 +236,7 @@ impl Failure {
         let has_moved = |to: &&Move| to.after.iter().any(|place| !to.before.contains(place));
         Failure {
             nodes: outcome.scenario.nodes().into_iter().map(str::to_owned).collect(),
+            conclusion,
             quorum_lost: outcome.scenario.quorum_lost,
             moved: outcome.moved.iter().filter(has_moved).count(),
             lost: Names::of(outcome.lost.into_iter()),

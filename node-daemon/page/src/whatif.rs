@@ -2,13 +2,14 @@
 
 use crate::board::Seen;
 use crate::change::{Change, ChangeError};
+use crate::checks::{self, Check};
 use crate::picture::Picture;
 use cib_model::{DateTime, Document, schema, validate};
 use policy_engine::report::summary::Summary;
 
 use cluster_infrastructure::Environment;
 use cluster_policy::target::Target;
-use cluster_policy::{Event, Impact, Prediction, Simulation, Verdict};
+use cluster_policy::{Conclusion, Event, Prediction, Simulation, Verdict};
 use policy_engine::forecast::{Basis, Condition, Forecast};
 use policy_engine::simulate::{Bounds, Ending, Place};
 use policy_engine::survey::{Depth, Outcome, Survey, Surveyor};
@@ -30,6 +31,10 @@ pub const MOST_FAILURES: usize = 5_000;
 /// The simulated outcome of a set of changes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Answer {
+    /// The verdict and its reason, as a survey gives them.
+    pub conclusion: Conclusion,
+    /// What `verify` says about the changed configuration.
+    checks: Vec<Check>,
     /// A readable description of how the simulation ended, for example whether the cluster became stable.
     pub ending: String,
     /// Whether the cluster reaches a stable state.
@@ -76,7 +81,7 @@ pub enum WhatIfError {
     Invalid(String),
     /// The number of node failure scenarios to simulate exceeds [`MOST_FAILURES`].
     #[error(
-        "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); the survey command has no limit"
+        "too many failures to simulate: {0} (the web UI's limit is {MOST_FAILURES}); use the survey command"
     )]
     TooManyFailures(usize),
     /// The cluster cannot be simulated.
@@ -94,16 +99,16 @@ pub(crate) fn changed_from(
     seen: &Seen,
     changes: &[Change],
 ) -> Result<(Document, Vec<Event>), WhatIfError> {
-    changed_at(&seen.cib, Some(seen.now), changes, &mut Vec::new())
+    changed_with(seen, changes, &mut Vec::new())
 }
 
-/// [`changed`] with the rules that are active at `now`. It adds the commands for each change to `commands`.
-pub(crate) fn changed_at(
-    cib: &Document,
-    now: Option<DateTime>,
+/// The changed CIB, and the events. It adds the commands for each change to `commands`.
+pub(crate) fn changed_with(
+    seen: &Seen,
     changes: &[Change],
     commands: &mut Vec<Vec<String>>,
 ) -> Result<(Document, Vec<Event>), WhatIfError> {
+    let (cib, now) = (&seen.cib, Some(seen.now));
     if changes.len() > MOST_CHANGES {
         return Err(WhatIfError::TooMany(changes.len()));
     }
@@ -126,6 +131,9 @@ pub(crate) fn changed_at(
     {
         return Err(WhatIfError::Invalid(finding.to_string()));
     }
+    if events.len() < changes.len() {
+        checks::refuse_ineffective(seen, &changed)?;
+    }
     Ok((changed, events))
 }
 
@@ -135,7 +143,8 @@ pub(crate) fn changed_at(
 /// When a change names an object that is not configured, or the resulting configuration is invalid.
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let mut commands = Vec::new();
-    let changed = changed_at(&seen.cib, Some(seen.now), changes, &mut commands)?;
+    let changed = changed_with(seen, changes, &mut commands)?;
+    let checks = checks::of(seen, (changed.1.len() < changes.len()).then_some(&changed.0));
     let prediction = predict(changed, seen.now, &seen.environment)?;
     let (forecast @ Forecast { before, after, .. }, basis) =
         (prediction.forecast(), prediction.basis());
@@ -148,7 +157,7 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let open = basis
         .conditions
         .iter()
-        .map(|condition| format!("whether {}", Condition::with_remedies([condition])));
+        .map(|condition| format!("whether {}", Condition::with_sources([condition])));
     let all: std::collections::BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let place = |places: &std::collections::BTreeMap<String, Vec<Place>>, resource| {
         places.get(resource).cloned().unwrap_or_default()
@@ -158,6 +167,8 @@ pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
         (before != after).then(|| Moved { resource: resource.clone(), before, after })
     });
     Ok(Answer {
+        conclusion: prediction.conclusion(),
+        checks,
         ending: caveat(prediction.ending(), basis, prediction.verdict() == Verdict::Conditional)
             .unwrap_or_else(|| ending(prediction.ending())),
         stable,
@@ -212,7 +223,7 @@ pub(crate) fn caveat(end: &Ending, basis: &Basis, survives: bool) -> Option<Stri
     let unstable = (*end != Ending::Stable).then(|| ending(end));
     let unknown = basis.unknown.as_ref().map(|reason| format!("not checked: {reason}"));
     let conditional = (survives && !basis.conditions.is_empty())
-        .then(|| format!("survives, if {}", Condition::with_remedies(&basis.conditions)));
+        .then(|| format!("survives, if {}", Condition::with_sources(&basis.conditions)));
     unfenced.or(unstable).or(unknown).or(conditional)
 }
 
@@ -255,16 +266,12 @@ pub struct Failure {
 
 impl Failure {
     fn of((outcome, basis): &(Outcome, Basis)) -> Failure {
+        let conclusion = Conclusion::of(outcome, basis);
         Failure {
             failure: outcome.scenario.to_string(),
             ending: caveat(&outcome.ending, basis, outcome.is_harmless())
                 .unwrap_or_else(|| ending(&outcome.ending)),
-            harmless: outcome.is_harmless()
-                && basis.is_certain()
-                && !basis
-                    .affected
-                    .iter()
-                    .any(|it| it.collateral && it.impact == Impact::Interrupted),
+            harmless: conclusion.verdict == Verdict::Survives && conclusion.interrupted == 0,
             quorum_lost: outcome.scenario.quorum_lost,
             lost: outcome.lost.clone(),
             fewer: outcome.fewer.iter().map(|fewer| fewer.resource.clone()).collect(),
@@ -287,18 +294,9 @@ pub(crate) fn surveyor(
     })
 }
 
-pub(crate) fn survey_in(
-    environment: &Environment,
-    cib: &Document,
-    now: DateTime,
-    changes: &[Change],
-) -> Result<Vec<Failure>, WhatIfError> {
-    let surveyor = surveyor(
-        changed_at(cib, Some(now), changes, &mut Vec::new())?,
-        now,
-        Depth::Pairs,
-        environment,
-    )?;
+pub(crate) fn survey(seen: &Seen, changes: &[Change]) -> Result<Vec<Failure>, WhatIfError> {
+    let surveyor =
+        surveyor(changed_from(seen, changes)?, seen.now, Depth::Pairs, &seen.environment)?;
     let scenarios = surveyor.scenarios();
     if scenarios.len() > MOST_FAILURES {
         return Err(WhatIfError::TooManyFailures(scenarios.len()));

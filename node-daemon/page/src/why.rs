@@ -110,6 +110,11 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
     let name = node.name.as_str();
     let summary = match node.state {
         "unclean" => "it is unclean: its resources are recovered elsewhere only after it is fenced",
+        "offline" if node.kind != "member" => "it is not connected",
+        "standby" if node.kind != "member" => "it is connected, but may not run resources",
+        "online" if node.kind != "member" => {
+            "it is connected and may run resources, but has no vote"
+        }
         "offline" => "it is not a member of the cluster",
         "joining" => "it is joining the cluster",
         "leaving" => "it is leaving the cluster, and its resources move",
@@ -123,7 +128,7 @@ fn of_node(seen: &Seen, node: &Column) -> Why {
     let remedies = match node.state {
         "standby" => vec![end("node", "online")],
         "maintenance" => vec![end("maintenance", "off")],
-        "offline" => vec![remedy(
+        "offline" if node.kind == "member" => vec![remedy(
             format!("Start the cluster, on {name}"),
             &["systemctl", "start", "understudy"],
         )],

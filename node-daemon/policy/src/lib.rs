@@ -24,6 +24,7 @@ pub mod history;
 pub mod input;
 #[doc(hidden)]
 pub mod installed;
+mod limits;
 mod masks;
 #[doc(hidden)]
 pub mod metrics;
@@ -58,7 +59,7 @@ pub use plan::{Plan, Stranded, plan};
 pub use policy::Policy;
 #[doc(inline)]
 pub use policy_engine::forecast::{Affected, Change, ChangeKind, Condition, Event, Impact, Topic};
-pub use simulation::{Cause, Edit, Facts, Prediction, Simulation, Verdict};
+pub use simulation::{Cause, Conclusion, Edit, Facts, Prediction, Simulation, Verdict};
 pub use stop::undo_stop_stage;
 pub use store::{Store, StoreError};
 pub use verify::{Finding, Verification, verify};

@@ -8,7 +8,7 @@ use policy_engine::forecast::Assumptions;
 use policy_engine::lint::Suppression;
 
 use crate::target::Target;
-use crate::{Context, Error, Simulation, checks};
+use crate::{Context, Error, Simulation, checks, limits};
 
 /// A declarative cluster configuration, together with the source text from which it was parsed.
 #[derive(Debug, Clone)]
@@ -92,6 +92,7 @@ impl Policy {
                 .iter()
                 .for_each(|name| cib.set_attribute(root, name, "0"));
         }
+        limits::check(&cib)?;
         let export = Configuration::export(&cib, ExportOptions::default())?;
         Ok(Policy {
             configuration: export.configuration,
@@ -105,6 +106,13 @@ impl Policy {
     /// The cluster configuration that this policy describes.
     pub fn configuration(&self) -> &Configuration {
         &self.configuration
+    }
+
+    /// Replaces the expectations, which a CIB does not store.
+    #[must_use]
+    pub fn expecting(mut self, expectations: &[configuration::Expectation]) -> Policy {
+        self.configuration.expect = expectations.to_vec();
+        self
     }
 
     /// Suppresses the lint finding with this code for this subject. Unlike the configuration's own suppressions, it is
@@ -243,7 +251,10 @@ impl Policy {
     pub fn to_cib(&self) -> Result<Document, Error> {
         match &self.source {
             Source::Xml(cib) => Ok(Document::clone(cib)),
-            _ => self.configuration.to_cib().map_err(|error| self.locate(error)),
+            _ => {
+                let cib = self.configuration.to_cib().map_err(|error| self.locate(error))?;
+                Ok(limits::check(&cib).map(|()| cib)?)
+            }
         }
     }
 
@@ -267,6 +278,7 @@ impl Policy {
         }
         let rendered = target.render(&self.configuration, None, secrets, OnConflict::Overwrite);
         let rendered = rendered.map_err(|error| self.locate(error))?;
+        limits::check(&rendered.cib)?;
         let mut cib = rendered.recorded();
         if self.configuration.assume.as_ref().and_then(|assume| assume.watchdog_fencing)
             == Some(true)

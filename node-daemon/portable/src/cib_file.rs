@@ -67,10 +67,18 @@ impl<'h> FileCib<'h> {
 
     pub fn open(host: &'h dyn Host, path: PathBuf) -> Result<Self, Failure> {
         let text = read(&path).map_err(|error| {
-            log::debug!("{}: {error}", path.display());
+            match error.kind() {
+                std::io::ErrorKind::FileTooLarge => eprintln!("{}: {error}", path.display()),
+                _ => log::debug!("{}: {error}", path.display()),
+            }
             Failure::of(-6)
         })?;
-        let mut document = Document::parse_bytes(&text).map_err(|_| Failure::of(-203))?;
+        let mut document = cluster_policy::input::cib::parse(text).map_err(|error| {
+            if error.is_limit() {
+                eprintln!("{}: {error}", path.display());
+            }
+            Failure::of(-203)
+        })?;
         let schema = schema::claimed(&document).map_err(|_| Failure::of(-203))?;
         if document.root().name() == "cib" && document.root().child("status").is_none() {
             let root = document.root_id();

@@ -115,6 +115,7 @@ pub fn text_of_cib(code: i32) -> &'static str {
         -1 => "Operation not permitted",
         -2 => "No such file or directory",
         -6 => "No such device or address",
+        -7 => "The XPath expression exceeds the limit of visited nodes",
         -13 => "Permission denied",
         -17 => "File exists",
         -22 => "Invalid argument",

@@ -167,9 +167,13 @@ fn open(host: &dyn Host, path: &Path) -> Result<(Vec<Input>, Box<Input>), Error>
     };
     warnings.iter().for_each(|it| eprintln!("{} history: {}", host.program(), printable(it)));
     inputs.retain(|it| it.name.rsplit(['/', '\\']).next().is_some_and(|it| it.starts_with("pe-")));
+    Ok((in_order(host, inputs), cib))
+}
+
+pub(crate) fn in_order(host: &dyn Host, mut inputs: Vec<Input>) -> Vec<Input> {
     let heads = inputs.iter().map(|it| Head { name: &it.name, time: it.time, version: it.version });
     let order = order(&Vec::from_iter(heads), &|index| parse(host, &inputs[index]).ok());
-    Ok((order.into_iter().map(|index| std::mem::take(&mut inputs[index])).collect(), cib))
+    order.into_iter().map(|index| std::mem::take(&mut inputs[index])).collect()
 }
 
 /// The error does not quote the input, which may have secrets.

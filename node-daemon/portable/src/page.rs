@@ -16,7 +16,7 @@ use cluster_policy::time::{local_time, now};
 use policy_engine::lint::{AgentLookup, Agents};
 
 use crate::agents::{AgentsArguments, Saved, secrets_in};
-use crate::file::File;
+use crate::file::{File, Form};
 use crate::host::Host;
 use crate::simulate::{Voice, input};
 use crate::votes::VotesArguments;
@@ -118,6 +118,7 @@ fn with_report(
     environment: Environment,
 ) -> Board {
     warnings.iter().for_each(|warning| eprintln!("{} page: {warning}", host.program()));
+    let inputs = crate::history::in_order(host, inputs);
     let listed = inputs
         .iter()
         .map(|it| Input { name: it.name.clone(), time: local_time(it.time).unwrap_or_else(now) });
@@ -139,11 +140,19 @@ fn show_file(
     file: File,
     votes: &VotesArguments,
 ) -> Result<(), Error> {
+    // `load` reports an invalid policy.
+    let policy = (file.form == Form::Toml).then(|| file.policy().ok()).flatten();
+    let expectations = policy.map(|it| it.configuration().expect.clone()).unwrap_or_default();
     let (cib, assumed) = input::load(host, VOICE, path, file)?;
     crate::file::warn_of_masks(&cib);
     let environment = votes.complete(host, assumed, &cib)?;
     let planned = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
-    board.show_in(environment, cib, planned.and_then(local_time).unwrap_or_else(now));
+    board.show_expecting(
+        expectations,
+        environment,
+        cib,
+        planned.and_then(local_time).unwrap_or_else(now),
+    );
     Ok(())
 }
 

@@ -83,7 +83,9 @@ export function link(parts) {
  * @param {Change} change
  */
 export function tryChange(change) {
-  const others = address.changes.filter((known) => JSON.stringify(known) !== JSON.stringify(change));
+  // Each failure of a resource counts toward its migration-threshold.
+  const isRepeatable = change[0] === "resource-fails";
+  const others = address.changes.filter((known) => isRepeatable || JSON.stringify(known) !== JSON.stringify(change));
   go({ view: "what-if", id: "", changes: [...others, change] });
 }
 

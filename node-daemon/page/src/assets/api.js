@@ -43,7 +43,9 @@ import { ui, update } from "./store.js";
  * @property {Record<string, string[][]>} [replicas]
  * @property {boolean} [masked]
  * @property {boolean} [mixed_version]
- * @property {{news: string[]}} [transition]
+ * @property {{news: string[], decisions: Decision[]}} [transition]
+ * @typedef {{resources: string[], nodes: string[], reason?: string}} Decision
+ * @typedef {{verdict: string, cause?: string, down: number, interrupted: number, reason: string}} Conclusion
  * @typedef {object} Finding
  * @property {string} severity
  * @property {string} code
@@ -90,6 +92,10 @@ export class Query {
   #version;
   /** @type {AbortController | null} */
   #pending = null;
+
+  get isPending() {
+    return this.#pending !== null;
+  }
 
   /**
    * @param {string} path

@@ -44,6 +44,18 @@ export const KINDS = new Map(
         text: (resource, node) => `${resource} fails on ${node}`,
         json: (resource, node) => ({ change: "resource-fails", resource, node }),
       },
+      move: {
+        label: "a resource is moved to a node",
+        fields: ["resource", "node"],
+        text: (resource, node) => `${resource} is moved to ${node}`,
+        json: (resource, node) => ({ change: "move", resource, node }),
+      },
+      ban: {
+        label: "a resource is banned from a node",
+        fields: ["resource", "node"],
+        text: (resource, node) => `${resource} is banned from ${node}`,
+        json: (resource, node) => ({ change: "ban", resource, node }),
+      },
       meta: {
         label: "a meta-attribute is set",
         fields: ["resource", "attribute", "value"],

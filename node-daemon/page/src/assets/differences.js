@@ -1,6 +1,6 @@
 // What a what-if changes, as one line for each node and resource. A bundle is one resource.
 
-/** @import { Cluster, Plan } from "./api.js" */
+/** @import { Cluster, Conclusion, Plan } from "./api.js" */
 /** @import { Item, Model } from "./model.js" */
 import { flat, hostsIn, itemsOf } from "./model.js";
 import { baseId, count, listed } from "./words.js";
@@ -9,9 +9,8 @@ import { baseId, count, listed } from "./words.js";
  * @typedef {{node: string, role: string}} Place
  * @typedef {{resource: string, before: Place[], after: Place[]}} Move
  * @typedef {object} Answer
- * @property {string} ending
- * @property {boolean} stable
- * @property {boolean} quorum_lost
+ * @property {Conclusion} conclusion
+ * @property {{result: "fails" | "warns" | "holds", text: string}[]} checks
  * @property {Plan[]} plan
  * @property {Move[]} moved
  * @property {string[]} skipped
@@ -21,7 +20,11 @@ import { baseId, count, listed } from "./words.js";
  */
 
 const NAMED = 4;
+/** For a resource that ends where it began. It may stop in one transition, and return in a later one. */
 const IN_PLACE = new Map([
+  ["Stop", "Restarts"],
+  ["Move", "Restarts"],
+  ["Demote", "Is promoted again"],
   ["Restart", "Restarts"],
   ["Recover", "Restarts"],
   ["Reload", "Reloads"],
@@ -101,7 +104,7 @@ function ofResources(answer, model) {
   const all = new Map(
     [...moves, ...bundleMoves(answer, model)].map((move) => [move.resource, ofMove(move, disabled.has(move.resource))]),
   );
-  for (const { resource, origin, destination, blocked, ...line } of [answer.after.next, ...answer.plan].flatMap(
+  for (const { resource, origin, blocked, ...line } of [answer.after.next, ...answer.plan].flatMap(
     (plan) => plan.resources,
   )) {
     const [id, verb] = [
@@ -110,7 +113,7 @@ function ofResources(answer, model) {
     ];
     if (!verb || all.has(id) || all.has(baseId(id))) continue;
     const [before, after] = origin
-      ? [hostNow(origin), hostThen(blocked ? origin : (destination ?? origin))]
+      ? [hostNow(origin), hostThen(origin)]
       : ["nowhere", "nowhere"];
     all.set(id, { id, tone: blocked ? "bad" : "busy", verb, before, after });
   }

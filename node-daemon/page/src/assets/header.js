@@ -1,6 +1,6 @@
 // The top of every view: the cluster's name, the tabs, the health line, and the warning that they are out of date.
 
-/** @import { Health, State } from "./api.js" */
+/** @import { Health, Query, State } from "./api.js" */
 import { address, go, link } from "./address.js";
 import { control, h } from "./dom.js";
 import { TONES } from "./model.js";
@@ -35,12 +35,18 @@ export function staleness(state) {
 
 /**
  * The overall state. A live node's assessment covers its own outage.
- * @param {State} [state]
- * @param {Health} [health]
+ * @param {State | undefined} state
+ * @param {Query<Health>} query
  */
-function overall(state, health) {
+function overall(state, { value, error, isPending }) {
+  // While a node is being lost, the assessment takes longer than the state.
+  const isBehind =
+    isPending &&
+    state?.cluster?.nodes.some((node) => node.state === "unclean") &&
+    !value?.findings.some(({ code }) => code === "node-unclean");
+  const health = isBehind ? undefined : value;
   const isOld = ui.cutAt || (state?.contact === "lost" && (ui.source !== "live" || health?.health !== "critical"));
-  if (isOld || !health) return { tone: "unknown", word: isOld ? "Unknown" : "Checking…", counts: "" };
+  if (isOld || !health) return { tone: "unknown", word: isOld || error ? "Unknown" : "Checking…", counts: "", summary: [] };
   const problems = health.findings.filter(({ severity }) => severity !== "note");
   const critical = problems.filter(({ severity }) => severity === "critical").length;
   const counts = [
@@ -49,7 +55,7 @@ function overall(state, health) {
     !problems.length && health.not_checked.length && "as far as it could be checked",
   ];
   const word = health.health === "ok" ? "Healthy" : capital(health.health);
-  return { tone: TONES[health.health], word, counts: counts.filter(Boolean).join(", ") };
+  return { tone: TONES[health.health], word, counts: counts.filter(Boolean).join(", "), summary: health.summary };
 }
 
 /** @param {State} [state] */
@@ -58,8 +64,8 @@ const clusterName = (state) =>
 
 /**
  * A tab that is left open shows the health in its title and icon.
- * @param {State} [state]
- * @param {Health} [health]
+ * @param {State | undefined} state
+ * @param {Query<Health>} health
  */
 export function showInTab(state, health) {
   const { tone, word } = overall(state, health);
@@ -102,9 +108,9 @@ function filters() {
   );
 }
 
-/** @param {string} view @param {State} [state] @param {Health} [health] */
+/** @param {string} view @param {State | undefined} state @param {Query<Health>} health */
 export function header(view, state, health) {
-  const { tone, word, counts } = overall(state, health);
+  const { tone, word, counts, summary } = overall(state, health);
   const tabs = TABS.map(([id, text]) =>
     h(
       "a",
@@ -114,7 +120,7 @@ export function header(view, state, health) {
     ),
   );
   const prefix = `${clusterName(state)}, `;
-  const facts = (tone === "unknown" && staleness(state) ? [] : (health?.summary ?? [])).map(({ area, text }) =>
+  const facts = (tone === "unknown" && staleness(state) ? [] : summary).map(({ area, text }) =>
     h(
       "div",
       { key: area },

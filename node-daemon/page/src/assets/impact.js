@@ -1,9 +1,10 @@
 // The matrix of services by failures: what the loss of each node does to each service.
 
 /** @import { Attributes } from "./dom.js" */
+import { link } from "./address.js";
 import { h } from "./dom.js";
 import { roving } from "./keyboard.js";
-import { card, explained, folded, mark, prose, status } from "./parts.js";
+import { card, folded, mark, prose, status } from "./parts.js";
 import { count } from "./words.js";
 
 /**
@@ -46,21 +47,21 @@ export function impact(services, columns) {
   const all = services.map((service) => {
     const results = byService.map((column) => column.get(service));
     const worst = results.reduce((a, b) => (rank(b) < rank(a) ? b : a));
-    return { service, results, worst };
+    return { service, results, worst, times: results.filter((result) => rank(result) === rank(worst)).length };
   });
-  all.sort((a, b) => rank(a.worst) - rank(b.worst));
+  all.sort((a, b) => rank(a.worst) - rank(b.worst) || b.times - a.times);
   const [rows, more] = folded("impact", all, ROWS, "services");
   const member = roving(
     "impact",
-    rows.flatMap(({ service }) => columns.map(({ node }) => `${service} ${node}`)),
+    rows.flatMap(({ service }) => [service, ...columns.map(({ node }) => `${service} ${node}`)]),
   );
   /** @param {string} service @param {Column} column @param {Affected} [result] */
-  function cell(service, { node, link }, result) {
+  function cell(service, { node, link: whatIf }, result) {
     const kind = KINDS[rank(result)];
     // A remote node's connection has the node's name, and is no service in its failure.
     const plain = service === node ? "this is the node's connection" : `${service} is untouched`;
     const text = `If ${node} fails: ${result ? `${kind.text}. ${result.reason}` : plain}`;
-    const attributes = { ...link, ...member(`${service} ${node}`), title: text, "aria-label": text };
+    const attributes = { ...whatIf, ...member(`${service} ${node}`), title: text, "aria-label": text };
     return h("td", {}, h("a", { ...attributes, "data-kind": kind?.kind, "data-tone": kind?.tone }, kind && mark(kind.tone)));
   }
   const head = h(
@@ -74,10 +75,17 @@ export function impact(services, columns) {
     h(
       "tr",
       { key: service },
-      h("th", { scope: "row" }, explained(service)),
+      h("th", { scope: "row" }, h("a.name", { ...link({ id: service }), ...member(service) }, service)),
       columns.map((column, index) => cell(service, column, results[index])),
       h("td.faint", {}, worst && rank(worst) < EXPLAINED && prose(worst.reason)),
     ),
+  );
+  const totals = h(
+    "tr",
+    {},
+    h("th", { scope: "row" }, "Services down"),
+    columns.map(({ affected }) => h("td", {}, String(affected.filter((result) => rank(result) === 0).length))),
+    h("td"),
   );
   const [down, collateral] = [0, 1].map((kind) => all.filter(({ worst }) => rank(worst) === kind).length);
   return card(
@@ -98,6 +106,7 @@ export function impact(services, columns) {
         { "data-roving": "impact", "data-upright": columns.map(({ node }) => node).join("").length > 40 },
         h("thead", {}, head),
         h("tbody", {}, body),
+        h("tfoot", {}, totals),
       ),
     ),
     more,

@@ -76,7 +76,13 @@ function search() {
 function escape(target) {
   if (address.id) return go({ id: "" });
   if (target.id === "search") go({ search: "" }, true);
-  queueMicrotask(() => /** @type {HTMLElement | null} */ (document.querySelector(".row[tabindex='0']"))?.focus());
+  queueMicrotask(focusResult);
+}
+
+/** The current row of the resources, or else a node. */
+function focusResult() {
+  const result = document.querySelector(".row[tabindex='0']") ?? document.querySelector("[data-node]");
+  if (result instanceof HTMLElement) result.focus();
 }
 
 /** @param {() => Model | undefined} model */
@@ -90,6 +96,10 @@ export function listenToKeys(model) {
   });
   document.addEventListener("keydown", (event) => {
     const [target, key] = [/** @type {HTMLElement} */ (event.target), event.key];
+    if (target.id === "search" && ["Enter", "ArrowDown"].includes(key)) {
+      event.preventDefault();
+      return focusResult();
+    }
     const isTyping = target.matches("input:not([type=checkbox]), select") && key !== "Escape";
     if (isTyping || event.ctrlKey || event.altKey || event.metaKey) return;
     const group = /** @type {HTMLElement | null} */ (target.closest("[data-roving]"));

@@ -30,7 +30,7 @@ const VIEWS = new Map(
     /** @type {Record<string, (model: Model) => Child>} */ ({
       "": overview,
       incidents,
-      survival: (model) => survival(model, []),
+      survival,
       "what-if": whatIf,
     }),
   ),
@@ -89,10 +89,10 @@ function draw() {
   const banner = stale && h("p.stale", { id: "stale", role: "alert" }, h("b", {}, "This page is out of date. "), stale);
   const inert = Boolean(model && address.id) && narrow.matches;
   const panel =
-    model && address.id && why(model, view === "what-if" ? address.changes.filter(isValid) : [], inert && banner);
+    model && address.id && why(model, ["what-if", "survival"].includes(view) ? address.changes.filter(isValid) : [], inert && banner);
   render(app, [
     !inert && banner,
-    h("header", { inert }, header(view, state.value, health.value), ui.source === "report" && stepper()),
+    h("header", { inert }, header(view, state.value, health), ui.source === "report" && stepper()),
     h(
       "div.body",
       { "data-stale": Boolean(stale) },
@@ -105,7 +105,7 @@ function draw() {
   shownView = view;
   widths.observe(main);
   keepFocus(focused);
-  showInTab(state.value, health.value);
+  showInTab(state.value, health);
   if (model && health.value) timePaint(ui.isComplete ? "complete" : "ready");
 }
 

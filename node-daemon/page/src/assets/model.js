@@ -239,5 +239,5 @@ export function matches(search, texts) {
   return search
     .toLowerCase()
     .split(/\s+/)
-    .every((word) => text.includes(word));
+    .every((word) => (word === "promoted" ? text.replaceAll("unpromoted", "") : text).includes(word));
 }

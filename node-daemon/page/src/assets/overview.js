@@ -12,7 +12,7 @@ import { news } from "./report.js";
 import { resources } from "./resources.js";
 import { steps } from "./steps.js";
 import { isOpen, setOpen, ui } from "./store.js";
-import { count } from "./words.js";
+import { baseId, count } from "./words.js";
 
 /** @param {PlanLine} line @param {(node: string) => string} hostOf */
 function change({ verb, resource, origin, destination, reason, blocked }, hostOf) {
@@ -27,9 +27,14 @@ function change({ verb, resource, origin, destination, reason, blocked }, hostOf
 function transition(model) {
   const [{ next }, hostOf] = [model.cluster, hostsIn(model.state, model.cluster)];
   const isReport = ui.source === "report";
+  const decisions = Map.groupBy(model.state.transition?.decisions ?? [], ({ resources }) => resources[0]);
+  /** @param {PlanLine} line */
+  const reasonOf = ({ resource, origin, destination, reason }) =>
+    decisions.get(baseId(resource))?.find(({ nodes }) => nodes.some((node) => node === origin || node === destination))
+      ?.reason ?? reason;
   const rows = [
     ...next.nodes.map(({ task, node, reason }) => [name(node), task, "", reason]),
-    ...next.resources.map((line) => change(line, hostOf)),
+    ...next.resources.map((line) => change({ ...line, reason: reasonOf(line) }, hostOf)),
   ];
   if (!rows.length) return isReport && card("next", "Transition", "Nothing starts, stops or moves.");
   const verbs = [

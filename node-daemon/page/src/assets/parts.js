@@ -1,6 +1,6 @@
 // Small parts that the views share.
 
-/** @import { Query } from "./api.js" */
+/** @import { Conclusion, Query } from "./api.js" */
 /** @import { Attributes, Child } from "./dom.js" */
 import { link } from "./address.js";
 import { h } from "./dom.js";
@@ -27,6 +27,12 @@ export const prose = (text) =>
 
 /** @param {string} tone @param {string} text */
 export const status = (tone, text) => h("span.status", { "data-tone": tone }, mark(tone), h("span", {}, prose(text)));
+
+/** @param {Conclusion} conclusion */
+export function toneOf({ verdict, cause, interrupted }) {
+  if (verdict === "fails" && cause !== "overload") return "bad";
+  return verdict === "survives" && !interrupted ? "ok" : "warn";
+}
 
 /**
  * A link to the explanation of a resource or node.

@@ -1,31 +1,27 @@
 // The survival matrix: what the failure of each node, and of each pair, would do.
 
+/** @import { Conclusion } from "./api.js" */
 /** @import { Change } from "./changes.js" */
 /** @import { Affected } from "./impact.js" */
 /** @import { Model } from "./model.js" */
-import { address, link } from "./address.js";
+import { address, go, link } from "./address.js";
 import { Query } from "./api.js";
-import { forApi } from "./changes.js";
+import { describe, forApi, isValid } from "./changes.js";
 import { h } from "./dom.js";
 import { drillOfNode, drillSummary, lastDrill } from "./drill.js";
 import { impact } from "./impact.js";
 import { roving } from "./keyboard.js";
-import { answered, button, card, folded, mark, prose, status, table } from "./parts.js";
+import { answered, button, card, folded, mark, prose, status, table, toneOf } from "./parts.js";
 import { ui, update } from "./store.js";
-import { capital, count, listed } from "./words.js";
+import { count, listed } from "./words.js";
 
 /**
  * @typedef {{count: number, first: string[]}} Names
  * @typedef {object} Failure
  * @property {string[]} nodes
- * @property {boolean} quorum_lost
+ * @property {Conclusion} conclusion
  * @property {number} moved
- * @property {Names} down
- * @property {Names} collateral
  * @property {Affected[]} affected
- * @property {Names} uncertain
- * @property {Names} overloaded
- * @property {string | null} unsettled
  * @typedef {object} Survival
  * @property {number} number
  * @property {boolean} current
@@ -58,28 +54,9 @@ function advance(changes) {
 }
 
 /** @param {Failure} failure */
-function toneOf({ down, collateral, uncertain, overloaded, unsettled, quorum_lost }) {
-  if (down.count || uncertain.count) return "bad";
-  return collateral.count || overloaded.count || unsettled || quorum_lost ? "warn" : "ok";
-}
-
-/** @param {Failure} failure */
-function inWords(failure) {
-  /** @param {Names} names @param {string} what */
-  const clause = (names, what) => names.count && `${what}: ${listed(names.first.slice(0, 4), names.count)}.`;
-  const harm = [
-    failure.quorum_lost && "Quorum is lost.",
-    clause(failure.down, "Down"),
-    !failure.quorum_lost && clause(failure.uncertain, "Blocked without fencing"),
-    clause(failure.overloaded, "Over capacity"),
-    clause(failure.collateral, "Interrupted on healthy nodes"),
-    !failure.quorum_lost && failure.unsettled && `${capital(failure.unsettled)}.`,
-  ]
-    .filter(Boolean)
-    .join(" ");
-  return (
-    harm || `Survives; ${failure.moved ? count(failure.moved, "resource moves", "resources move") : "nothing moves"}`
-  );
+function inWords({ conclusion, moved }) {
+  const moves = moved ? `${count(moved, "resource moves", "resources move")}.` : "Nothing moves.";
+  return toneOf(conclusion) === "ok" ? `${conclusion.reason} ${moves}` : conclusion.reason;
 }
 
 /** @param {Failure} failure @param {Change[]} changes */
@@ -99,7 +76,7 @@ function matrix({ nodes, failures }, changes) {
   function cell(a, b) {
     const failure = find([a, b]);
     if (!failure) return h("td", {}, h("span.unseen", {}, "not calculated"));
-    const [text, tone] = [`${listed(failure.nodes)}: ${inWords(failure)}`, toneOf(failure)];
+    const [text, tone] = [`${listed(failure.nodes)}: ${inWords(failure)}`, toneOf(failure.conclusion)];
     const attributes = {
       ...simulated(failure, changes),
       ...member(`${a} ${b}`),
@@ -143,7 +120,7 @@ function matrix({ nodes, failures }, changes) {
 
 /** @param {Failure[]} failures @param {number} total @param {string} what */
 function tally(failures, total, what) {
-  const survived = failures.filter((failure) => toneOf(failure) === "ok").length;
+  const survived = failures.filter((failure) => toneOf(failure.conclusion) === "ok").length;
   if (!failures.length) return "Not calculated";
   if (failures.length < total)
     return `${failures.length} of ${count(total, what)} calculated, ${survived} of them without harm`;
@@ -151,8 +128,12 @@ function tally(failures, total, what) {
 }
 
 /** @param {Failure[]} failures */
-const worstFirst = (failures) =>
-  ["bad", "warn", "ok"].flatMap((tone) => failures.filter((failure) => toneOf(failure) === tone));
+function worstFirst(failures) {
+  const rank = (/** @type {Conclusion} */ one) => ["bad", "warn", "ok"].indexOf(toneOf(one));
+  return failures.toSorted(
+    ({ conclusion: a }, { conclusion: b }) => rank(a) - rank(b) || b.down - a.down || b.interrupted - a.interrupted,
+  );
+}
 
 /** @param {Survival} survey @param {Model} model @param {Change[]} changes */
 function singles({ nodes, failures, idle, assumed }, model, changes) {
@@ -168,14 +149,15 @@ function singles({ nodes, failures, idle, assumed }, model, changes) {
   );
   const rows = shown.map((failure) => [
     h("a.name", simulated(failure, changes), failure.nodes[0]),
-    status(toneOf(failure), inWords(failure)),
+    status(toneOf(failure.conclusion), inWords(failure)),
+    String(failure.conclusion.down),
     ...(drill ? [drillOfNode(drill, failure.nodes[0])] : []),
   ]);
   return card(
     "singles",
     changes.length ? "If one more node fails" : "If one node fails",
     tally(own, nodes.length, "failure") + (own.some(isAlarm) ? " in theory; the last drill found a fault" : ""),
-    table(["Node", "Prediction", ...(drill ? ["Last drill"] : [])], rows),
+    table(["Node", "Prediction", "Services down", ...(drill ? ["Last drill"] : [])], rows),
     more,
     idle.count > 0 &&
       h("p.inset.faint", {}, `Not counted, because it is so already: ${listed(idle.first.slice(0, 2), idle.count)}`),
@@ -193,7 +175,7 @@ function pairs(survey, changes) {
   const own = survey.failures.filter((failure) => failure.nodes.length === 2);
   const [shown, more] = folded(
     "pairs",
-    worstFirst(own).filter((failure) => toneOf(failure) !== "ok"),
+    worstFirst(own).filter((failure) => toneOf(failure.conclusion) !== "ok"),
     6,
     "pairs",
   );
@@ -222,11 +204,12 @@ function pairs(survey, changes) {
               h(
                 "li",
                 {},
-                mark(toneOf(failure)),
+                mark(toneOf(failure.conclusion)),
                 h(
                   "div",
                   {},
                   h("a.name", simulated(failure, changes), prose(listed(failure.nodes))),
+                  failure.conclusion.down > 0 && `: ${count(failure.conclusion.down, "service")} down`,
                   h("p.faint", {}, prose(inWords(failure))),
                 ),
               ),
@@ -271,14 +254,27 @@ function progress(survey) {
   );
 }
 
-/** @param {Model} model @param {Change[]} changes */
-export function survival(model, changes) {
-  return answered(advance(changes), "Simulating node failures…", (survey) =>
-    survey.nodes.length
-      ? [
-          progress(survey),
-          h("div.survival", {}, singles(survey, model, changes), pairs(survey, changes), byService(survey, changes)),
-        ]
-      : h("p.empty", {}, "No node is online, so none can fail."),
-  );
+/**
+ * It starts from the changes of the what-if.
+ * @param {Model} model
+ */
+export function survival(model) {
+  const changes = address.changes.filter(isValid);
+  return [
+    changes.length > 0 &&
+      h(
+        "p.buttons",
+        { id: "assumed" },
+        status("busy", `After the what-if: ${changes.map(describe).join(", ")}.`),
+        button("Discard the what-if", () => go({ changes: [] })),
+      ),
+    answered(advance(changes), "Simulating node failures…", (survey) =>
+      survey.nodes.length
+        ? [
+            progress(survey),
+            h("div.survival", {}, singles(survey, model, changes), pairs(survey, changes), byService(survey, changes)),
+          ]
+        : h("p.empty", {}, "No node is online, so none can fail."),
+    ),
+  ];
 }

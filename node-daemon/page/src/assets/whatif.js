@@ -3,19 +3,19 @@
 /** @import { Answer } from "./differences.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Model } from "./model.js" */
-import { address, go, tryChange } from "./address.js";
+import { address, go, link, tryChange } from "./address.js";
 import { Query, request } from "./api.js";
 import { KINDS, describe, forApi, isValid } from "./changes.js";
 import { differences } from "./differences.js";
 import { control, h } from "./dom.js";
-import { answered, button, card, command, copyButton, explained, folded, prose, status, table } from "./parts.js";
+import { answered, button, card, command, copyButton, explained, folded, prose, status, table, toneOf } from "./parts.js";
 import { steps } from "./steps.js";
-import { isOpen, setOpen, update } from "./store.js";
-import { survival } from "./survival.js";
+import { update } from "./store.js";
 import { baseId, capital, count } from "./words.js";
 
 /** @type {Query<Answer>} */
 const query = new Query();
+const CHECK_TONES = { fails: "bad", warns: "warn", holds: "ok" };
 let kind = "node-fails";
 let exportError = "";
 
@@ -24,9 +24,9 @@ let exportError = "";
  * @param {Model} model
  * @returns {Record<string, string[]>}
  */
-function suggestions({ cluster, byId }) {
+function suggestions({ cluster, byId, hosts }) {
   return {
-    node: cluster.nodes.filter((node) => node.kind === "member").map((node) => node.name),
+    node: hosts.map((host) => host.name),
     resource: [...new Set([...byId.values()].map((item) => baseId(item.id)))],
     attribute: ["target-role", "is-managed", "resource-stickiness", "migration-threshold", "priority"],
     constraint: cluster.constraints.map(({ id }) => id),
@@ -75,7 +75,6 @@ function form(model) {
 /** @param {Answer} answer @param {Model} model @returns {Child} */
 function outcome(answer, model) {
   const [nodes, resources] = differences(answer, model);
-  const down = resources.filter(({ tone }) => tone === "bad").length;
   const rows = [...nodes, ...resources].map(({ id, tone, verb, before, after }) => [
     explained(id),
     status(tone, verb),
@@ -83,20 +82,29 @@ function outcome(answer, model) {
     prose(after),
   ]);
   const [shown, more] = folded("differences", rows, 15, "changes");
+  const { conclusion, checks } = answer;
+  const tones = [toneOf(conclusion), ...checks.map(({ result }) => CHECK_TONES[result]), ...nodes.map(({ tone }) => (tone === "bad" ? tone : "ok"))];
+  const problems = checks.filter(({ result }) => result !== "holds").length;
   const summary = [
-    answer.quorum_lost && "Quorum is lost.",
-    !answer.stable && `${capital(answer.ending)}.`,
-    down ? `${count(down, "resource is", "resources are")} down or blocked.` : answer.stable && "No resource is lost.",
-    resources.length > down &&
-      `${count(resources.length - down, down ? "more is" : "resource is", down ? "more are" : "resources are")} affected.`,
+    conclusion.reason,
     !rows.length && "Everything stays where it is.",
+    problems > 0 && `The checks of verify find ${count(problems, "problem")}.`,
   ];
+  const [shownChecks, moreChecks] = folded("checks", checks, 8, "checks");
   return [
     h(
       "p.lead.inset",
       { role: "status" },
-      status(down || answer.quorum_lost || !answer.stable ? "bad" : "ok", summary.filter(Boolean).join(" ")),
+      status(["bad", "warn"].find((tone) => tones.includes(tone)) ?? "ok", summary.filter(Boolean).join(" ")),
     ),
+    checks.length > 0 && [
+      h(
+        "ul.inset",
+        { id: "checks", "aria-label": "Checks of the changed configuration" },
+        shownChecks.map(({ result, text }) => h("li", {}, status(CHECK_TONES[result], text))),
+      ),
+      moreChecks,
+    ],
     model.cluster.next.resources.length > 0 &&
       h("p.inset.faint", {}, "This includes the actions that are pending anyway."),
     answer.skipped.length > 0 &&
@@ -138,7 +146,7 @@ function takeAway({ commands }) {
         copyButton("Copy the link", location.href),
         button("Save as TOML", () => save("/api/policy", "what-if.toml")),
         button("Save as CIB", () => save("/api/export", "cib.xml")),
-        !isOpen("survey") && button("Survey further failures", () => setOpen("survey", true)),
+        h("a.plain", link({ view: "survival", id: "" }), "Survey further failures"),
       ),
       exportError && h("p", { role: "alert" }, status("bad", exportError)),
       commands.map(command),
@@ -181,6 +189,6 @@ export function whatIf(model) {
       null,
       answered(query, "Simulating…", (answer) => outcome(answer, model)),
     ),
-    query.value && [takeAway(query.value), isOpen("survey") && survival(model, changes)],
+    query.value && takeAway(query.value),
   ];
 }

@@ -197,7 +197,7 @@ const choice = (text, change) => button(text, () => tryChange(change));
 function choices({ id, kind }, { cluster, byId }) {
   if (kind === "node") {
     const node = cluster.nodes.find((known) => known.name === id);
-    if (node?.kind !== "member") return [];
+    if (node?.kind !== "member" && node?.kind !== "remote") return [];
     if (["offline", "unclean"].includes(node.state)) return [choice("it joins", ["node-joins", id])];
     return [
       choice("it fails", ["node-fails", id]),
@@ -214,7 +214,9 @@ function choices({ id, kind }, { cluster, byId }) {
     );
   const [role, text] =
     byId.get(id)?.state === "Disabled" ? ["Started", "it is enabled"] : ["Stopped", "it is disabled"];
-  return [...failures.slice(0, 3), choice(text, ["meta", baseId(id), "target-role", role])];
+  const active = [...new Set(rows.flatMap((row) => Object.keys(row.on)))];
+  const bans = active.slice(0, 2).map((node) => choice(`it is banned from ${node}`, ["ban", baseId(id), node]));
+  return [...failures.slice(0, 3), ...bans, choice(text, ["meta", baseId(id), "target-role", role])];
 }
 
 /** @param {Why} why @param {Model} model */

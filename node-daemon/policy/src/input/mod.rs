@@ -1,9 +1,10 @@
-//! Opens the files that commands are given: CIBs, policies and reports. Their form is recognised by content.
+//! Opens the files that commands are given: CIBs, policies, reports, and the commands of pcs and crmsh. Their form is recognised by content.
 
 #![forbid(unsafe_code)]
 
 pub mod archive;
 pub mod cib;
+mod commands;
 mod compression;
 mod file;
 mod members;
@@ -19,6 +20,7 @@ use cluster_incident::exchange::Records;
 
 use crate::time;
 
+pub use commands::Commands;
 pub use compression::{Compression, uncompressed_name};
 pub use file::{LARGEST, cause, read};
 use members::{Budget, Members};
@@ -29,6 +31,8 @@ pub enum Input {
     Xml(Vec<u8>),
     Toml(Vec<u8>),
     Report(Report),
+    /// Of pcs or crmsh.
+    Commands(Box<Commands>),
 }
 
 /// The messages do not name the file.
@@ -36,6 +40,10 @@ pub enum Input {
 pub enum Error {
     #[error("{}", cause(.0))]
     Io(#[from] io::Error),
+    #[error(transparent)]
+    Commands(#[from] commands::Error),
+    #[error(transparent)]
+    Limit(#[from] crate::limits::Exceeded),
     #[error("this is {form}, not a CIB; {advice}")]
     Unsupported { form: &'static str, advice: &'static str },
     #[error("it has no pe-input-N, pe-warn-N, pe-error-N or cib.xml, and no supportconfig with a CIB{}", .warnings.first().map(|it| format!(" ({it})")).unwrap_or_default())]

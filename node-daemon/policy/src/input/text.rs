@@ -1,25 +1,15 @@
-//! Distinguishes XML from TOML, and both from the files that are mistaken for a CIB.
+//! Distinguishes XML, TOML and commands from each other, and from the files that are mistaken for a CIB.
 
 use std::path::Path;
 
 use cib_model::configuration::{Configuration, Positions};
 
-use crate::input::{Error, Input};
+use crate::input::{Error, Input, commands};
 
 /// Bytes at the start of a file that decide its form.
 const HEAD: usize = 64 << 10;
 
 const QUERY: &str = "run `cibadmin --query > cib.xml` on a cluster node";
-const FROM_CRMSH: &str = "run `cibadmin --query > cib.xml` on a cluster node, or convert it without a cluster: \
-    `cibadmin --empty > cib.xml && CIB_file=cib.xml crm -F configure load update FILE`";
-const FROM_CRM_COMMANDS: &str = "nothing was run. Run `cibadmin --query > cib.xml` on a cluster node, and then each \
-    `crm configure` command as `CIB_file=cib.xml crm configure ...`, which changes only that file";
-const FROM_PCS_COMMANDS: &str = "nothing was run. Run `pcs cluster cib > cib.xml` on a cluster node, and then each \
-    command that defines a resource, constraint or property as `pcs -f cib.xml ...`, which changes only that file. \
-    Leave out all others, such as `pcs cluster cib-push`";
-
-const CRMSH_KEYWORDS: &str = "node primitive group clone ms master location colocation order property rsc_defaults \
-    op_defaults rsc_template rsc_ticket fencing_topology tag alert role acl_target configure cib";
 const PCS_HEADINGS: [&str; 7] = [
     "Cluster Name:",
     "Resources:",
@@ -55,10 +45,7 @@ pub(crate) fn recognise(name: &Path, bytes: Vec<u8>) -> Result<Input, Error> {
         return Err(Error::Unsupported { form, advice: QUERY });
     }
     let lines = Vec::from_iter(head.lines().map(str::trim).filter(|line| !line.is_empty()));
-    let is_continued = |index: usize| lines[..index].last().is_some_and(|it| it.ends_with('\\'));
-    let first = (0..lines.len())
-        .find(|at| !lines[*at].starts_with('#') && !is_continued(*at))
-        .map(|at| lines[at]);
+    let first = lines.iter().find(|line| !line.starts_with('#'));
     let has_keys = || {
         let text = Configuration::decode(&bytes).unwrap_or_default();
         let has_statement = text.lines().any(|line| line.trim().starts_with(|it| it != '#'));
@@ -67,58 +54,52 @@ pub(crate) fn recognise(name: &Path, bytes: Vec<u8>) -> Result<Input, Error> {
     let is_named_toml = name.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml"));
     let resembles_toml = is_named_toml
         || first.is_some_and(|it| it.starts_with('[') || it.contains('=') && !it.contains('<'));
-    // `#` is root's prompt, but a policy may also quote in comments the commands that it replaces.
-    let statements = lines.iter().copied().filter(|line| !resembles_toml || !line.starts_with('#'));
-    match other_form(first.unwrap_or_default(), &Vec::from_iter(statements)) {
-        Some((form, advice)) if !has_keys() => Err(Error::Unsupported { form, advice }),
-        _ if resembles_toml || has_keys() => Ok(Input::Toml(bytes)),
-        _ => Ok(Input::Xml(bytes)),
+    let (has_commands, refusal) = (commands::is_recognised(&head), other_form(&lines));
+    let has_cib =
+        lines.iter().any(|line| line.starts_with("<cib ") || line.starts_with("<configuration>"));
+    let is_commented_policy = is_named_toml && first.is_none();
+    if !(has_commands || has_cib || refusal.is_some()) || is_commented_policy || has_keys() {
+        return Ok(if resembles_toml || has_keys() {
+            Input::Toml(bytes)
+        } else {
+            Input::Xml(bytes)
+        });
     }
+    let text = || cluster_types::corosync_conf::decode(&bytes);
+    if has_cib {
+        return Ok(Input::Xml(without_prompts(&text()).into_bytes()));
+    }
+    if has_commands && let Some(commands) = commands::convert(&text())? {
+        crate::limits::check(&commands.cib)?;
+        return Ok(Input::Commands(Box::new(commands)));
+    }
+    let (form, advice) = refusal.unwrap_or(("a list of commands that configure nothing", QUERY));
+    Err(Error::Unsupported { form, advice })
 }
 
-/// The name of the form, and how to get XML instead. `first` is the first line that is no comment.
-fn other_form(first: &str, lines: &[&str]) -> Option<(&'static str, &'static str)> {
-    let runs = |name| lines.iter().any(|line| command(line) == Some(name));
+/// Empties the lines with a prompt before and after XML that was copied from a terminal.
+fn without_prompts(text: &str) -> String {
+    let mut lines = Vec::from_iter(text.lines());
+    let is_outside =
+        |line: &str| line.trim().is_empty() || commands::after_prompt(line.trim()).is_some();
+    lines.iter_mut().take_while(|line| is_outside(line)).for_each(|line| *line = "");
+    lines.iter_mut().rev().take_while(|line| is_outside(line)).for_each(|line| *line = "");
+    lines.join("\n")
+}
+
+/// The name of a form that is not read, and how to get XML instead.
+fn other_form(lines: &[&str]) -> Option<(&'static str, &'static str)> {
     let starts =
         |texts: &[&str]| lines.iter().any(|line| texts.iter().any(|it| line.starts_with(it)));
     let mut sections = lines.iter().filter_map(|line| line.strip_suffix('{')).map(str::trim);
-    Some(if starts(&["Cluster Summary:", "Current DC:"]) {
-        ("the output of crm_mon, `pcs status` or `crm status`", QUERY)
+    if starts(&["Cluster Summary:", "Current DC:"]) {
+        Some(("the output of crm_mon, `pcs status` or `crm status`", QUERY))
     } else if starts(&PCS_HEADINGS) {
-        ("the output of `pcs config`", "run `pcs cluster cib > cib.xml` on a cluster node")
-    } else if sections.any(|name| ["totem", "nodelist", "quorum"].contains(&name)) {
-        (
-            "a corosync.conf",
-            "it belongs after --corosync-conf. For the CIB, run `cibadmin --query > cib.xml` on a cluster node",
-        )
-    } else if starts(&["<cib ", "<configuration>"]) {
-        // The XML parser points at the text before it.
-        return None;
-    } else if runs("pcs") {
-        ("a list of pcs commands", FROM_PCS_COMMANDS)
-    } else if starts(&["primitive "]) && !starts(&["#!"])
-        || CRMSH_KEYWORDS.split(' ').any(|it| command(first) == Some(it))
-    {
-        ("crmsh's configuration syntax", FROM_CRMSH)
-    } else if runs("crm") || starts(&["crm("]) {
-        ("a list of crm commands", FROM_CRM_COMMANDS)
+        Some(("the output of `pcs config`", "run `pcs cluster cib > cib.xml` on a cluster node"))
     } else {
-        return None;
-    })
-}
-
-/// The name of a command with arguments, after any prompt, `sudo` and directory.
-fn command(line: &str) -> Option<&str> {
-    let is_prompt = |text: &str| {
-        text.is_empty()
-            || !text.contains('=') && (text.contains(['@', '~', ':']) || !text.contains([' ', '[']))
-    };
-    let typed = line.split_once(['#', '$', '%']).filter(|(prompt, _)| is_prompt(prompt));
-    [Some(line), typed.map(|(_, typed)| typed)].into_iter().flatten().find_map(|line| {
-        let mut words = line.split_whitespace().skip_while(|word| *word == "sudo");
-        let (name, argument) = (words.next()?.rsplit('/').next()?, words.next()?);
-        let is_name = name.chars().all(|it| it.is_ascii_lowercase() || it == '_');
-        (is_name && argument.starts_with(|it: char| it.is_alphanumeric() || "-$".contains(it)))
-            .then_some(name)
-    })
+        let advice = "it belongs after --corosync-conf. For the CIB, run `cibadmin --query > cib.xml` on a cluster node";
+        sections
+            .any(|name| ["totem", "nodelist", "quorum"].contains(&name))
+            .then_some(("a corosync.conf", advice))
+    }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use cib_model::document::is_name;
+use cib_model::scalar::is_true;
 use cib_model::settings::{EditError, Editor, MetaAttribute, Scope, Settings};
 use cib_model::validate::{conforms, validate};
 use cib_model::{DateTime, Document, schema};
@@ -33,9 +34,11 @@ enum Kind {
         name: String,
         value: Option<String>,
     },
-    Ban {
+    /// A ban, or else a move.
+    Location {
         resource: String,
         node: String,
+        is_ban: bool,
     },
     /// Without an attribute, it removes the constraint.
     Constraint {
@@ -57,7 +60,12 @@ impl Edit {
 
     /// Keeps a resource off a node.
     pub fn ban(resource: &str, node: &str) -> Edit {
-        Edit(Kind::Ban { resource: resource.to_owned(), node: node.to_owned() })
+        Edit(Kind::Location { resource: resource.to_owned(), node: node.to_owned(), is_ban: true })
+    }
+
+    /// Moves a resource, or the promoted role of a clone, to a node. The constraint stays, as with `crm_resource --move`.
+    pub fn move_to(resource: &str, node: &str) -> Edit {
+        Edit(Kind::Location { resource: resource.to_owned(), node: node.to_owned(), is_ban: false })
     }
 
     /// Moves all resources off a node, which keeps its vote.
@@ -116,8 +124,8 @@ impl Edit {
         Edit(Kind::Constraint { id: id.to_owned(), attribute: None })
     }
 
-    /// Makes the change in a CIB, under the rules that are active at `now`, or under none. For an option, attribute or
-    /// meta attribute, it returns the arguments of the commands that do the same to the configuration of a cluster.
+    /// Makes the change in a CIB, under the rules that are active at `now`, or under none. Unless it changes an
+    /// existing constraint, it returns the arguments of the commands that do the same to the configuration of a cluster.
     ///
     /// # Errors
     /// If it names something that is not configured, has an invalid name or value, or is overridden.
@@ -132,7 +140,9 @@ impl Edit {
             Kind::Meta { resource, name, value } => {
                 (Scope::Resource(resource), name, value.as_deref())
             }
-            Kind::Ban { resource, node } => return ban(cib, resource, node).map(|()| Vec::new()),
+            Kind::Location { resource, node, is_ban } => {
+                return locate(cib, resource, node, *is_ban).map(|it| vec![it]);
+            }
             Kind::Constraint { id, attribute } => {
                 return edit_constraint(cib, id, attribute.as_ref()).map(|()| Vec::new());
             }
@@ -177,7 +187,7 @@ pub(super) fn events(
                 events.push(Event::Attribute { node, name, value: None })
             }
             // A guest node is not among the configured nodes.
-            Kind::Ban { node, .. } => {
+            Kind::Location { node, .. } => {
                 let status = status.get_or_insert_with(|| Status::of_current(cib, now));
                 status.node(&node).ok_or_else(|| EditError::Unknown(format!("node {node}")))?;
             }
@@ -202,14 +212,42 @@ pub(super) fn events(
     Ok(events)
 }
 
-fn ban(cib: &mut Document, resource: &str, node: &str) -> Result<(), EditError> {
+/// Adds the constraint of `crm_resource --ban` or `--move`, and returns that command.
+fn locate(
+    cib: &mut Document,
+    resource: &str,
+    node: &str,
+    is_ban: bool,
+) -> Result<Vec<String>, EditError> {
     let unknown = || EditError::Unknown(format!("resource {resource}"));
-    let named = Settings::unconditional(cib).resource(resource).ok_or_else(unknown)?;
+    let settings = Settings::unconditional(cib);
+    let named = settings.resource(resource).ok_or_else(unknown)?;
     // A constraint on a cloned primitive would affect only one instance.
     let whole =
         named.ancestors().find(|outer| matches!(outer.name(), "clone" | "bundle")).unwrap_or(named);
-    let id = whole.xml_id().ok_or_else(unknown)?.to_owned();
-    add_ban(cib, &id, node).ok_or_else(unknown)
+    let resource = whole.xml_id().ok_or_else(unknown)?.to_owned();
+    let is_promoted =
+        !is_ban && is_true(settings.meta(&resource).get(MetaAttribute::Promotable.name()));
+    let (ban, preference) =
+        (format!("cli-ban-{resource}-on-{node}"), format!("cli-prefer-{resource}"));
+    let section = cib
+        .root()
+        .child("configuration")
+        .and_then(|it| it.child("constraints"))
+        .ok_or_else(unknown)?;
+    let is_replaced = |id: &str| id == ban || id == preference && !is_ban;
+    let former = section.children().filter(|it| it.xml_id().is_some_and(is_replaced));
+    let (former, section) = (Vec::from_iter(former.map(|it| it.id())), section.id());
+    former.into_iter().for_each(|constraint| cib.remove(constraint));
+    let (id, score, verb) =
+        if is_ban { (&ban, "-INFINITY", "--ban") } else { (&preference, "INFINITY", "--move") };
+    let constraint = cib.append_element(section, "rsc_location");
+    let attributes = [("id", &**id), ("rsc", &resource), ("node", node), ("score", score)];
+    for (name, value) in attributes.into_iter().chain(is_promoted.then_some(("role", "Promoted"))) {
+        cib.set_attribute(constraint, name, value);
+    }
+    let words = ["crm_resource", verb, "--resource", &resource, "--node", node];
+    Ok(words.into_iter().chain(is_promoted.then_some("--promoted")).map(str::to_owned).collect())
 }
 
 fn edit_constraint(
@@ -239,19 +277,4 @@ fn ignored_settings(cib: &Document, now: DateTime) -> Vec<String> {
         )
     });
     findings.into_iter().map(|finding| finding.message).collect()
-}
-
-fn add_ban(cib: &mut Document, resource: &str, node: &str) -> Option<()> {
-    let id = format!("cli-ban-{resource}-on-{node}");
-    let section = cib.root().child("configuration")?.child("constraints")?;
-    let (former, section) = (
-        section.children().find(|ban| ban.xml_id() == Some(&id)).map(|ban| ban.id()),
-        section.id(),
-    );
-    former.into_iter().for_each(|ban| cib.remove(ban));
-    let ban = cib.append_element(section, "rsc_location");
-    for (name, value) in [("id", &*id), ("rsc", resource), ("node", node), ("score", "-INFINITY")] {
-        cib.set_attribute(ban, name, value);
-    }
-    Some(())
 }

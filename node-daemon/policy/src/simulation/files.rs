@@ -10,7 +10,7 @@ use crate::{Error, Policy};
 
 /// Files. These need the default feature `input`.
 impl Simulation {
-    /// Opens a CIB, a scheduler input, a TOML policy, or a report as an archive or a folder (`crm_report`, sos or
+    /// Opens a CIB, a scheduler input, a TOML policy, crmsh's text, pcs commands, or a report as an archive or a folder (`crm_report`, sos or
     /// supportconfig). Each may be compressed, and is recognised by its content. A report's `corosync.conf` supplies
     /// the votes.
     ///
@@ -48,6 +48,11 @@ impl Simulation {
                 return Simulation::from_cib(crate::input::cib::parse(bytes).map_err(unreadable)?);
             }
             Input::Toml(bytes) => return Simulation::from_policy(&Policy::parse(&bytes)?),
+            Input::Commands(commands) => {
+                let mut simulation = Simulation::from_cib(commands.cib)?;
+                simulation.notes.extend(commands.notes);
+                return Ok(simulation);
+            }
             Input::Report(report) => report,
         };
         drop(report.inputs);

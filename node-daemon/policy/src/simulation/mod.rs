@@ -5,6 +5,7 @@
     reason = "this module is the one way to the forecasts of policy-engine"
 )]
 
+mod conclusion;
 mod edit;
 mod facts;
 #[cfg(feature = "input")]
@@ -27,6 +28,7 @@ use policy_engine::simulate::Bounds;
 use policy_engine::survey::{Survey, Surveyor};
 
 use crate::{Context, Error, Plan, Policy, checks};
+pub use conclusion::Conclusion;
 pub use edit::Edit;
 pub use facts::Facts;
 pub use prediction::{Cause, Prediction, Verdict};
@@ -196,10 +198,14 @@ impl Simulation {
     /// ```
     ///
     /// # Errors
-    /// As [`Simulation::settle`].
+    /// As [`Simulation::settle`], or if there are more than 100,000 pairs of failures.
     pub fn survey(&self, survey: &Survey) -> Result<Surveyor, Error> {
         let cib = if self.table.is_some() { self.at_rest()?.cib() } else { &self.cib };
-        Ok(Surveyor::prepare(cib, self.now, survey, &self.assumptions()).after(&self.basis))
+        let surveyor = Surveyor::prepare(cib, self.now, survey, &self.assumptions());
+        match surveyor.too_many_pairs() {
+            Some(error) => Err(Error::Unsupported(error.to_string())),
+            None => Ok(surveyor.after(&self.basis)),
+        }
     }
 
     /// What applying `policy` would do, as `plan --against` prints it.

@@ -4,11 +4,12 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use policy_engine::forecast::{Affected, Assessment, Basis, Change, Condition, Forecast, Impact};
-use policy_engine::simulate::{Ending, Place, Round};
+use policy_engine::simulate::{Ending, Overload, Place, Round};
 use policy_engine::status::{InstanceKind, Status};
 use policy_engine::transition::Transition;
 
-use super::Simulation;
+use super::conclusion::Evidence;
+use super::{Conclusion, Simulation};
 
 /// What a cluster does until it is stable again. It is displayed as its verdict, with the conditions or the cause.
 #[derive(Clone)]
@@ -60,30 +61,30 @@ impl Prediction {
 
     /// Whether every service that ran before, or should run, does so at the end. A deliberate stop counts as a loss.
     pub fn verdict(&self) -> Verdict {
-        let (basis, Forecast { before, after, .. }) = (self.basis(), self.forecast());
-        let is_overloaded = after.overloaded.iter().any(|new| {
+        self.evidence(self.down().next().is_some()).verdict()
+    }
+
+    /// The verdict as a survey gives it, with its reason. What did not run before does not count.
+    pub fn conclusion(&self) -> Conclusion {
+        self.evidence(!self.lost().is_empty() || !self.unpromoted().is_empty()).conclusion()
+    }
+
+    fn evidence(&self, is_down: bool) -> Evidence<'_> {
+        let Forecast { before, after, .. } = self.forecast();
+        let is_new = |new: &&Overload| {
             before
                 .overloaded
                 .iter()
                 .all(|old| (&old.node, &old.attribute) != (&new.node, &new.attribute))
-        });
-        let is_down = self.down().next().is_some();
-        let is_unstable = *self.ending() != Ending::Stable && !self.ending().is_bound()
-            || !after.uncertain.is_empty()
-            || !self.skipped().is_empty();
-        let causes = [
-            (Cause::Unsafe, basis.harm.is_some()),
-            (Cause::NoQuorum, !self.has_quorum() && (is_down || is_unstable)),
-            (Cause::NotFenced, basis.unfenced.is_some()),
-            (Cause::Placement, is_down),
-            (Cause::Overload, is_overloaded),
-            (Cause::Unstable, is_unstable),
-        ];
-        match causes.into_iter().find(|(_, applies)| *applies) {
-            Some((cause, _)) => Verdict::Fails(cause),
-            None if basis.unknown.is_some() => Verdict::Unknown,
-            None if basis.conditions.is_empty() => Verdict::Survives,
-            None => Verdict::Conditional,
+        };
+        Evidence {
+            basis: self.basis(),
+            ending: self.ending(),
+            has_quorum: self.has_quorum(),
+            is_down,
+            blocked: after.uncertain.keys().map(String::as_str).collect(),
+            overloaded: after.overloaded.iter().filter(is_new).map(|it| it.node.as_str()).collect(),
+            skipped: self.skipped(),
         }
     }
 

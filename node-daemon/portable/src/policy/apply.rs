@@ -21,7 +21,7 @@ pub fn apply(host: &dyn Host, arguments: &ApplyArguments) -> ExitCode {
     let ApplyArguments { policy: input, conflicts, commit } = arguments;
     let apply =
         |policy| run(host, &policy, input, conflicts.action(), commit, &repeated(host, input));
-    finish(host, "apply", input.load().and_then(apply))
+    finish(host, "apply", input.load(true).and_then(apply))
 }
 
 /// `resume` is the command line that finishes the change if this process dies.

@@ -50,17 +50,9 @@ fn open(path: &Path) -> Result<File, CommandError> {
     File::open(path).map_err(|error| about(path, error))
 }
 
-/// Unlike [`Policy::parse`], it does not take an empty file for an empty policy.
-fn parse_saved(file: &File) -> Result<Policy, Error> {
-    match file.form {
-        Form::Toml => Policy::parse(&file.bytes),
-        _ => Policy::from_cib(Document::parse_bytes(&file.bytes)?),
-    }
-}
-
 /// A policy or a saved CIB, as a CIB.
 pub(crate) fn configuration(path: &Path) -> Result<Document, CommandError> {
-    parse_saved(&open(path)?).and_then(|it| it.to_cib()).map_err(|error| about(path, error))
+    open(path)?.policy().and_then(|it| it.to_cib()).map_err(|error| about(path, error))
 }
 
 pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
@@ -92,14 +84,19 @@ fn time_of(cib: &Document) -> DateTime {
 impl PolicyArguments {
     fn parse(&self, file: &File) -> Result<Policy, Error> {
         let policy =
-            if file.form == Form::Report { parse_saved(file) } else { Policy::parse(&file.bytes) };
+            if file.form == Form::Xml { Policy::parse(&file.bytes) } else { file.policy() };
         let suppress =
             |policy: Policy, (code, subject): &(String, String)| policy.suppress(code, subject);
         Ok(self.checks.suppress.iter().fold(policy?, suppress))
     }
 
-    fn load(&self) -> Result<Policy, CommandError> {
-        self.parse(&open(&self.file)?).map_err(|error| about(&self.file, error))
+    fn load(&self, is_applied: bool) -> Result<Policy, CommandError> {
+        let file = open(&self.file)?;
+        if is_applied && matches!(file.form, Form::Commands(_)) {
+            let reason = "commands add to a configuration, while `apply` replaces all of it; convert them with `export`, and complete that policy";
+            return Err(about(&self.file, reason));
+        }
+        self.parse(&file).map_err(|error| about(&self.file, error))
     }
 
     fn with_votes_of(&self, file: &File) -> PolicyArguments {
@@ -136,7 +133,7 @@ impl PolicyArguments {
         file: &File,
     ) -> Result<Document, CommandError> {
         if file.form != Form::Toml {
-            let cib = parse_saved(file).and_then(|it| it.to_cib());
+            let cib = file.policy().and_then(|it| it.to_cib());
             return cib.inspect(warn_of_masks).map_err(|error| about(path, error));
         }
         let at_rest = |mut earlier: Policy| {
@@ -147,7 +144,7 @@ impl PolicyArguments {
             }
             self.with_context(&NoAgents, now(), None, |context| earlier.before(next, &context))
         };
-        parse_saved(file).and_then(at_rest).map_err(|error| about(path, error))
+        file.policy().and_then(at_rest).map_err(|error| about(path, error))
     }
 
     /// A mistake in the policy's assumptions is left for the check itself to report.
@@ -217,9 +214,8 @@ pub fn export(host: &dyn Host, arguments: &ExportArguments) -> ExitCode {
         let (votes, cib) = match &arguments.file {
             Some(path) => {
                 let file = open_for_export(path)?;
-                let cib = parse_saved(&file)
-                    .and_then(|it| it.to_cib())
-                    .map_err(|error| about(path, error))?;
+                let cib =
+                    file.policy().and_then(|it| it.to_cib()).map_err(|error| about(path, error))?;
                 if file.form == Form::Toml {
                     eprintln!(
                         "note: only what a CIB stores is exported: no expectations, assumptions or sources of secrets"
@@ -320,7 +316,7 @@ fn invalid(error: &Error) -> serde_json::Value {
 /// Shows what applying a policy would do.
 pub fn plan(host: &dyn Host, arguments: &PlanArguments) -> ExitCode {
     let run = || -> Result<ExitCode, CommandError> {
-        let policy = arguments.policy.load()?;
+        let policy = arguments.policy.load(false)?;
         let (input, (source, current)) = match &arguments.against {
             Some(path) => {
                 let file = open(path)?;

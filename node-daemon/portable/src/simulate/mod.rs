@@ -130,7 +130,7 @@ fn execute(host: &dyn Host, voice: Voice, arguments: &Arguments) -> Result<u8, F
         let path = arguments.file().unwrap_or(Path::new("-"));
         let file = input::open(voice, path).map_err(failure)?;
         if arguments.in_place && file.form != Form::Xml && path != Path::new("-") {
-            let form = if file.form == Form::Toml { "policy file" } else { "report" };
+            let form = file.form.name();
             let text = format!("{tool}: --in-place would overwrite the {form}; use --save-output");
             return Err(Failure::new(exit::USAGE, text));
         }

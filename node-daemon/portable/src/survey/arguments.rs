@@ -40,7 +40,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = Bounds::default().actions, help_heading = "Bounds")]
     pub max_actions: usize,
     /// Threads to use; 0 for one per core, or fewer for a very large CIB
-    #[arg(long, value_name = "N", default_value_t = 0, help_heading = "Bounds")]
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(..=1024), help_heading = "Bounds")]
     pub threads: usize,
 
     /// Write a self-contained HTML report with plots

@@ -1,5 +1,6 @@
 //! The report of a survey, with the causes that it does not carry itself.
 
+use cluster_policy::{Conclusion, Verdict};
 use policy_engine::forecast::{Affected, Basis, Condition, Impact};
 use policy_engine::simulate::{Ending, Round, Step};
 use policy_engine::survey::{Idle, Outcome, Report, Scenario, Surveyor};
@@ -15,6 +16,8 @@ pub struct Findings {
     services: Vec<String>,
     /// By the name of the scenario, the result of each service that is not simply untouched.
     affected: BTreeMap<String, Vec<Affected>>,
+    /// By the name of the scenario.
+    conclusions: BTreeMap<String, Conclusion>,
     /// Resources that do not run even without a failure.
     pub idle: Vec<Idle>,
     loops: Vec<Loop>,
@@ -49,6 +52,7 @@ impl Findings {
             report,
             services: surveyor.services().into_iter().map(str::to_owned).collect(),
             affected: BTreeMap::new(),
+            conclusions: BTreeMap::new(),
             idle,
             loops,
             assumed,
@@ -72,12 +76,14 @@ impl Findings {
 
     fn add(&mut self, outcome: Outcome, basis: Basis) {
         let name = || outcome.scenario.to_string();
+        let conclusion = Conclusion::of(&outcome, &basis);
+        let survives = !matches!(conclusion.verdict, Verdict::Fails(_));
+        self.conclusions.insert(name(), conclusion);
         self.assumed.extend(basis.assumed.iter().map(Condition::to_string));
         self.unfenced.extend(basis.unfenced.map(|text| (name(), text)));
         self.pinned.extend((!basis.pinned.is_empty()).then(|| (name(), basis.pinned)));
         self.reasons.extend((!basis.reasons.is_empty()).then(|| (name(), basis.reasons)));
         self.affected.extend((!basis.affected.is_empty()).then(|| (name(), basis.affected)));
-        let survives = outcome.is_harmless() && self.down(&outcome).next().is_none();
         if let Some(cause) = basis.unknown.filter(|_| survives || outcome.ending.is_bound()) {
             self.not_checked.insert(name(), cause);
         } else if survives && !basis.conditions.is_empty() {
@@ -120,9 +126,10 @@ impl Findings {
 
     /// Whether the only effect, if any, is the recovery of what has failed. That may not be certain.
     pub fn is_harmless(&self, outcome: &Outcome) -> bool {
-        outcome.is_harmless()
-            && !self.unfenced.contains_key(&outcome.scenario.to_string())
-            && self.down(outcome).chain(self.collateral(outcome)).next().is_none()
+        let is_harmless =
+            |it: &Conclusion| !matches!(it.verdict, Verdict::Fails(_)) && it.interrupted == 0;
+        !outcome.ending.is_bound()
+            && self.conclusions.get(&outcome.scenario.to_string()).is_some_and(is_harmless)
     }
 }
 

@@ -200,14 +200,54 @@ fn in_place_keeps_the_format_or_refuses() {
 }
 
 #[test]
+fn every_offline_command_reads_pcs_and_crmsh() {
+    let pcs = "# pcs cluster setup shop anna bert cleo\n# pcs resource create web Dummy\n\
+        # pcs stonith create power fence_apc pcmk_host_list='anna bert cleo' password=xyzzy\n\
+        # pcs constraint location web prefers bert=9 cleo=5\n";
+    let crmsh = "node anna\nnode bert\nnode cleo\nprimitive web Dummy op monitor interval=60s\n\
+        primitive power stonith:fence_apc pcmk_host_list='anna bert cleo' password=xyzzy\n\
+        location first web 9: bert\nlocation second web 5: cleo\n";
+    for text in [pcs, crmsh] {
+        let folder = Folder::with(&[("f", text)]);
+        assert!(folder.run(0, "u simulate f -S -f bert").0.contains("( bert -> cleo )"));
+        let (out, errors) = folder.run(0, "u survey f && u verify --no-agents f && u export f | tee p && u plan --no-agents p --against f");
+        assert!(out.contains("[resource.web]") && !(out + &errors).contains("xyzzy"));
+        folder.reports(1, "u apply f", "`apply` replaces all");
+        folder.reports(64, "u simulate f --in-place", "would overwrite the commands");
+    }
+    let folder =
+        Folder::with(&[("f", "node anna\n\nprimitive web Dummy meta target-role=Stoped\n")]);
+    assert!(folder.run(1, "u verify --no-agents f").0.contains("line 3: error[invalid-value]"));
+}
+
+#[test]
+fn xml_is_read_between_prompts() {
+    let cib = &SHOP[SHOP.find("<cib ").unwrap()..];
+    let folder = Folder::with(&[(
+        "f",
+        &format!("[root@anna ~]# cibadmin --query\n{cib}\n[root@anna ~]#\n"),
+    )]);
+    assert!(folder.run(0, "u export f").0.contains("shop-web"));
+}
+
+#[test]
+fn every_command_names_the_limit_of_instances() {
+    let clone = |n| {
+        format!(
+            "resource.p{n}.agent = 'lsb:p'\nresource.c{n} = {{ clone = 'p{n}', meta.clone-max = 2000 }}\n"
+        )
+    };
+    let folder = Folder::with(&[("f", &String::from_iter((0..51).map(clone)))]);
+    for (status, command) in [(65, "simulate"), (65, "survey"), (1, "verify"), (1, "export")] {
+        folder.reports(status, &format!("u {command} f"), "more than 100000 instances");
+    }
+}
+
+#[test]
 fn other_forms_are_named() {
     for (text, form) in [
-        ("node 1: anna\nprimitive ip IPaddr2 \\\n\tparams ip=192.0.2.1\n", "crmsh's"),
-        ("sudo crm configure primitive a Dummy\n", "crm commands"),
-        ("#!/bin/sh\n# setup\nF=x\n/usr/sbin/pcs -f $F resource create a Dummy\n", "pcs commands"),
-        ("[root@anna ~]# pcs property set a=b\r\n", "pcs commands"),
-        ("# pcs resource create a IPaddr2 \\\n    ip=192.0.2.1\n", "pcs commands"),
-        ("# pcs property set a=b\n", "pcs commands"),
+        ("[root@anna ~]# pcs property set a=b\r\nyum install pcs\r\n", "line 2: "),
+        ("sudo crm status\n", "configure nothing"),
         ("$ pcs config\nCluster Name: shop\n", "`pcs config`"),
         ("<?xml version='1.0'?>\n<crm_mon version='2.1.5'/>", "crm_mon"),
         (&corosync_conf(1), "--corosync-conf"),

@@ -76,7 +76,7 @@ fn input(matches: &ArgMatches, out: &mut Output) -> Result<Document, u8> {
         out.error("crm_verify: No input specified");
         return Err(exit::ERROR);
     };
-    Document::parse_bytes(&bytes).map_err(|error| unparsable(out, error.to_string()))
+    cluster_policy::input::cib::parse(bytes).map_err(|error| unparsable(out, error.to_string()))
 }
 
 /// What is wrong, worst first counted.

@@ -23,6 +23,8 @@ impl WebUi {
         let (node, home) = (&cluster.nodes[0], cluster.directory.join("page"));
         private(&home)?;
         let mut child = Command::new(env::current_exe()?)
+            // Its advice names the program as it was called.
+            .arg0(cluster_configuration::program::name())
             .args(["page", "--listen", "127.0.0.1:0", "--state"])
             .arg(node.state())
             .arg("--config")

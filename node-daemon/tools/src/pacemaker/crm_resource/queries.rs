@@ -79,6 +79,12 @@ pub fn operations(work: &Work, matches: &ArgMatches, active: bool, out: &mut Out
     let (resource, node) = (text(matches, "resource"), text(matches, "node"));
     let states = work.cib.root().child("status");
     let mut listed = Document::new("operations");
+    let mut lines = std::collections::HashMap::new();
+    for line in &work.bare {
+        for name in line.within.iter().chain([&line.id]) {
+            lines.entry(name.as_str()).or_insert(&line.text);
+        }
+    }
     for state in states.into_iter().flat_map(|status| status.children_named("node_state")) {
         let name = state.attribute("uname").unwrap_or_default();
         let known = work.seen.snapshot.nodes.iter().find(|n| n.name == name);
@@ -92,15 +98,12 @@ pub fn operations(work: &Work, matches: &ArgMatches, active: bool, out: &mut Out
             if resource.is_some_and(|resource| resource != id) {
                 continue;
             }
-            let Some(line) = work.primitives(&work.bare, id).first().map(|line| line.text.clone())
-            else {
-                continue;
-            };
+            let Some(line) = lines.get(id) else { continue };
             let mut entries: Vec<Element<'_>> = history.children_named("lrm_rsc_op").collect();
             entries.sort_by_key(|e| e.attribute("call-id").and_then(|c| c.parse::<i64>().ok()));
             let first = if active { first_active(&entries) } else { 0 };
             for entry in entries.into_iter().skip(first) {
-                out.line(operation(&line, name, entry));
+                out.line(operation(line, name, entry));
                 list_operation(&mut listed, history, name, entry);
             }
         }

@@ -40,7 +40,7 @@ fn of_file(path: &Path) -> Facts {
         let file = File::open(path)?;
         let votes = VotesArguments::default().or_report(file.corosync_conf.as_deref()).given()?;
         let (bytes, assumed) = file.into_xml()?;
-        let cib = status::upgraded(whole_cib(Document::parse_bytes(&bytes)?)?)?;
+        let cib = status::upgraded(whole_cib(cluster_policy::input::cib::parse(bytes)?)?)?;
         warn_of_masks(&cib);
         let environment = Environment { votes: votes.or(assumed.votes), ..assumed };
         Ok(Facts { environment, ..facts(Probe::Known(cib)) })
