@@ -36,6 +36,8 @@ pub struct Cib {
     pub replaces: bool,
     /// Whether a command has listed the nodes, rather than mentioned some.
     pub has_node_list: bool,
+    /// Whether a group or clone takes the place of its first member, as in crmsh. The order breaks ties.
+    pub orders_by_members: bool,
     /// The primitives whose only monitor is the default of `pcs`.
     pub default_monitors: Vec<String>,
     pub notes: Vec<String>,
@@ -52,28 +54,18 @@ impl Default for Cib {
         for section in ["crm_config", "nodes", "resources", "constraints"] {
             document.append_element(configuration, section);
         }
-        let (
-            ids,
-            suffixes,
-            nodes,
-            searched,
-            line,
-            replaces,
-            has_node_list,
-            default_monitors,
-            notes,
-        ) = Default::default();
         Cib {
             document,
-            ids,
-            suffixes,
-            nodes,
-            searched,
-            line,
-            replaces,
-            has_node_list,
-            default_monitors,
-            notes,
+            ids: HashMap::new(),
+            suffixes: HashMap::new(),
+            nodes: BTreeMap::new(),
+            searched: Cell::new(0),
+            line: 0,
+            replaces: false,
+            has_node_list: false,
+            orders_by_members: false,
+            default_monitors: Vec::new(),
+            notes: Vec::new(),
         }
     }
 }
@@ -258,19 +250,21 @@ impl Cib {
         while let Some((parent, source)) = pending.pop() {
             for child in source.children() {
                 // crmsh prints the primitive of a bundle on its own too.
+                let is_twin = |it: &Element<'_>| {
+                    it.name() == child.name()
+                        && it.id() != copy
+                        && it.parent().is_some_and(|it| it.name() == "resources")
+                };
                 let twin = child
                     .xml_id()
                     .and_then(|id| self.find(id))
-                    .filter(|it| it.name() == child.name());
-                if let Some(twin) = twin.filter(|it| {
-                    it.parent().is_some_and(|it| it.name() == "resources") && it.id() != copy
-                }) {
-                    self.remove(twin.id());
-                }
-                pending.push((
-                    self.add(parent, child.name(), &Vec::from_iter(child.attributes()))?,
-                    child,
-                ));
+                    .filter(is_twin)
+                    .map(|it| (it.id(), it.line()));
+                twin.inspect(|(twin, _)| self.remove(*twin));
+                let added = self.add(parent, child.name(), &Vec::from_iter(child.attributes()))?;
+                twin.inspect(|(_, line)| self.document.set_line(added, *line));
+                self.orders_by_members |= twin.is_some();
+                pending.push((added, child));
             }
         }
         Ok(())
@@ -317,6 +311,13 @@ impl Cib {
         super::pcs::monitor_promoted_roles(&mut self)
             .map_err(|reason| Error::Line(self.line, reason))?;
         self.number_nodes();
+        if self.orders_by_members {
+            let section = self.section("resources");
+            let mut resources = Vec::from_iter(self.element(section).children().map(Element::id));
+            resources
+                .sort_by_cached_key(|it| self.element(*it).descendants().map(Element::line).min());
+            resources.into_iter().for_each(|it| self.place(it, section, usize::MAX));
+        }
         let all = Vec::from_iter(self.document.elements().map(Element::id));
         all.iter().for_each(|element| self.generate_id(*element));
         for element in all {
@@ -341,6 +342,7 @@ impl Cib {
         Ok(Some(Commands { cib: self.document, notes: self.notes }))
     }
 
+    /// crmsh would take the name for a missing id, but the nodes of a running cluster have numbers.
     fn number_nodes(&mut self) {
         let section = self.section("nodes");
         let nodes = || self.element(section).children();

@@ -43,14 +43,18 @@ impl Cib {
         Ok(())
     }
 
-    /// The same in the owner's first set with this tag.
+    /// The same in the owner's first set with this tag that has neither a rule nor a reference.
     pub fn update(&mut self, owner: ElementId, tag: &str, pairs: &[Pair<'_>]) -> Result {
-        if self.element(owner).child(tag).is_none()
-            && pairs.iter().all(|(_, value)| value.is_empty())
-        {
-            return Ok(());
-        }
-        let set = self.child(owner, tag);
+        let is_plain = |it: Element<'_>| {
+            it.name() == tag
+                && it.attribute("id-ref").is_none()
+                && it.children().next().is_none_or(|first| first.name() != "rule")
+        };
+        let set = match self.children(owner, is_plain)?.first() {
+            Some(set) => *set,
+            None if pairs.iter().all(|(_, value)| value.is_empty()) => return Ok(()),
+            None => self.add(owner, tag, &[])?,
+        };
         self.update_set(set, pairs)
     }
 

@@ -132,8 +132,14 @@ impl<'t> Lines<'t> {
                         || after_prompt(line).is_some()
                         || !line.starts_with(char::is_whitespace)
                             && crmsh::is_definition(first_word(line))
+                            && first_word(line) != "monitor"
                 };
-                if has_gap && self.rest.peek().is_some_and(|(_, line)| is_new(line)) {
+                // A statement may also end with a stray backslash. Only a bundle has the keyword of another within it.
+                let is_statement = crmsh::is_definition(first_word(first))
+                    && !is_among(first_word(first), "bundle configure");
+                if (has_gap || is_statement)
+                    && self.rest.peek().is_some_and(|(_, line)| is_new(line))
+                {
                     return text;
                 }
             } else if has_quotes && breaks < MAX_QUOTED_BREAKS && shell::has_open_quote(&text) {
@@ -144,7 +150,13 @@ impl<'t> Lines<'t> {
             }
             let Some((_, next)) = self.rest.next() else { return text };
             // The shell's prompt for a continued line.
-            text.push_str(next.strip_prefix('>').filter(|_| has_prompt).unwrap_or(next).trim_end());
+            text.push_str(
+                next.trim_start()
+                    .strip_prefix('>')
+                    .filter(|_| has_prompt)
+                    .unwrap_or(next)
+                    .trim_end(),
+            );
         }
     }
 }

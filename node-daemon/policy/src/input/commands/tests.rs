@@ -87,6 +87,7 @@ fn scripts_and_pasted_terminals_give_the_clean_result() {
         "X=1\ncrm configure <<EOF\nprimitive a Dummy params x=$X\nproperty a=\"b\"\ncommit\nEOF\n",
         "# crm configure primitive a Dummy\n# crm configure show\nprimitive a Dummy \\\n\tparams x=1\nproperty a=b",
         "# vi a.txt\nprimitive a Dummy x=1\nproperty a=b\n# crm configure load update a.txt",
+        "primitive a Dummy x=1 \\\nproperty a=b",
         "# primitive old Dummy\nprimitive a Dummy \\\n# why\n  params x=1 \\\n\nproperty a=c\nproperty a=b",
     ] {
         assert_eq!(xml(text), clean, "{text}");
@@ -200,7 +201,7 @@ fn pcs_has_old_spellings_and_later_changes() {
         text,
         &[
             "<node uname='anna' id='1'/><node uname='bert' id='2'><instance_attributes><nvpair name='standby' value='on'/>",
-            "<op name='monitor' interval='60s'/><op name='monitor' interval='59s' role='Promoted'/></operations></primitive><meta_attributes><nvpair name='notify'",
+            "<op name='monitor' interval='60s'/><op name='monitor' interval='59s' role='Promoted'/></operations></primitive><meta_attributes><nvpair name='promotable' value='true'/><nvpair name='notify'",
             "<instance_attributes><nvpair name='y' value='2'/></instance_attributes><operations><op name='monitor' interval='5'/></operations></primitive></group>",
             "with-rsc='a-master' score='-5'/><rsc_location id='location-g-bert--3' rsc='g' node='bert' score='-3'/>",
             "<resource_set><resource_ref id='a-master'/></resource_set><resource_set><resource_ref id='b'/>",

@@ -68,8 +68,7 @@ fn run_words(cib: &mut Cib, mut words: Words<'_>, is_configure: bool) -> Result<
     match keyword {
         "primitive" => resources::primitive(cib, "primitive", words)?,
         "rsc_template" => resources::primitive(cib, "template", words)?,
-        "group" | "clone" => resources::collective(cib, keyword, words)?,
-        "ms" | "master" => resources::collective(cib, "master", words)?,
+        "group" | "clone" | "ms" | "master" => resources::collective(cib, keyword, words)?,
         "bundle" => resources::bundle(cib, words)?,
         "monitor" => resources::monitor(cib, words)?,
         "location" => constraints::location(cib, words)?,

@@ -2,7 +2,7 @@
 
 use cib_model::ElementId;
 
-use super::{Cib, PARAMETERS, Result, Words, fill, id_spec, is_among, sets};
+use super::{Cib, META, PARAMETERS, Result, Words, fill, id_spec, is_among, sets};
 use crate::input::commands::edits::agent;
 
 const OPERATION_ATTRIBUTES: &str = "id interval timeout role enabled on-fail start-delay interval-origin record-pending requires description";
@@ -59,14 +59,24 @@ pub fn monitor(cib: &mut Cib, words: &mut Words<'_>) -> Result {
         .map(drop)
 }
 
-pub fn collective(cib: &mut Cib, tag: &str, words: &mut Words<'_>) -> Result {
-    let whole = cib.define("resources", tag, words.name("an id")?)?;
+pub fn collective(cib: &mut Cib, keyword: &str, words: &mut Words<'_>) -> Result {
+    let whole = cib.define(
+        "resources",
+        if keyword == "group" { keyword } else { "clone" },
+        words.name("an id")?,
+    )?;
+    cib.orders_by_members = true;
     while let Some(id) = words.name_but("meta params utilization") {
         let member = cib.member(id)?;
         cib.adopt(whole, member, usize::MAX)?;
     }
     cib.set(whole, &words.pairs_named("description"))?;
-    sets(cib, whole, "params meta utilization", words)
+    sets(cib, whole, "params meta utilization", words)?;
+    cib.update(
+        whole,
+        META,
+        is_among(keyword, "ms master").then_some(("promotable", "true")).as_slice(),
+    )
 }
 
 pub fn bundle(cib: &mut Cib, words: &mut Words<'_>) -> Result {
@@ -79,6 +89,7 @@ pub fn bundle(cib: &mut Cib, words: &mut Words<'_>) -> Result {
         {
             Some("primitive") => {
                 let member = cib.member(words.name("a primitive")?)?;
+                cib.orders_by_members = true;
                 cib.adopt(bundle, member, usize::MAX)?;
                 continue;
             }

@@ -14,7 +14,6 @@ pub fn node(cib: &mut Cib, words: &mut Words<'_>) -> Result {
         _ => (name, None),
     };
     let node = cib.node(name);
-    let id = id.or(cib.element(node).xml_id().is_none().then_some(("id", name)));
     cib.has_node_list = true;
     if cib.replaces {
         cib.children(node, |_| true)?.into_iter().for_each(|set| cib.remove(set));

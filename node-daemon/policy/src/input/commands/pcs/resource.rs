@@ -150,10 +150,7 @@ fn monitors(cib: &Cib, resource: ElementId) -> Result<Vec<ElementId>> {
 pub fn monitor_promoted_roles(cib: &mut Cib) -> Result {
     let is_promotable = |clone: Element<'_>| {
         let mut pairs = clone.children_named(META).flat_map(Element::children);
-        clone.name() == "master"
-            || pairs.any(|it| {
-                it.attribute("name") == Some("promotable") && is_true(it.attribute("value"))
-            })
+        pairs.any(|it| it.attribute("name") == Some("promotable") && is_true(it.attribute("value")))
     };
     for id in std::mem::take(&mut cib.default_monitors) {
         let Some(resource) = cib.find(&id).filter(|it| it.ancestors().any(is_promotable)) else {
@@ -333,10 +330,10 @@ fn ungroup(cib: &mut Cib, words: &mut Words<'_>) -> Result {
 }
 
 fn add_clone(cib: &mut Cib, kind: &str, member: ElementId, id: Option<&str>) -> Result<ElementId> {
-    let tag = if kind == "master" { kind } else { "clone" };
-    let base = format!("{}-{tag}", cib.element(member).xml_id().unwrap_or_default());
+    let suffix = if kind == "master" { kind } else { "clone" };
+    let base = format!("{}-{suffix}", cib.element(member).xml_id().unwrap_or_default());
     let id = id.map_or_else(|| cib.unique(&base), str::to_owned);
-    let clone = cib.define("resources", tag, &id)?;
+    let clone = cib.define("resources", "clone", &id)?;
     // The only member of a group leaves it.
     let group = cib
         .element(member)
@@ -346,7 +343,7 @@ fn add_clone(cib: &mut Cib, kind: &str, member: ElementId, id: Option<&str>) -> 
         cib.dissolve(group.id())?;
     }
     cib.adopt(clone, member, usize::MAX)?;
-    cib.update(clone, META, &[("promotable", if kind == "promotable" { "true" } else { "" })])
+    cib.update(clone, META, &[("promotable", if kind == "clone" { "" } else { "true" })])
         .map(|()| clone)
 }
 
