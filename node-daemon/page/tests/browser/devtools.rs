@@ -23,6 +23,11 @@ pub struct Browser {
 impl Browser {
     /// Starts a browser without a window.
     pub fn start() -> Browser {
+        Browser::start_with(Command::new("sh"))
+    }
+
+    /// The same through a shell that may be in another network namespace.
+    pub fn start_with(mut shell: Command) -> Browser {
         let profile = tempfile::tempdir().expect("a directory for the profile");
         let [orders, answers] = ["orders", "answers"].map(|name| profile.path().join(name));
         let made = Command::new("mkfifo").args([&orders, &answers]).status();
@@ -32,7 +37,7 @@ impl Browser {
             for name in chromium chromium-browser google-chrome; do
                 ! command -v "$name" >/dev/null || exec "$name" "$@" 3<"$ORDERS" 4>"$ANSWERS"
             done"#;
-        let child = Command::new("sh")
+        let child = shell
             .args([
                 "-c",
                 script,

@@ -8,6 +8,7 @@ mod hostile;
 mod overview;
 mod page;
 mod scale;
+mod verdicts;
 mod views;
 
 use cluster_page::{Access, Board};

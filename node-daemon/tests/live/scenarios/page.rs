@@ -9,6 +9,49 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::bed::Bed;
 
+#[allow(dead_code, reason = "the page's own tests use the rest")]
+#[path = "../../../page/tests/browser/devtools.rs"]
+mod devtools;
+
+#[test]
+#[ignore = "needs root, curl and chromium"]
+fn the_what_if_of_a_remote_node_comes_true() {
+    let mut cluster = super::remote::with_machine();
+    let node = cluster.machine("node1");
+    node.spawn("page", "node-daemon page");
+    let url = "http://127.0.0.1:7680/";
+    cluster.wait("the web UI answers", || {
+        node.sh(&format!("curl --silent --noproxy 127.0.0.1 {url}api/state"))
+            .stdout
+            .contains("node4")
+    });
+    let mut shell = Command::new("nsenter");
+    shell.args(["--net", "--target", &node.pid().unwrap().to_string(), "sh"]);
+    let mut browser = devtools::Browser::start_with(shell);
+    let shows = |selector: &str, text: &str| {
+        format!(
+            r"document.querySelector('{selector}').innerText.replace(/\s+/g, ' ').includes('{text}')"
+        )
+    };
+    browser.open(&format!("{url}#id=node4"));
+    browser.wait_for(&shows("#why .lead", "It is connected"));
+    browser.open(&format!("{url}#view=survival"));
+    browser.wait_for("([...document.querySelectorAll('#singles a')].find((it) => it.textContent === 'node4').click(), true)");
+    browser.wait_for(&shows("#outcome", "node4 Is fenced"));
+    let predicted = browser.evaluate(
+        r"document.querySelector('#outcome').innerText.match(/\br\s+Moves\s+node4\s+(\w+)/)[1]",
+    );
+    assert_eq!(browser.errors(), Vec::<String>::new());
+    drop(browser);
+
+    cluster.mark();
+    cluster.kill("node4");
+    cluster.wait("its service is started elsewhere", || !cluster.did("r", "start").is_empty());
+    assert_eq!(cluster.fenced(), ["node4"]);
+    assert_eq!(predicted, cluster.did("r", "start")[0].node);
+    cluster.finish();
+}
+
 #[test]
 #[ignore = "needs root, curl and Debian's pacemaker"]
 fn the_clusters_group_reads_advice_until_access_control_is_on() {
