@@ -1,6 +1,6 @@
 //! Runs the scenarios and evaluates the expectations in each.
 
-use std::cell::OnceCell;
+use std::cell::{LazyCell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use cib_model::DateTime;
@@ -126,7 +126,7 @@ fn play(
         }
     }
     checks.iter_mut().for_each(|check| check.observe(None, time, start));
-    let tie = OnceCell::new();
+    let (tie, start) = (OnceCell::new(), LazyCell::new(|| start.for_scenarios(cluster)));
     for (done, (scenario, kinds)) in all.values().enumerate() {
         let mut result = None;
         for check in checks
@@ -134,7 +134,7 @@ fn play(
             .filter(|it| it.state.is_ok() && kinds.contains(&&it.expectation.failures))
         {
             let play = || {
-                let state = outcome(scenario, start, cluster, &tie)?;
+                let state = outcome(scenario, &start, cluster, &tie)?;
                 Ok::<_, Error>(Played { judgement: state.judge(services, false), services, state })
             };
             match result.get_or_insert_with(play) {

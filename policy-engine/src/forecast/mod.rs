@@ -56,6 +56,7 @@ pub use {
     steps::{Assessment, Execution, Options, unsettled},
 };
 
+use crate::cluster::Cluster;
 use crate::cluster::input::generate;
 use crate::cluster::presumed;
 use crate::estimate;
@@ -226,6 +227,16 @@ impl Forecast {
             &[],
             trace,
         )
+    }
+
+    /// The same, as a faster start for scenarios that keep the resources. `cluster` was read from its CIB.
+    pub(crate) fn for_scenarios(&self, cluster: &Cluster<'_>) -> Forecast {
+        let mut start = self.clone();
+        if self.execution.ending == Ending::Stable {
+            let working = Working::live(Arc::clone(&self.state.cib), self.state.now.epoch());
+            start.state.start = OnceLock::from(working.with_folded_probes(cluster));
+        }
+        start
     }
 
     /// The number of transitions up to the last one that changes or calls anything.

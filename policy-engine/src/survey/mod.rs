@@ -140,6 +140,12 @@ impl Surveyor {
         let domains = survey.domains.iter().map(|name| faults::domains(&cluster, &up, name));
         let idle = idle::all(&cluster, &services, &idle::working(&baseline.after, &damage));
         let (scenarios, too_many_pairs) = scenario::all(&cluster, survey, &*model);
+        let working = Working::live(Arc::clone(&cib), now.epoch());
+        let working = if baseline.ending == Ending::Stable {
+            working.with_folded_probes(&cluster)
+        } else {
+            working.indexed()
+        };
         Surveyor {
             unknown_domains: domains.filter_map(Result::err).collect(),
             scenarios,
@@ -150,7 +156,7 @@ impl Surveyor {
             confirmed: Suppression::subjects(&cib, Code::Unconfirmed),
             services,
             common,
-            working: Working::live(Arc::clone(&cib), now.epoch()).indexed(),
+            working,
             baseline,
             survey: survey.clone(),
             now,

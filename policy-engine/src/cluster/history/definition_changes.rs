@@ -125,7 +125,11 @@ fn work_list<'d>(cluster: &Cluster<'d>) -> Vec<(NodeId, Element<'d>, ResourceId)
 }
 
 /// How the agent differs from the recorded one, for the log.
-fn agent_change(cluster: &Cluster<'_>, r: ResourceId, lrm_resource: Element<'_>) -> Option<String> {
+pub(super) fn agent_change(
+    cluster: &Cluster<'_>,
+    r: ResourceId,
+    lrm_resource: Element<'_>,
+) -> Option<String> {
     let resource = cluster.resource(r);
     let parts = [
         ("type", Name::TYPE, Some(resource.agent)),

@@ -14,6 +14,7 @@ mod examples;
 mod expiry;
 pub mod fail_count;
 mod failure;
+pub mod folded;
 mod interpret;
 pub mod matching;
 mod migration;

@@ -1,6 +1,7 @@
 //! Reads the node states in several passes: the history of a guest or remote node counts only if
 //! its connection is up, which the history of other nodes shows.
 
+use super::folded::{self, Folded};
 use super::{matching, remote_state, state, status};
 use crate::cluster::Cluster;
 use crate::cluster::situation::Situation;
@@ -15,6 +16,7 @@ use cib_model::elements::NodeState;
 pub(super) struct Run {
     /// The container resources of bundles that must be stopped because a resource inside them failed.
     pub failed_launchers: Vec<ResourceId>,
+    folded: Folded,
 }
 
 /// Reads the history of all nodes, once the first pass over node states is done.
@@ -24,6 +26,7 @@ pub(in crate::cluster) fn unpack(cluster: &mut Cluster<'_>) {
     while pass(cluster, &states, false, &mut run) {}
     let everything = cluster.options.fencing_enabled;
     pass(cluster, &states, everything, &mut run);
+    folded::apply(cluster, &run.folded);
     for launcher in run.failed_launchers.into_iter().rev() {
         let node = cluster.current_node(launcher);
         cluster.demand(launcher, Task::Stop, node);
@@ -73,12 +76,14 @@ fn read_node<'d>(cluster: &mut Cluster<'d>, node: NodeId, element: Element<'d>, 
         remote_state::read(cluster, node, element);
     }
     cluster.node_mut(node).unpacked = true;
-    let mut launched_elsewhere = false;
+    let (mut launched_elsewhere, mut recorded) = (false, Vec::new());
     for lrm_resource in status::lrm_resources(element) {
         if let Some(resource) = state::process(cluster, node, lrm_resource, run) {
             launched_elsewhere |= cluster.resource(resource).flags.removed_launched;
+            recorded.push(resource);
         }
     }
+    run.folded.node_is_read(cluster, node, element, &recorded);
     if launched_elsewhere {
         for lrm_resource in status::lrm_resources(element) {
             matching::link_removed_launched(cluster, lrm_resource);

@@ -81,7 +81,7 @@ fn read_shutdown_lock(
 }
 
 /// Limits the next role by `target-role`, which never raises it.
-fn apply_target_role(cluster: &mut Cluster<'_>, r: ResourceId) {
+pub(super) fn apply_target_role(cluster: &mut Cluster<'_>, r: ResourceId) {
     let Some(text) = cluster.resource(r).meta(MetaAttribute::TargetRole) else { return };
     let target = match Role::parse(text) {
         Some(Role::Stopped) => Role::Stopped,

@@ -123,13 +123,16 @@ impl<'d> Cluster<'d> {
     /// The first resource, in depth-first order, whose id or whose id in the operation history equals `id`.
     pub fn find_resource(&self, id: &str) -> Option<ResourceId> {
         let Named { own, by_history } = self.lookups.by_id.get(id)?;
-        match (own.as_slice(), by_history.as_slice()) {
-            ([only], []) | ([], [only]) => Some(*only),
-            _ => own.iter().chain(by_history).copied().min_by_key(|r| {
-                let top = self.outermost(*r);
-                (self.order.iter().position(|t| *t == top).unwrap_or(usize::MAX), *r)
-            }),
+        let all = own.iter().chain(by_history).copied();
+        let first = all.clone().min()?;
+        // The search for a position is linear, and the instances of one clone do not need it.
+        if all.clone().all(|r| r == first || self.outermost(r) == self.outermost(first)) {
+            return Some(first);
         }
+        all.min_by_key(|r| {
+            let top = self.outermost(*r);
+            (self.order.iter().position(|t| *t == top).unwrap_or(usize::MAX), *r)
+        })
     }
 
     /// Sets the id under which history of this resource is recorded, where it differs from the

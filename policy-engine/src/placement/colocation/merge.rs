@@ -12,6 +12,7 @@ use crate::model::score_trace::Cause;
 use crate::model::table::{Entry, NodeTable};
 use crate::placement::{Placement, with_stack};
 use cib_model::Score;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Mode {
@@ -34,8 +35,6 @@ struct Work(Vec<i32>);
 /// Limit for the resources visited in one merge. Every path through the colocations is followed,
 /// and their number can grow exponentially with that of the colocations.
 const MOST_SOURCES: u32 = 200_000;
-/// The limit for later merges of the same resources. Otherwise each colocation of a large set would cost the whole one.
-const FEW_SOURCES: u32 = 200;
 
 /// Marks a score that dependents would have made negative.
 const UNUSABLE: i32 = -100_000_000;
@@ -138,8 +137,8 @@ struct Merge {
     mode: Mode,
     /// Number of resources that may still be visited.
     budget: u32,
-    /// Whether an earlier merge has reported the limit.
-    is_reported: bool,
+    /// Only those that are marked, or were visited in the second half of the budget.
+    visited: BTreeSet<ResourceId>,
     /// Buffers for copies of the scores.
     spare: Vec<Work>,
     /// Buffer for the best score of each class of nodes.
@@ -152,7 +151,7 @@ impl Merge {
             target,
             mode,
             budget: MOST_SOURCES,
-            is_reported: false,
+            visited: BTreeSet::new(),
             spare: Vec::new(),
             best: Vec::new(),
         }
@@ -173,13 +172,7 @@ impl Merge {
         c: ColocationId,
         factor: f32,
     ) {
-        if placement.of(source).has_too_many_chains && self.budget > FEW_SOURCES {
-            (self.budget, self.is_reported) = (FEW_SOURCES, true);
-        }
-        if placement.of(source).merging {
-            return;
-        } else if !self.may_visit(placement) {
-            placement.of_mut(source).has_too_many_chains = true;
+        if placement.of(source).merging || !self.may_visit(placement, source) {
             return;
         }
         placement.of_mut(source).merging = true;
@@ -195,9 +188,16 @@ impl Merge {
         placement.of_mut(source).merging = false;
     }
 
-    fn may_visit(&mut self, placement: &mut Placement<'_, '_>) -> bool {
-        let left = self.budget;
-        if left == 1 && !self.is_reported {
+    /// Later merges visit the resources that have exhausted the limit only once. Otherwise each colocation of a large
+    /// set would exhaust it again.
+    fn may_visit(&mut self, placement: &mut Placement<'_, '_>, source: ResourceId) -> bool {
+        let (left, is_marked) = (self.budget, placement.of(source).has_too_many_chains);
+        if (is_marked || left < MOST_SOURCES / 2) && !self.visited.insert(source) && is_marked {
+            return false;
+        }
+        placement.of_mut(source).has_too_many_chains |= left == 0;
+        if left == 1 {
+            self.visited.iter().for_each(|it| placement.of_mut(*it).has_too_many_chains = true);
             let text = format!(
                 "Colocations of {} are too complex: considering only {MOST_SOURCES} colocation chains",
                 placement.resource(self.target).id

@@ -4,7 +4,9 @@ mod results;
 
 pub(crate) use results::Recorded;
 
+use crate::cluster::Cluster;
 use crate::cluster::history::entry::Entry;
+use crate::cluster::history::folded;
 use crate::cluster::published::PRESUMED;
 use cib_model::scalar::{parse_integer, sanitize_id};
 use cib_model::settings::MetaAttribute;
@@ -141,6 +143,22 @@ impl Working {
         self.index();
         self.has_failed_stop();
         self
+    }
+
+    /// The start of many scenarios, with [folded](folded) probes. `cluster` was read from this CIB, which must be stable
+    /// and keep its resources. The CIB can no longer be written as XML.
+    pub fn with_folded_probes(mut self, cluster: &Cluster<'_>) -> Working {
+        let latest = self.index().latest;
+        for (list, histories) in folded::redundant(cluster) {
+            self.edit().set_attribute(list, folded::MARK, "");
+            histories.into_iter().for_each(|history| self.edit().remove(history));
+        }
+        // A copy has no gaps where they were.
+        let mut compact =
+            Working::live(Arc::new(Document::from_subtree(self.document.root())), self.now)
+                .indexed();
+        compact.index().latest = latest;
+        compact
     }
 
     pub fn has_failed_stop(&mut self) -> bool {

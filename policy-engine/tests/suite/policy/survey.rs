@@ -79,3 +79,42 @@ fn forecast_and_survey_agree_about_quorum() {
         );
     }
 }
+
+/// A survey folds the probes that found nothing, and a forecast does not. A later node's probe resets `on-fail=stop`.
+#[test]
+fn a_survey_has_the_results_of_single_forecasts() {
+    use policy_engine::forecast::Event;
+    use policy_engine::survey::{Depth, Fault};
+
+    let stopping = |id: &str| {
+        format!(
+            "<primitive id='{id}' class='lsb' type='x'><operations>
+             <op id='{id}-m' name='monitor' interval='10s' on-fail='stop'/></operations></primitive>"
+        )
+    };
+    let disabled = primitive("off", &meta("off", &[("target-role", "Stopped")]));
+    let start =
+        settled(&cib(&[], &(["a", "b", "c"].map(stopping).concat() + &shop("") + &disabled), ""));
+    let surveyor = prepare(
+        start.cib(),
+        &Survey { nodes: Depth::Single, resources: Depth::Single, ..Survey::default() },
+    );
+    assert!(surveyor.scenarios().len() >= 8);
+    for scenario in surveyor.scenarios() {
+        let event = match scenario.faults[0].clone() {
+            Fault::Node(node) => Event::NodeFails(node),
+            Fault::Resource { interval_ms: 0, .. } => continue,
+            Fault::Resource { shown: resource, node, .. } => {
+                Event::ResourceFails { resource, node }
+            }
+            other => panic!("{other}"),
+        };
+        let (outcome, forecast) = (surveyor.run(scenario).0, start.then(&[event]).unwrap());
+        let actions: usize = forecast.execution().rounds.iter().map(|round| round.actions).sum();
+        assert_eq!(
+            (outcome.actions, &outcome.lost),
+            (actions, &forecast.assess().lost),
+            "{scenario}"
+        );
+    }
+}
