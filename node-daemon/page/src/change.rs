@@ -209,6 +209,11 @@ impl Change {
         }
         let has_short_form = owner.is_some_and(|owner| is_plain(owner, name));
         let lines = edit.apply(cib, now).map_err(ChangeError::Edit)?;
+        if lines.is_empty()
+            && matches!(self, Change::Option { value: None, .. } | Change::Meta { value: None, .. })
+        {
+            return Err(ChangeError::Unknown { kind: "setting there", id: name.to_owned() });
+        }
         let is_transient = |line: &&Vec<String>| line[0] == "crm_attribute";
         let quoted = |line: &Vec<String>| command(&Vec::from_iter(line.iter().map(String::as_str)));
         let (transient, permanent): (Vec<_>, Vec<_>) = lines.iter().partition(is_transient);

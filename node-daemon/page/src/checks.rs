@@ -1,11 +1,12 @@
 //! The checks of `verify`, for the configuration of a what-if.
 
 use cib_model::Document;
-use cluster_policy::{Context, Finding, Policy, Verification, verify};
+use cluster_policy::{Context, Finding, Policy, Prediction, Verification, verify};
 use policy_engine::lint::{Code, Severity};
 use serde::Serialize;
 
 use crate::board::Seen;
+use crate::change::Change;
 use crate::secrets::mask_sentence;
 use crate::whatif::WhatIfError;
 
@@ -79,6 +80,20 @@ pub(crate) fn of(seen: &Seen, changed: Option<&Document>) -> Vec<Check> {
     let mut all = Vec::from_iter(findings.chain(expectations));
     all.sort_by_key(|it| it.result);
     all
+}
+
+/// A move fails if the resource does not arrive, although the node is up.
+pub(crate) fn failed_move(change: &Change, prediction: &Prediction) -> Option<Check> {
+    let Change::Move { resource, node } = change else { return None };
+    let primaries = prediction.primaries_of(resource);
+    let nodes = if primaries.is_empty() { prediction.nodes_of(resource) } else { primaries };
+    (!nodes.contains(&node.as_str()) && prediction.forecast().after.up.contains(node)).then(|| {
+        let reason = prediction.reason(resource).unwrap_or_default();
+        Check {
+            result: CheckResult::Fails,
+            text: mask_sentence(&format!("{resource} does not move to {node}. {reason}")),
+        }
+    })
 }
 
 /// A sentence on each expectation of the unchanged policy that fails.

@@ -144,8 +144,10 @@ pub(crate) fn changed_with(
 pub fn what_if(seen: &Seen, changes: &[Change]) -> Result<Answer, WhatIfError> {
     let mut commands = Vec::new();
     let changed = changed_with(seen, changes, &mut commands)?;
-    let checks = checks::of(seen, (changed.1.len() < changes.len()).then_some(&changed.0));
+    let mut checks = checks::of(seen, (changed.1.len() < changes.len()).then_some(&changed.0));
     let prediction = predict(changed, seen.now, &seen.environment)?;
+    checks
+        .splice(..0, changes.iter().filter_map(|change| checks::failed_move(change, &prediction)));
     let (forecast @ Forecast { before, after, .. }, basis) =
         (prediction.forecast(), prediction.basis());
     let (old, new) = (&before.running, &after.running);
@@ -271,7 +273,7 @@ impl Failure {
             failure: outcome.scenario.to_string(),
             ending: caveat(&outcome.ending, basis, outcome.is_harmless())
                 .unwrap_or_else(|| ending(&outcome.ending)),
-            harmless: conclusion.verdict == Verdict::Survives && conclusion.interrupted == 0,
+            harmless: conclusion.verdict == Verdict::Survives && conclusion.collateral == 0,
             quorum_lost: outcome.scenario.quorum_lost,
             lost: outcome.lost.clone(),
             fewer: outcome.fewer.iter().map(|fewer| fewer.resource.clone()).collect(),

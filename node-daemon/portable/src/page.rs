@@ -158,7 +158,8 @@ fn show_file(
 
 fn reason(error: &input::InputError) -> String {
     match error {
-        input::InputError::Unreadable { reason, .. } => reason.clone(),
+        input::InputError::Unreadable { reason, .. }
+        | input::InputError::Commands { reason, .. } => reason.clone(),
         _ => error.to_string(),
     }
 }

@@ -54,6 +54,9 @@ pub struct Places {
     pub overloaded: Vec<Overload>,
     /// The online nodes, including remote and guest nodes.
     pub up: Vec<String>,
+    /// The nodes that are lost, and were not fenced.
+    #[serde(skip)]
+    pub unclean: Vec<String>,
 }
 
 impl Places {
@@ -101,6 +104,8 @@ impl Places {
         let n = cluster.node(node);
         if cluster.presence(node).is_sound() {
             self.up.push(n.name.to_string());
+        } else if n.unclean {
+            self.unclean.push(n.name.to_string());
         }
         for (name, needed) in load {
             if n.utilization.is_empty() {

@@ -33,6 +33,9 @@ pub struct Outcome {
     pub overloaded: Vec<Overload>,
     /// Resources that may still be active on a lost node that was not fenced.
     pub uncertain: Vec<String>,
+    /// The nodes that are lost, and were not fenced.
+    #[serde(skip)]
+    pub unclean: Vec<String>,
     /// Events and operations that could not be simulated.
     pub skipped: Vec<String>,
 }
@@ -71,6 +74,7 @@ impl Outcome {
             transitions: simulation.rounds.len(),
             actions: simulation.rounds.iter().map(|r| r.actions).sum(),
             fenced: simulation.fenced(),
+            unclean: after.unclean.clone(),
             lost: Vec::new(),
             fewer: Vec::new(),
             unpromoted: Vec::new(),

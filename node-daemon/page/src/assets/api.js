@@ -45,7 +45,7 @@ import { ui, update } from "./store.js";
  * @property {boolean} [mixed_version]
  * @property {{news: string[], decisions: Decision[]}} [transition]
  * @typedef {{resources: string[], nodes: string[], reason?: string}} Decision
- * @typedef {{verdict: string, cause?: string, down: number, interrupted: number, reason: string}} Conclusion
+ * @typedef {{verdict: string, cause?: string, down: number, collateral: number, reason: string}} Conclusion
  * @typedef {object} Finding
  * @property {string} severity
  * @property {string} code

@@ -29,9 +29,9 @@ export const prose = (text) =>
 export const status = (tone, text) => h("span.status", { "data-tone": tone }, mark(tone), h("span", {}, prose(text)));
 
 /** @param {Conclusion} conclusion */
-export function toneOf({ verdict, cause, interrupted }) {
+export function toneOf({ verdict, cause, collateral }) {
   if (verdict === "fails" && cause !== "overload") return "bad";
-  return verdict === "survives" && !interrupted ? "ok" : "warn";
+  return verdict === "survives" && !collateral ? "ok" : "warn";
 }
 
 /**

@@ -131,7 +131,7 @@ function tally(failures, total, what) {
 function worstFirst(failures) {
   const rank = (/** @type {Conclusion} */ one) => ["bad", "warn", "ok"].indexOf(toneOf(one));
   return failures.toSorted(
-    ({ conclusion: a }, { conclusion: b }) => rank(a) - rank(b) || b.down - a.down || b.interrupted - a.interrupted,
+    ({ conclusion: a }, { conclusion: b }) => rank(a) - rank(b) || b.down - a.down || b.collateral - a.collateral,
   );
 }
 

@@ -83,12 +83,12 @@ function outcome(answer, model) {
   ]);
   const [shown, more] = folded("differences", rows, 15, "changes");
   const { conclusion, checks } = answer;
-  const tones = [toneOf(conclusion), ...checks.map(({ result }) => CHECK_TONES[result]), ...nodes.map(({ tone }) => (tone === "bad" ? tone : "ok"))];
+  const tones = [toneOf(conclusion), ...checks.map(({ result }) => CHECK_TONES[result])];
   const problems = checks.filter(({ result }) => result !== "holds").length;
   const summary = [
     conclusion.reason,
     !rows.length && "Everything stays where it is.",
-    problems > 0 && `The checks of verify find ${count(problems, "problem")}.`,
+    problems > 0 && `The checks find ${count(problems, "problem")}.`,
   ];
   const [shownChecks, moreChecks] = folded("checks", checks, 8, "checks");
   return [

@@ -101,7 +101,7 @@ fn bundles_are_shown_on_their_hosts() {
 
     page.click("[data-node=bert]");
     page.choose("it fails");
-    page.shows("#outcome", "No resource is lost. 2 resources are affected.");
+    page.shows("#outcome", "Survives");
     page.shows("#outcome", "web Moves bert and cleo anna and cleo");
     page.shows("#outcome .steps", "start httpd on anna");
 

@@ -2,7 +2,7 @@
 
 use cluster_page::Board;
 use cluster_page::incident::{Incident, Input};
-use cluster_policy::{Context, Edit, Policy, verify};
+use cluster_policy::{Context, Edit, Facts, Policy, Simulation, verify};
 use serde_json::json;
 
 use crate::clusters::{STORE, at_rest, now};
@@ -57,6 +57,7 @@ fn a_misspelt_change_is_refused() {
         ("option/no-quorum-polcy/stop", "no-quorum-polcy"),
         ("constraint/web-on-bert/node/bret", "bret"),
         ("ban/web/bret", "no node is called 'bret'"),
+        ("no-option/no-quorum-polcy", "no-quorum-polcy"),
         ("grant/site", "no ticket is called 'site'"),
     ] {
         let (tone, text) = what_if(&mut page, change);
@@ -68,11 +69,19 @@ fn a_misspelt_change_is_refused() {
 #[test]
 #[ignore = "needs chromium"]
 fn a_failure_has_the_verdict_of_its_cell() {
-    for extra in ["", &format!("{POWER}options.maintenance-mode = true\n"), POWER] {
-        let mut page = page_of(&[NODES, extra, WEB]);
+    for (power, maintenance) in [("", "false"), (POWER, "true"), (POWER, "false")] {
+        let mut cib = at_rest(&[NODES, POWER, WEB].concat());
+        Edit::option("maintenance-mode", maintenance).apply(&mut cib, None).unwrap();
+        if power.is_empty() {
+            Edit::disable("power").apply(&mut cib, None).unwrap();
+        }
+        let cib =
+            Simulation::new(cib, now(), Facts::default()).settle().unwrap().then().cib().clone();
+        let (mut page, extra) =
+            (Page::of(Board::new("shop"), cib), format!("{power}maintenance {maintenance}"));
         page.load("view=survival");
         page.settle();
-        let cells = page.evaluate("[...document.querySelectorAll('[data-single=true] a')].map((it) => [it.dataset.tone, it.title])");
+        let cells = page.evaluate("[...document.querySelectorAll('[data-single] a')].map((it) => [it.dataset.tone, it.title])");
         assert_eq!(cells.as_array().unwrap().len(), 3);
         for (node, cell) in ["anna", "bert", "cleo"].into_iter().zip(cells.as_array().unwrap()) {
             let (tone, text) = what_if(&mut page, &format!("node-fails/{node}"));
@@ -87,7 +96,11 @@ fn a_failure_has_the_verdict_of_its_cell() {
                 cell[0] == tone && cell[1].as_str().unwrap().contains(reason),
                 "{extra}: {cell}, {tone}: {text}"
             );
-            assert_eq!(tone == "ok", extra == POWER, "{extra}: {text}");
+            assert_eq!(
+                tone == "ok",
+                !power.is_empty() && maintenance == "false",
+                "{extra}: {text}"
+            );
         }
         page.finish();
     }
@@ -107,6 +120,8 @@ fn resources_move_are_banned_and_fail_repeatedly() {
         page.shows("#outcome", "web Moves bert cleo");
         page.shows("#export", command);
     }
+    assert_eq!(what_if(&mut page, "move/web/anna").0, "bad");
+    page.shows("#checks", "web does not move to anna");
     page.load("view=what-if");
     for row in ["web Restarts", "web Restarts", "web Moves"] {
         page.evaluate("document.querySelector('#changes select').value = 'resource-fails'; document.querySelector('#changes select').dispatchEvent(new Event('change'))");

@@ -57,8 +57,14 @@ pub(crate) fn recognise(name: &Path, bytes: Vec<u8>) -> Result<Input, Error> {
     let (has_commands, refusal) = (commands::is_recognised(&head), other_form(&lines));
     let has_cib =
         lines.iter().any(|line| line.starts_with("<cib ") || line.starts_with("<configuration>"));
-    let is_commented_policy = is_named_toml && first.is_none();
-    if !(has_commands || has_cib || refusal.is_some()) || is_commented_policy || has_keys() {
+    // A policy may quote in comments the commands that it replaces.
+    let is_table = |line: &str| line.starts_with('[') && line.ends_with(']') && !line.contains(' ');
+    let is_policy = is_named_toml
+        || first.is_some_and(|it| is_table(it) || it.split_whitespace().nth(1) == Some("="));
+    if !(has_commands || has_cib || refusal.is_some())
+        || is_policy && refusal.is_none()
+        || has_keys()
+    {
         return Ok(if resembles_toml || has_keys() {
             Input::Toml(bytes)
         } else {

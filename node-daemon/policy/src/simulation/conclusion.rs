@@ -19,7 +19,7 @@ pub struct Conclusion {
     /// The number of services that are down, without the losses that the user has accepted.
     pub down: usize,
     /// The number of services that are interrupted on healthy nodes.
-    pub interrupted: usize,
+    pub collateral: usize,
     /// Sentences on the harm and its cause.
     pub reason: String,
 }
@@ -36,7 +36,7 @@ impl Conclusion {
             overloaded: outcome.overloaded.iter().map(|it| it.node.as_str()).collect(),
             skipped: &outcome.skipped,
         };
-        evidence.conclusion()
+        evidence.conclusion(&outcome.unclean)
     }
 }
 
@@ -81,10 +81,15 @@ impl Evidence<'_> {
         }
     }
 
-    pub fn conclusion(mut self) -> Conclusion {
+    /// `unclean` are the lost nodes that were not fenced.
+    pub fn conclusion(mut self, unclean: &[String]) -> Conclusion {
         // A service may also run, and be unable to work.
         self.is_down |= self.down().count() > 0;
         let (basis, verdict) = (self.basis, self.verdict());
+        // In maintenance the scheduler does not even ask for the fencing.
+        let unfenced =
+            unclean.first().filter(|_| self.has_quorum && !matches!(verdict, Verdict::Fails(_)));
+        let verdict = unfenced.map_or(verdict, |_| Verdict::Fails(Cause::NotFenced));
         let collateral =
             basis.affected.iter().filter(|it| it.impact == Impact::Interrupted && it.collateral);
         let down = Vec::from_iter(self.down().map(|it| it.resource.as_str()));
@@ -99,7 +104,10 @@ impl Evidence<'_> {
             Verdict::Fails(Cause::NoQuorum) => {
                 basis.quorum_lost.as_ref().map(|it| format!("There is no quorum: {it}"))
             }
-            Verdict::Fails(Cause::NotFenced) => basis.unfenced.clone(),
+            Verdict::Fails(Cause::NotFenced) => basis
+                .unfenced
+                .clone()
+                .or(unfenced.map(|node| format!("{node} is lost, and not fenced"))),
             // The reason of a dependent resource ends with that of the one that it needs.
             Verdict::Fails(Cause::Placement) => {
                 self.down().map(|it| &it.reason).min_by_key(|it| it.len()).cloned()
@@ -112,7 +120,7 @@ impl Evidence<'_> {
             listed("Blocked without fencing", &self.blocked).filter(|_| self.has_quorum),
             listed("Over capacity", &self.overloaded),
             listed("Interrupted on healthy nodes", &interrupted),
-            (self.is_unstable() && self.has_quorum)
+            (self.is_unstable() && self.has_quorum && basis.unfenced.is_none())
                 .then(|| "The cluster does not become stable".to_owned()),
             cause.filter(|_| verdict != Verdict::Survives || interrupted.is_empty()),
         ];
@@ -120,7 +128,7 @@ impl Evidence<'_> {
             sentences.iter().flatten().map(|it| format!("{}.", it.trim_end_matches('.'))),
         )
         .join(" ");
-        Conclusion { verdict, down: down.len(), interrupted: interrupted.len(), reason }
+        Conclusion { verdict, down: down.len(), collateral: interrupted.len(), reason }
     }
 }
 

@@ -66,7 +66,8 @@ impl Prediction {
 
     /// The verdict as a survey gives it, with its reason. What did not run before does not count.
     pub fn conclusion(&self) -> Conclusion {
-        self.evidence(!self.lost().is_empty() || !self.unpromoted().is_empty()).conclusion()
+        self.evidence(!self.lost().is_empty() || !self.unpromoted().is_empty())
+            .conclusion(&self.forecast.after.unclean)
     }
 
     fn evidence(&self, is_down: bool) -> Evidence<'_> {

@@ -30,6 +30,14 @@ pub enum InputError {
         /// What is wrong, where, and what would be right.
         reason: String,
     },
+    /// A command of pcs or crmsh is not understood.
+    #[error("{tool}: {reason}")]
+    Commands {
+        /// Name of the tool, for the message.
+        tool: String,
+        /// The file, the line and the cause.
+        reason: String,
+    },
     /// The live CIB cannot be fetched.
     #[error("{tool}: CIB query failed: {}", live_reason(.failure, *.classic))]
     Live {
@@ -70,7 +78,7 @@ impl InputError {
     /// The exit code for this error.
     pub fn exit_code(&self) -> u8 {
         match self {
-            InputError::Unreadable { .. } => 65,
+            InputError::Unreadable { .. } | InputError::Commands { .. } => 65,
             InputError::Live { .. } => 66,
             InputError::Schema { .. } | InputError::Invalid { .. } => 78,
         }
@@ -79,7 +87,9 @@ impl InputError {
     /// What is printed, if anything.
     pub fn text(&self, voice: Voice) -> Option<String> {
         match self {
-            InputError::Unreadable { .. } | InputError::Live { .. } => Some(self.to_string()),
+            InputError::Unreadable { .. }
+            | InputError::Commands { .. }
+            | InputError::Live { .. } => Some(self.to_string()),
             _ if !voice.classic => Some(format!("{}: {self}", voice.tool)),
             InputError::Schema { error, .. } => error.is_printed().then(|| error.to_string()),
             InputError::Invalid { .. } => None,
@@ -100,6 +110,12 @@ pub(crate) fn open(voice: Voice, path: &Path) -> Result<File, InputError> {
         false => cluster_policy::input::open(path),
     };
     input.and_then(File::of).map_err(|error| {
+        if let Error::Commands(error) = &error {
+            return InputError::Commands {
+                tool: voice.tool.to_owned(),
+                reason: format!("{}: {error}", path.display()),
+            };
+        }
         let is_too_large = matches!(&error, Error::Io(it) if it.kind() == ErrorKind::FileTooLarge);
         unreadable(voice, if is_too_large { Path::new("-") } else { path })(error)
     })

@@ -1,6 +1,6 @@
 //! The report of a survey, with the causes that it does not carry itself.
 
-use cluster_policy::{Conclusion, Verdict};
+use cluster_policy::{Cause, Conclusion, Verdict};
 use policy_engine::forecast::{Affected, Basis, Condition, Impact};
 use policy_engine::simulate::{Ending, Round, Step};
 use policy_engine::survey::{Idle, Outcome, Report, Scenario, Surveyor};
@@ -78,9 +78,11 @@ impl Findings {
         let name = || outcome.scenario.to_string();
         let conclusion = Conclusion::of(&outcome, &basis);
         let survives = !matches!(conclusion.verdict, Verdict::Fails(_));
+        let is_unfenced = conclusion.verdict == Verdict::Fails(Cause::NotFenced);
+        let unfenced = basis.unfenced.or(is_unfenced.then(|| conclusion.reason.clone()));
         self.conclusions.insert(name(), conclusion);
         self.assumed.extend(basis.assumed.iter().map(Condition::to_string));
-        self.unfenced.extend(basis.unfenced.map(|text| (name(), text)));
+        self.unfenced.extend(unfenced.map(|text| (name(), text)));
         self.pinned.extend((!basis.pinned.is_empty()).then(|| (name(), basis.pinned)));
         self.reasons.extend((!basis.reasons.is_empty()).then(|| (name(), basis.reasons)));
         self.affected.extend((!basis.affected.is_empty()).then(|| (name(), basis.affected)));
@@ -127,7 +129,7 @@ impl Findings {
     /// Whether the only effect, if any, is the recovery of what has failed. That may not be certain.
     pub fn is_harmless(&self, outcome: &Outcome) -> bool {
         let is_harmless =
-            |it: &Conclusion| !matches!(it.verdict, Verdict::Fails(_)) && it.interrupted == 0;
+            |it: &Conclusion| !matches!(it.verdict, Verdict::Fails(_)) && it.collateral == 0;
         !outcome.ending.is_bound()
             && self.conclusions.get(&outcome.scenario.to_string()).is_some_and(is_harmless)
     }

@@ -303,9 +303,13 @@ impl Cib {
         self.nodes.values().copied().collect()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.document.elements().all(|it| it.line() == 0)
+    }
+
     /// `None` if nothing was added.
     pub fn finish(mut self) -> Result<Option<Commands>, Error> {
-        if self.document.elements().all(|it| it.line() == 0) {
+        if self.is_empty() {
             return Ok(None);
         }
         super::pcs::monitor_promoted_roles(&mut self)

@@ -180,6 +180,29 @@ impl Cib {
         .map(drop)
     }
 
+    /// Makes the constraints of a resource name another one, and removes those that then relate that to itself.
+    pub fn redirect_constraints(&mut self, resource: &str, to: ElementId) -> Result {
+        let (section, id) =
+            (self.section("constraints"), self.element(to).xml_id().unwrap_or_default().to_owned());
+        let names = ["rsc", "with-rsc", "first", "then", "id"];
+        let refers = |it: Element<'_>| {
+            it.attributes().any(|(name, value)| value == resource && names.contains(&name))
+        };
+        for reference in self.search(self.element(section).descendants(), refers)? {
+            let has = |cib: &Cib, name: &str, id: &str| {
+                cib.element(reference).attribute(name) == Some(id)
+            };
+            let named = Vec::from_iter(
+                names.into_iter().filter(|name| has(self, name, resource)).map(|name| (name, &*id)),
+            );
+            self.set(reference, &named)?;
+            if names.iter().filter(|name| has(self, name, &id)).count() > 1 {
+                self.remove(reference);
+            }
+        }
+        Ok(())
+    }
+
     /// Returns whether there was any.
     pub fn remove_constraints(&mut self, matches: impl Fn(Element<'_>) -> bool) -> Result<bool> {
         let section = self.section("constraints");

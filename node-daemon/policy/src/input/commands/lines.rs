@@ -39,9 +39,22 @@ pub fn is_command(text: &str) -> bool {
     matches!(program(text), Some("pcs" | "crm"))
 }
 
+/// The same anywhere in a line, as after `ssh` or in a loop.
+pub fn contains_command(text: &str) -> bool {
+    let words = Vec::from_iter(text.split_whitespace());
+    let topics = "-f -F configure resource stonith constraint property node cluster";
+    is_command(text) || words.windows(2).any(|it| is_command(it[0]) && is_among(it[1], topics))
+}
+
 /// A prompt, such as `[root@anna ~]#` or `crm(live)configure#`, and what was typed after it.
 pub fn after_prompt(line: &str) -> Option<(&str, &str)> {
-    let (prompt, typed) = line.split_at(line.find(['#', '$', '%'])? + 1);
+    let (prompt, typed) = line.split_at(
+        line.find(['#', '$', '%'])
+            .into_iter()
+            .chain(line.find("> ").filter(|at| line[..*at].contains('@')))
+            .min()?
+            + 1,
+    );
     let words = prompt.split_whitespace().count();
     let is_prompt = !prompt.contains(['=', '"', '\'', '<'])
         && !is_command(line)
@@ -58,7 +71,7 @@ pub fn after_prompt(line: &str) -> Option<(&str, &str)> {
 fn may_change_cluster(typed: &str) -> bool {
     let is_tool =
         |it: &str| it.starts_with("crm_") || is_among(it, "cibadmin stonith_admin attrd_updater");
-    is_command(typed) || program(typed).is_some_and(is_tool)
+    contains_command(typed) || program(typed).is_some_and(is_tool)
 }
 
 impl<'t> Lines<'t> {

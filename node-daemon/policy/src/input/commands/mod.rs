@@ -23,6 +23,9 @@ use words::Words;
 /// Bytes of the text, and again of all values that replace variables.
 const MAX_TEXT: usize = 16 << 20;
 
+const NOT_CONTINUED: &str =
+    "this seems to continue the previous line, which lacks a `\\` at its end";
+
 /// Commands that change no configuration.
 const HARMLESS: &str = "set echo printf sleep exit true clear cd ls grep egrep head tail less more wc crm_mon crm_verify";
 /// Guides show the content of a file after these.
@@ -92,7 +95,11 @@ pub(crate) fn convert(text: &str) -> Result<Option<Commands>, Error> {
     let (mut reader, mut lines) = (Reader::default(), Lines::new(text));
     while let Some(line) = lines.next(!matches!(reader.output, Effect::Shows)) {
         reader.cib.line = line.number;
+        reader.shell.line_after_change = (!reader.cib.is_empty()).then_some(line.number);
         reader.read(&line).map_err(|reason| Error::Line(line.number, reason))?;
+    }
+    if let Some(number) = reader.shell.stray_assignment() {
+        return Err(Error::Line(number, NOT_CONTINUED.into()));
     }
     if let Some(number) = lines.first_comment_like_a_command {
         reader.cib.notes.push(format!(
@@ -109,6 +116,9 @@ struct Reader {
     /// Of the last command after a prompt, whose output may follow. `Lists` also holds in a script.
     output: Effect,
     has_prompt: bool,
+    /// Whether the last prompt was crmsh's.
+    is_in_crmsh: bool,
+    has_exited: bool,
     /// Whether there were statements since the last `load`.
     has_statements: bool,
     has_skipped_output: bool,
@@ -123,7 +133,9 @@ impl Reader {
         let first = text.split_whitespace().next().unwrap_or_default();
         let level = line.prompt.and_then(crmsh::level);
         let is_statement = crmsh::is_statement(first) && (line.prompt.is_none() || first != "exit");
-        if line.prompt.is_none() && self.has_prompt && !lines::is_command(&text) {
+        let is_input =
+            lines::contains_command(&text) || self.is_in_crmsh && crmsh::is_definition(first);
+        if line.prompt.is_none() && self.has_prompt && !is_input {
             if self.output == Effect::Shows {
                 if !std::mem::replace(&mut self.has_skipped_output, true) {
                     self.cib.note("the output of commands that only show something is not read");
@@ -136,11 +148,14 @@ impl Reader {
             }
         }
         self.has_prompt |= line.prompt.is_some();
+        self.is_in_crmsh = line.prompt.map_or(self.is_in_crmsh, |_| level.is_some());
+        if lines::is_command(&text) && (self.has_exited || self.shell.is_in_here_document()) {
+            return Err(
+                "this command would not run here, after `exit` or in a here-document".into()
+            );
+        }
         self.cib.replaces = self.output == Effect::Lists && line.prompt.is_none();
-        let effect = if level.is_some()
-            || is_statement
-            || self.shell.is_in_here_document() && !lines::is_command(&text)
-        {
+        let effect = if level.is_some() || is_statement || self.shell.is_in_here_document() {
             self.has_statements = true;
             let effect = crmsh::statement(&mut self.cib, level.unwrap_or_default(), &text)?;
             if line.prompt.is_none() {
@@ -169,10 +184,14 @@ impl Reader {
             }
             "pcs" => pcs::run(&mut self.cib, arguments)?,
             "crm" => crmsh::run(&mut self.cib, Words::new(arguments))?,
+            "exit" if !command.has_condition_or_input && !self.has_prompt && !self.has_statements => {
+                self.has_exited = true;
+                Effect::Done
+            }
             _ if is_among(program, EDITORS) => Effect::Lists,
             _ if is_among(program, HARMLESS) => Effect::Shows,
             _ if is_among(program, "params meta op operations rule utilization attributes") || program.starts_with("--") => {
-                return Err("this seems to continue the previous line, which lacks a `\\` at its end".into());
+                return Err(NOT_CONTINUED.into());
             }
             _ => return Err("this is neither a pcs or crm command nor a statement of crmsh; correct or remove it".into()),
         };

@@ -120,6 +120,10 @@ pub fn words(line: &str) -> Result<Vec<String>> {
 #[derive(Default)]
 pub struct Shell {
     variables: HashMap<String, String>,
+    /// The line of the current command, if an earlier one has changed the configuration.
+    pub line_after_change: Option<u32>,
+    /// The variables that were set in such a line, and have not been used.
+    unused: HashMap<String, u32>,
     /// Bytes that have replaced variables.
     expanded: usize,
     /// The line that ends it, and whether variables are replaced in it.
@@ -130,6 +134,11 @@ impl Shell {
     /// The commands of a line, without redirections. Those that only set variables take effect here.
     pub fn split(&mut self, line: &str) -> Result<Vec<Command>> {
         self.commands(line, true)
+    }
+
+    /// A line of `name=value` that is rather the wrapped end of the command before it.
+    pub fn stray_assignment(&self) -> Option<u32> {
+        self.unused.values().min().copied()
     }
 
     pub fn is_in_here_document(&self) -> bool {
@@ -160,6 +169,7 @@ impl Shell {
                 // The name is not quoted, because it may be a part of a password.
                 let unset = "a variable has no value; set it in an earlier line, or put the `$` in single quotes";
                 let value = self.variables.get(name).ok_or(unset)?;
+                self.unused.remove(name);
                 self.expanded += value.len();
                 let too_large = || format!("the values of variables exceed {} MiB", MAX_TEXT >> 20);
                 (self.expanded <= MAX_TEXT).then_some(value.as_str()).ok_or_else(too_large)
@@ -172,6 +182,14 @@ impl Shell {
                 if text.contains(['“', '”', '‘', '’', '„']) || text.starts_with(['–', '—']) =>
             {
                 Err("this has a typographic quote or dash; replace it with `\"`, `'` or `-`".into())
+            }
+            Token::Bare(text)
+                if text
+                    .split_once('{')
+                    .and_then(|it| it.1.split_once('}'))
+                    .is_some_and(|it| it.0.contains(',') || it.0.contains("..")) =>
+            {
+                Err("braces are not expanded; write each word, or put them in quotes".into())
             }
             Token::Bare(text) | Token::Quoted(text) | Token::Operator(text) => Ok(text),
             Token::Space => Ok(""),
@@ -241,6 +259,10 @@ impl Shell {
             .skip_while(|it| *it == "export")
             .map(|it| it.split_once('=').filter(|(it, _)| is_name(it)));
         let Some(pairs) = pairs.collect::<Option<Vec<_>>>() else { return false };
+        let line = self.line_after_change.filter(|_| pairs.len() == words.len());
+        self.unused.extend(
+            line.iter().flat_map(|line| pairs.iter().map(|(name, _)| (name.to_string(), *line))),
+        );
         self.variables
             .extend(pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
         true

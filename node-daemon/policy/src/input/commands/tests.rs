@@ -99,6 +99,7 @@ fn what_is_not_understood_is_an_error_with_its_line() {
     for (line, reason) in [
         ("systemctl start pcsd", "neither a pcs or crm command"),
         ("op monitor interval=10s", "lacks a `\\`"),
+        ("directory=/srv fstype=xfs", "lacks a `\\`"),
         ("pcs resource create b Dummy ip=$(hostname)", "nothing is executed"),
         ("pcs resource create b Dummy ip=$IP", "a variable has no value"),
         ("pcs resource create b Dummy ip=“x”", "typographic"),
@@ -112,6 +113,7 @@ fn what_is_not_understood_is_an_error_with_its_line() {
         ("pcs constraint order a then b", "does not name the id"),
         ("pcs constraint location a rule #uname eq anna", "expected an expression"),
         ("pcs quorum device add model net", "--corosync-conf"),
+        ("pcs constraint location a avoids node{1,2}", "braces"),
         ("pcs acl enable", "found `acl`"),
         ("echo primitive b Dummy | crm configure", "after `|`"),
         ("crm configure load update other.txt", "no other file is read"),
@@ -131,11 +133,30 @@ fn what_is_not_understood_is_an_error_with_its_line() {
 }
 
 #[test]
+fn no_command_is_taken_for_a_remark_or_for_output() {
+    for text in [
+        "# pcs resource create a Dummy\n# cd /tmp && pcs resource disable a",
+        "$ crm configure primitive a Dummy\n$ crm status\nOnline: [ anna ]\nme@anna:~> sudo crm resource stop a",
+        "crm(live)configure# verify\nprimitive a Dummy meta target-role=Stopped",
+    ] {
+        has(text, &["value='Stopped'"]);
+    }
+    assert!(
+        error("# pcs property set a=b\n# ssh anna pcs property set a=c").starts_with("line 2: ")
+    );
+    for before in ["exit 0", "cat >later.sh <<EOF"] {
+        assert!(error(&format!("{before}\npcs property set a=b")).contains("would not run"));
+    }
+}
+
+#[test]
 fn no_message_quotes_a_secret() {
     for line in [
         "pcs stonith create f fence_x password=my xyzzy",
         "pcs stonith create f fence_x password=a$xyzzy",
         "pcs stonith create f fence_x --password=xyzzy",
+        "pcs stonith create f fence_x password= --xyzzy",
+        "xml <primitive id='f'><nvpair name='password' value='a&xyzzy;'/></primitive>",
         "primitive f stonith:fence_x params passwd=my xyzzy",
         "primitive f stonith:fence_x params passwd = xyzzy",
         "primitive f stonith:fence_x\npasswd=xyzzy x",
@@ -207,6 +228,29 @@ fn pcs_has_old_spellings_and_later_changes() {
             "<resource_set><resource_ref id='a-master'/></resource_set><resource_set><resource_ref id='b'/>",
             "<rule score='INFINITY' boolean-op='and'><rule score='0' boolean-op='or'>",
         ],
+    );
+}
+
+#[test]
+fn the_options_and_constraints_of_a_clone_reach_it() {
+    has(
+        "pcs resource create a Dummy meta master-max=3 --master",
+        &["value='true'/><nvpair name='master-max' value='3'/></meta_attributes></clone>"],
+    );
+    has(
+        "pcs resource create a Dummy\npcs constraint location a prefers anna\npcs resource clone a",
+        &["rsc='a-clone'"],
+    );
+    let grouped =
+        "primitive a Dummy\nprimitive b Dummy\nlocation l b 5: anna\norder o a b\ngroup g a b";
+    has(
+        grouped,
+        &["<constraints><rsc_location id='l' rsc='g' score='5' node='anna'/></constraints>"],
+    );
+    has(&format!("{grouped}\ndelete g"), &["rsc='a'"]);
+    assert!(
+        converted("pcs resource create a Dummy meta clone-max=3 clone").notes[0]
+            .contains("clone-max is set on the primitive")
     );
 }
 

@@ -17,6 +17,10 @@ impl<'w> Words<'w> {
         Words { all, at: 0 }
     }
 
+    pub fn at(all: &'w [String], at: usize) -> Words<'w> {
+        Words { all, at }
+    }
+
     pub fn rest(&self) -> &'w [String] {
         &self.all[self.at..]
     }
@@ -79,6 +83,7 @@ impl<'w> Words<'w> {
         let last = self.all[..self.at]
             .iter()
             .rev()
+            .take(32)
             .find(|word| word.contains('=') || is_secret_name(word));
         last.is_some_and(|word| word.split('=').next().is_some_and(is_secret_name))
     }

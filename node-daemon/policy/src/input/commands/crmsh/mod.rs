@@ -91,7 +91,14 @@ fn run_words(cib: &mut Cib, mut words: Words<'_>, is_configure: bool) -> Result<
             for id in words.names("an id", "")? {
                 let object = cib.find(id).map(|it| it.id()).map_or_else(|| cib.resource(id), Ok)?;
                 match is_among(cib.element(object).name(), "group clone master") {
-                    true => cib.dissolve(object)?,
+                    true => {
+                        if let Some(first) =
+                            cib.children(object, |it| cib.is_resource(it.id()))?.first()
+                        {
+                            cib.redirect_constraints(id, *first)?;
+                        }
+                        cib.dissolve(object)?;
+                    }
                     false => cib.delete(object)?,
                 }
             }
@@ -101,7 +108,7 @@ fn run_words(cib: &mut Cib, mut words: Words<'_>, is_configure: bool) -> Result<
         "show" | "edit" => return Ok(Effect::Lists),
         "status" | "ra" | "help" | "ptest" | "simulate" | "verify" | "get_property"
         | "get-property" => return Ok(Effect::Shows),
-        "cluster" if words.take("status start enable") => return Ok(Effect::Shows),
+        "cluster" if words.take("status start stop enable disable") => return Ok(Effect::Shows),
         "cib" if words.take("new use commit list diff") => return Ok(Effect::Done),
         "cd" | "exit" => return Ok(Effect::Done),
         _ if is_among(keyword, NAVIGATION) => _ = words.take("force"),
@@ -177,8 +184,12 @@ fn setting<'w>(words: &mut Words<'w>) -> Result<Pair<'w>> {
 }
 
 fn inline_xml(cib: &mut Cib, text: &str) -> Result {
-    let document = Document::parse(text.trim())
-        .map_err(|error| format!("in the XML of this statement: {error}"))?;
+    let document = Document::parse(text.trim()).map_err(|error| {
+        match cib_text::secret::mask(text) == text {
+            true => format!("in the XML of this statement: {error}"),
+            false => "the XML of this statement, which has a secret, is not well-formed".to_owned(),
+        }
+    })?;
     let root = document.root();
     let is_of_operation = |it: Element<'_>| {
         it.name() == "op_expression"
@@ -248,9 +259,9 @@ fn fill(cib: &mut Cib, set: ElementId, words: &mut Words<'_>) -> Result {
         } else if let Some((name, value)) = words.pair_if(|_| true) {
             let named = name.strip_prefix('$').map(|it| it.split_once(':').unwrap_or((it, it)));
             let (id, name) = named.map_or((None, name), |(id, name)| (Some(("id", id)), name));
-            let former =
-                cib.children(set, |it| it.attribute("name") == Some(name) && it.line() < cib.line)?;
-            former.into_iter().for_each(|pair| cib.remove(pair));
+            if cib.element(set).line() < cib.line {
+                cib.update_set(set, &[(name, "")])?;
+            }
             cib.add(
                 set,
                 "nvpair",

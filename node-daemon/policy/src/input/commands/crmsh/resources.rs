@@ -69,6 +69,9 @@ pub fn collective(cib: &mut Cib, keyword: &str, words: &mut Words<'_>) -> Result
     while let Some(id) = words.name_but("meta params utilization") {
         let member = cib.member(id)?;
         cib.adopt(whole, member, usize::MAX)?;
+        if !cib.replaces {
+            cib.redirect_constraints(id, whole)?;
+        }
     }
     cib.set(whole, &words.pairs_named("description"))?;
     sets(cib, whole, "params meta utilization", words)?;

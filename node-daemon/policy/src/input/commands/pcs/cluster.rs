@@ -8,7 +8,7 @@ use super::{
 };
 
 pub fn run(cib: &mut Cib, words: &mut Words<'_>, flags: &mut Flags) -> Result<Effect> {
-    if words.take("auth start enable cib cib-push cib-upgrade verify corosync sync") {
+    if words.take("auth start stop enable disable cib cib-push cib-upgrade verify corosync sync") {
         return Ok(Effect::Shows);
     } else if words.take("setup") {
         setup(cib, words, flags)?;

@@ -13,7 +13,7 @@ use super::{Effect, Result, is_among, rule, shell};
 pub use resource::monitor_promoted_roles;
 
 /// They change nothing in the result. All files of `-f` are taken for one CIB.
-const IGNORED_FLAGS: &str = "--force --wait --debug --full --brief --agent-validation --autocorrect --no-default-ops --skip-offline \
+const IGNORED_FLAGS: &str = "--force --wait --debug --full --brief --agent-validation --no-default-ops --skip-offline \
     --safe --no-strict --strict --start --enable --local --request-timeout --yes --config --nodesc --hide-inactive --groups";
 const FLAGS: &str = "--disabled --all --monitor --future --master --promoted";
 const FLAGS_WITH_VALUES: &str = "--group --before --after --name --node";
@@ -39,6 +39,7 @@ fn split(arguments: &[String]) -> (Vec<String>, Flags) {
         // In pcs 0.9, these two are followed by the options of the clone.
         if is_among(name, "--clone --master") && words.get(1).is_some_and(|it| it == "create") {
             words.push(name[2..].to_owned());
+            flags.0.extend((name == "--master").then(|| (name.to_owned(), String::new())));
         } else if is_among(name, FLAGS_WITH_VALUES) {
             let value = value.or_else(|| rest.next().map(String::as_str));
             flags.0.push((name.to_owned(), value.unwrap_or_default().to_owned()));
@@ -70,8 +71,8 @@ pub fn run(cib: &mut Cib, arguments: &[String]) -> Result<Effect> {
     if is_shown || all.iter().any(|it| is_among(it, "--help -h")) {
         return Ok(Effect::Shows);
     }
-    if let Some(unknown) = all.iter().find(|it| it.starts_with("--") && topic != "cluster") {
-        return Err(Words::new(std::slice::from_ref(unknown)).expected("an option that pcs has"));
+    if let Some(unknown) = all.iter().position(|it| it.starts_with("--") && topic != "cluster") {
+        return Err(Words::at(&all, unknown).expected("an option that pcs has"));
     }
     let effect = match topic {
         "resource" | "stonith" => resource::run(cib, topic, words, &mut flags)?,

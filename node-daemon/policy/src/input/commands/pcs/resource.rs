@@ -10,13 +10,14 @@ use super::{
 use crate::input::commands::edits::agent;
 
 const KEYWORDS: &str = "op meta clone promotable master group bundle";
+const CLONE_OPTIONS: &str = "clone-max clone-min clone-node-max promoted-max promoted-node-max master-max master-node-max notify interleave ordered";
 /// The interval of the monitor that `pcs` adds if the agent advises none.
 const INTERVAL: &str = "60s";
 
 pub fn run(cib: &mut Cib, topic: &str, words: &mut Words<'_>, flags: &mut Flags) -> Result<Effect> {
     let start = *words;
     match words.any("a subcommand")? {
-        "cleanup" | "refresh" | "restart" | "failcount" | "standards" | "providers" | "agents" | "relations" | "history" => return Ok(Effect::Shows),
+        "cleanup" | "refresh" | "restart" | "fence" | "confirm" | "debug-start" | "debug-stop" | "debug-monitor" | "failcount" | "standards" | "providers" | "agents" | "relations" | "history" => return Ok(Effect::Shows),
         "create" => {
             let (id, name) = (words.name("an id")?, words.name("an agent")?);
             let name = if topic == "stonith" { format!("stonith:{}", name.trim_start_matches("stonith:")) } else { name.to_owned() };
@@ -54,6 +55,7 @@ pub fn run(cib: &mut Cib, topic: &str, words: &mut Words<'_>, flags: &mut Flags)
             // Only `master` has the new id first.
             let (member, id) = second.filter(|_| kind == "master").map_or((first, second), |it| (it, Some(first)));
             let clone = add_clone(cib, kind, cib.resource(member)?, id)?;
+            cib.redirect_constraints(member, clone)?;
             words.take("meta");
             cib.update(clone, META, &words.pairs())?;
         }
@@ -95,7 +97,10 @@ pub fn define(
 ) -> Result {
     let id = cib.element(resource).xml_id().unwrap_or_default().to_owned();
     cib.update(resource, PARAMETERS, &words.pairs())?;
-    let (mut clone, is_future) = (None, flags.take("--future").is_some());
+    let (mut clone, mut meta) = (None, Vec::new());
+    // With `--master`, pcs 0.9 gives all meta attributes to the clone.
+    let (is_master, is_future) =
+        (flags.take("--master").is_some(), flags.take("--future").is_some());
     while let Some(keyword) = words.keyword(KEYWORDS) {
         match keyword {
             "op" => {
@@ -103,8 +108,9 @@ pub fn define(
                     operation(cib, resource, name, words.pairs())?;
                 }
             }
+            "meta" if clone.is_none() => meta.extend(words.pairs()),
             "meta" => {
-                if clone.is_some() && !is_future {
+                if !is_master && !is_future {
                     cib.note("`meta` applies to the clone, as in pcs 0.12; earlier versions put it on the primitive, where options of a clone have no effect");
                 }
                 cib.update(clone.unwrap_or(resource), META, &words.pairs())?;
@@ -126,6 +132,12 @@ pub fn define(
                 cib.update(whole, META, &words.pairs())?;
             }
         }
+    }
+    cib.update(clone.filter(|_| is_master).unwrap_or(resource), META, &meta)?;
+    if let Some((name, _)) =
+        meta.iter().find(|it| clone.is_some() && !is_master && is_among(it.0, CLONE_OPTIONS))
+    {
+        cib.note(&format!("{name} is set on the primitive, where it has no effect; write it after `clone` or `promotable`"));
     }
     if let Some(group) = flags.take("--group") {
         add_to_group(cib, &group, &[&id], flags)?;
