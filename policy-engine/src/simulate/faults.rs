@@ -72,7 +72,14 @@ pub fn lose_remote_node(run: &mut Run, name: &str, now: DateTime) -> Result<bool
         }
     }
     let id = &cluster.resource(connection).id;
+    let hosts = &cluster.resource(connection).active_on;
+    let is_guest = node.is_some_and(|node| cluster.is_guest(node));
     for node in cluster.nodes.iter().filter(|node| node.online && !node.is_pacemaker_remote()) {
+        // The cluster moves the node's resources while it tries to reconnect, which adds to the load of that host.
+        if !is_guest && hosts.iter().any(|host| cluster.node(*host).id == node.id) {
+            run.inject(&[Event::Fails(format!("{id}_start_0@{}={GENERIC_ERROR}", node.name))])?;
+            continue;
+        }
         let state = run.working.node_state(&node.name, Some(&node.id))?;
         run.working.count_failure(state, id, "start", 0, GENERIC_ERROR, true);
     }

@@ -17,6 +17,8 @@ mod devtools;
 #[ignore = "needs root, curl and chromium"]
 fn the_what_if_of_a_remote_node_comes_true() {
     let mut cluster = super::remote::with_machine();
+    cluster.run("crm_attribute --type rsc_defaults --name resource-stickiness --update 1");
+    cluster.settle();
     let node = cluster.machine("node1");
     node.spawn("page", "node-daemon page");
     let url = "http://127.0.0.1:7680/";
