@@ -11,6 +11,7 @@ const ARBITER: &str = "quorum/src/device/net/server/mod.rs";
 const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
 const CALLS: &str = "node-daemon/subsystems/src/messaging/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
+const FILES: &str = "node-daemon/policy/src/limits.rs";
 const JOINS: &str = "node-daemon/tools/src/join_channel/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const MEMBERS: &str = "node-daemon/policy/src/input/members.rs";
@@ -58,14 +59,15 @@ const ROWS: &[(&str, &[Constant])] = &[
         (PARSER, "ParseLimits { bytes: "), (PARSER, ", depth: "), (PARSER, ", nodes: "),
         (PARSER, ", attributes_per_element: "),
     ]),
-    ("CIB file for `simulate`, `survey` and `page`", &[
+    ("CIB file for `simulate`, `survey`, `page`, `status` and `CIB_file`", &[
         ("node-daemon/policy/src/input/file.rs", "LARGEST:"),
         ("node-daemon/policy/src/input/cib.rs", " nodes: "),
     ]),
-    ("resources in such a file", &[
-        ("node-daemon/policy/src/input/cib.rs", "MAX_ID:"),
-        ("node-daemon/policy/src/input/cib.rs", "MAX_INSTANCES:"),
-        ("node-daemon/policy/src/input/cib.rs", "MAX_PROBES:"),
+    ("any file or policy", &[(FILES, "MAX_NODES:"), (FILES, "MAX_ID:"), (FILES, "MAX_INSTANCES:"), (FILES, "MAX_PROBES:")]),
+    ("pcs commands or crmsh's text", &[
+        ("node-daemon/policy/src/input/commands/mod.rs", "MAX_TEXT:"),
+        ("node-daemon/policy/src/input/commands/shell.rs", "MAX_WORDS:"),
+        ("node-daemon/policy/src/input/commands/rule.rs", "MAX_DEPTH:"),
     ]),
     ("scheduler inputs, CIBs and records in a report", &[(MEMBERS, "MAX_INPUTS:"), (MEMBERS, "MAX_BYTES:")]),
     ("all files of a report, unpacked", &[(MEMBERS, "MAX_MEMBERS:"), (MEMBERS, "MAX_UNPACKED:")]),

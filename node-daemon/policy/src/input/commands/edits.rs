@@ -181,12 +181,14 @@ impl Cib {
     }
 
     /// Makes the constraints of a resource name another one, and removes those that then relate that to itself.
-    pub fn redirect_constraints(&mut self, resource: &str, to: ElementId) -> Result {
+    /// crmsh also does so `in_sets`, and pcs does not.
+    pub fn redirect_constraints(&mut self, resource: &str, to: ElementId, in_sets: bool) -> Result {
         let (section, id) =
             (self.section("constraints"), self.element(to).xml_id().unwrap_or_default().to_owned());
         let names = ["rsc", "with-rsc", "first", "then", "id"];
         let refers = |it: Element<'_>| {
-            it.attributes().any(|(name, value)| value == resource && names.contains(&name))
+            (in_sets || it.name() != "resource_ref")
+                && it.attributes().any(|(name, value)| value == resource && names.contains(&name))
         };
         for reference in self.search(self.element(section).descendants(), refers)? {
             let has = |cib: &Cib, name: &str, id: &str| {

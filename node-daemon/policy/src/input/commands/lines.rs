@@ -97,7 +97,9 @@ impl<'t> Lines<'t> {
     pub fn has_commands(mut self) -> bool {
         let mut is_first = true;
         std::iter::from_fn(|| self.next(false)).any(|Line { prompt, text, .. }| {
-            let is_definition = program(&text).is_some_and(crmsh::is_definition);
+            // A corosync.conf has sections that begin with `node {`.
+            let is_definition =
+                program(&text).is_some_and(crmsh::is_definition) && !text.starts_with("node {");
             is_command(&text)
                 || text.ends_with("=pcs")
                 || prompt.and_then(crmsh::level).is_some()

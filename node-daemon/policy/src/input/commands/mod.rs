@@ -92,6 +92,12 @@ pub(crate) fn convert(text: &str) -> Result<Option<Commands>, Error> {
     if text.len() > MAX_TEXT {
         return Err(Error::TooLarge);
     }
+    if let Some((number, _)) = (1..).zip(text.lines()).find(|(_, it)| it.contains(['\0', '\x1b'])) {
+        return Err(Error::Line(
+            number,
+            "remove the control characters, such as a terminal's colour codes".into(),
+        ));
+    }
     let (mut reader, mut lines) = (Reader::default(), Lines::new(text));
     while let Some(line) = lines.next(!matches!(reader.output, Effect::Shows)) {
         reader.cib.line = line.number;

@@ -114,6 +114,7 @@ fn what_is_not_understood_is_an_error_with_its_line() {
         ("pcs constraint location a rule #uname eq anna", "expected an expression"),
         ("pcs quorum device add model net", "--corosync-conf"),
         ("pcs constraint location a avoids node{1,2}", "braces"),
+        ("pcs resource create b Dummy ip=1\x1b[0m", "colour codes"),
         ("pcs acl enable", "found `acl`"),
         ("echo primitive b Dummy | crm configure", "after `|`"),
         ("crm configure load update other.txt", "no other file is read"),
@@ -248,6 +249,10 @@ fn the_options_and_constraints_of_a_clone_reach_it() {
         &["<constraints><rsc_location id='l' rsc='g' score='5' node='anna'/></constraints>"],
     );
     has(&format!("{grouped}\ndelete g"), &["rsc='a'"]);
+    has(
+        "pcs resource create a Dummy\npcs constraint location a prefers anna\npcs constraint order set a\npcs resource clone a",
+        &["rsc='a-clone'", "<resource_ref id='a'/>"],
+    );
     assert!(
         converted("pcs resource create a Dummy meta clone-max=3 clone").notes[0]
             .contains("clone-max is set on the primitive")

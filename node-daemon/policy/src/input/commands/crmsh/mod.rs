@@ -95,7 +95,7 @@ fn run_words(cib: &mut Cib, mut words: Words<'_>, is_configure: bool) -> Result<
                         if let Some(first) =
                             cib.children(object, |it| cib.is_resource(it.id()))?.first()
                         {
-                            cib.redirect_constraints(id, *first)?;
+                            cib.redirect_constraints(id, *first, true)?;
                         }
                         cib.dissolve(object)?;
                     }

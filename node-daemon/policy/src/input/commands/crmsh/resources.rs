@@ -70,7 +70,7 @@ pub fn collective(cib: &mut Cib, keyword: &str, words: &mut Words<'_>) -> Result
         let member = cib.member(id)?;
         cib.adopt(whole, member, usize::MAX)?;
         if !cib.replaces {
-            cib.redirect_constraints(id, whole)?;
+            cib.redirect_constraints(id, whole, true)?;
         }
     }
     cib.set(whole, &words.pairs_named("description"))?;

@@ -55,7 +55,7 @@ pub fn run(cib: &mut Cib, topic: &str, words: &mut Words<'_>, flags: &mut Flags)
             // Only `master` has the new id first.
             let (member, id) = second.filter(|_| kind == "master").map_or((first, second), |it| (it, Some(first)));
             let clone = add_clone(cib, kind, cib.resource(member)?, id)?;
-            cib.redirect_constraints(member, clone)?;
+            cib.redirect_constraints(member, clone, false)?;
             words.take("meta");
             cib.update(clone, META, &words.pairs())?;
         }
