@@ -469,7 +469,8 @@ fn verify(cib: &str, option: &str) -> String {
 
 #[test]
 fn crm_verify_shortens_many_findings_and_long_ones() {
-    let long = format!("<primitive id='{}'/>", "ä ".repeat(50_000));
+    // Just within the limit on an id.
+    let long = format!("<primitive id='{}'/>", "ä ".repeat(20_000));
     for (resources, note) in
         [("<primitive/>".repeat(2_000), "only the first 100"), (long, "bytes left out")]
     {

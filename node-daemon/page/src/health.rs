@@ -21,11 +21,11 @@ pub(crate) fn of_node(board: &Board, cache: &Cache<Assessment>) -> Option<Arc<As
 pub(crate) fn of_cib<'s>(seen: &'s Seen, program: &'static str) -> &'s Assessment {
     seen.assessed.get_or_init(|| {
         let cib = Probe::Known(with_masked_reasons(&seen.cib));
-        masked(assess(&Facts {
+        let facts = Facts {
             environment: seen.environment.clone(),
-            broken_expectations: crate::checks::broken_expectations(seen),
             ..Facts::of_cib(cib, seen.now, program)
-        }))
+        };
+        masked(assess(&facts).with_broken_expectations(crate::checks::broken_expectations(seen)))
     })
 }
 

@@ -1,5 +1,6 @@
 //! The result of an assessment. Its JSON form is the output of `status --json`.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
@@ -20,6 +21,24 @@ pub struct Assessment {
     pub findings: Vec<Finding>,
     /// The areas about which `health` says nothing.
     pub not_checked: Vec<&'static str>,
+}
+
+impl Assessment {
+    /// Adds a warning for each sentence on a broken expectation. Only a policy file has expectations, not a cluster.
+    pub fn with_broken_expectations(mut self, sentences: Vec<String>) -> Assessment {
+        self.findings.extend(sentences.into_iter().map(|reason| {
+            let title = "An expectation does not hold";
+            Finding::new(Severity::Warning, Code::BrokenExpectation, "cluster", title, reason)
+        }));
+        self.ranked()
+    }
+
+    /// Sorts the findings, and takes the health from the first.
+    pub(crate) fn ranked(mut self) -> Assessment {
+        self.findings.sort_by_key(|finding| (Reverse(finding.severity), finding.code));
+        self.health = self.findings.first().map_or(Health::Ok, |worst| worst.severity.health());
+        self
+    }
 }
 
 /// The states of a monitoring plugin, with their exit statuses.

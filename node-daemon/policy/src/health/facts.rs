@@ -61,8 +61,6 @@ pub struct Facts {
     pub drift: Probe<Drift>,
     /// The time of the last drill in seconds since 1970, if it found a fault.
     pub drill_alarm: Option<i64>,
-    /// A sentence on each expectation of a policy that does not hold.
-    pub broken_expectations: Vec<String>,
     /// This node's recent near misses of the token timeout.
     pub late_tokens: Option<NearMiss>,
     /// What forecasts need besides the CIB.
@@ -94,7 +92,7 @@ impl Facts {
             dlm_problem: None,
             tolerance: None,
             drill_alarm: None,
-            broken_expectations: Vec::new(),
+
             late_tokens: None,
             environment: Environment::default(),
             agents: Probe::Skipped,

@@ -8,8 +8,6 @@ mod quorum;
 mod resources;
 mod settings;
 
-use std::cmp::Reverse;
-
 use cib_model::configuration::stage::Stage;
 use cib_model::settings::{Settings, Values};
 use cib_model::{Document, Element};
@@ -75,14 +73,14 @@ pub fn assess(facts: &Facts) -> Assessment {
     for finding in findings.iter_mut().filter(|_| facts.program == crate::health::STANDALONE) {
         finding.remedy = finding.code.in_catalogue().remedy_without_daemon();
     }
-    findings.sort_by_key(|finding| (Reverse(finding.severity), finding.code));
     Assessment {
-        health: findings.first().map_or(Health::Ok, |worst| worst.severity.health()),
+        health: Health::Ok,
         summary: summary(facts, current),
         resources: current.map(|it| resources::placement(it.cib, &it.typed)).unwrap_or_default(),
         findings,
         not_checked: not_checked(facts, current.is_some()),
     }
+    .ranked()
 }
 
 fn no_dc() -> Finding {

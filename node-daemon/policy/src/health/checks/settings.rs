@@ -45,16 +45,6 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
             .or_else(|| on_trial(cluster)),
     );
     out.extend(cluster.facts.drill_alarm.map(|time| drill_alarm(cluster, time)));
-    let broken = |text| {
-        Finding::new(
-            Warning,
-            Code::BrokenExpectation,
-            "cluster",
-            "An expectation does not hold",
-            text,
-        )
-    };
-    out.extend(cluster.facts.broken_expectations.iter().map(broken));
     configuration(cluster, out);
 }
 
