@@ -24,6 +24,12 @@ impl Buffer {
         }
     }
 
+    pub fn share_if_large(&mut self) {
+        if self.shared.is_none() {
+            *self = Buffer::new(std::mem::take(&mut self.own), "");
+        }
+    }
+
     pub fn len(&self) -> usize {
         self.offset + self.own.len()
     }

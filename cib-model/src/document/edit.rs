@@ -174,6 +174,7 @@ impl Document {
         for child in source.child_nodes() {
             document.copy_node_at(root, usize::MAX, child);
         }
+        document.text.share_if_large();
         document
     }
 
