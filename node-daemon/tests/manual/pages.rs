@@ -75,6 +75,11 @@ impl Listing {
             let typed = if self.language == "sh" { Some(code) } else { code.strip_prefix("$ ") };
             match (commands.last_mut(), typed) {
                 (Some(last), _) if last.line.matches('\'').count() % 2 == 1 => last.line += code,
+                (Some(last), _)
+                    if last.line.contains("<<'EOF'") && !last.line.ends_with("\nEOF") =>
+                {
+                    last.line += &format!("\n{line}");
+                }
                 (_, Some(line)) => {
                     commands.push(Command { line: line.to_owned(), shown: Vec::new() })
                 }
