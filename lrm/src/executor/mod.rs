@@ -38,6 +38,7 @@ pub use output::{
     Output, Recipients, RunEnd, RunId, Scope, Signal, Started, Task,
 };
 pub use slow::SlowRun;
+pub use threshold::is_tolerated_failure;
 
 use self::checks::Check;
 use self::conclude::Ending;

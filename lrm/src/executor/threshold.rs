@@ -17,6 +17,13 @@ const MAX_RELAPSES: u32 = 3;
 /// A failure is no relapse if the one before is older.
 const RELAPSE_WITHIN: Duration = Duration::from_secs(600);
 
+const TOLERATED: &str = " failures in a row)";
+
+/// Whether the exit reason of a degraded result is that of a tolerated failure, and not the agent's own.
+pub fn is_tolerated_failure(reason: &str) -> bool {
+    reason.ends_with(TOLERATED)
+}
+
 impl Executor {
     /// Counts a result, and returns the one to report instead if it is a tolerated failure.
     pub(super) fn tolerate(&mut self, now: Now, op: usize, outcome: &Outcome) -> Option<Outcome> {
@@ -57,7 +64,7 @@ impl Executor {
             _ => return None,
         };
         let cause = outcome.reason.as_deref().unwrap_or(outcome.exit.text());
-        let reason = format!("{cause} (recovery follows {threshold} failures in a row)");
+        let reason = format!("{cause} (recovery follows {threshold}{TOLERATED}");
         (operation.failures < threshold).then(|| Outcome::new(exit, ExecStatus::Done, reason))
     }
 }

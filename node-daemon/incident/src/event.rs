@@ -255,6 +255,16 @@ pub struct Operation {
     pub exit_reason: Option<String>,
     /// Known only to the node that ran it.
     pub duration_ms: Option<u64>,
+    /// Recorded only for a monitor that timed out, or whose earlier failures were tolerated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub onset: Option<Onset>,
+}
+
+/// How long before a failed monitor's result the resource broke: between its last good check and its first failed one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Onset {
+    pub at_least_ms: u64,
+    pub at_most_ms: u64,
 }
 
 impl Operation {

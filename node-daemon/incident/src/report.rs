@@ -66,6 +66,9 @@ pub struct Outage {
     pub recovered_on: Option<String>,
     /// No node recorded its start, so it is counted from the last event before it.
     pub is_upper_bound: bool,
+    /// By how much it may have begun earlier, between two monitors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unnoticed_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -398,11 +398,13 @@ impl Display for Outage {
             Unavailable::Migration { resource } => write!(f, "{resource} was migrating")?,
         }
         let bound = if self.is_upper_bound { "at most " } else { "" };
-        match (self.duration_ms, &self.recovered_on) {
-            (Some(time), Some(to)) => {
-                write!(f, " for {bound}{} ({node} -> {to})", Time(time.unsigned_abs()))
-            }
-            (Some(time), None) => write!(f, " for {bound}{}", Time(time.unsigned_abs())),
+        let time = self.duration_ms.map(i64::unsigned_abs).map(|time| match self.unnoticed_ms {
+            Some(more) => format!("{} to {}", Time(time), Time(time.saturating_add(more))),
+            None => format!("{bound}{}", Time(time)),
+        });
+        match (time, &self.recovered_on) {
+            (Some(time), Some(to)) => write!(f, " for {time} ({node} -> {to})"),
+            (Some(time), None) => write!(f, " for {time}"),
             (None, _) if self.of.resource().is_some() => {
                 write!(f, " on {node}; no recovery is recorded")
             }

@@ -4,12 +4,13 @@
 pub(crate) mod refusals;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use cib_model::Document;
 use cib_model::patch::{Change, Content};
 use cib_text::without_number;
 use cluster_incident::event::{
-    Collective, Decision, Event, Failure, Operation, PlannedFencing, SlowOperation, Trigger,
+    Collective, Decision, Event, Failure, Onset, Operation, PlannedFencing, SlowOperation, Trigger,
     agent_text,
 };
 use cluster_messages::{
@@ -38,6 +39,8 @@ pub(crate) struct Recorder {
     newcomers: BTreeSet<NodeId>,
     /// Resources, with their node, whose last recorded result is a failure.
     failing: BTreeSet<(String, String)>,
+    /// Resources, with their node, whose monitor's failures are being tolerated, and when the first of those began.
+    tolerated: BTreeMap<(String, String), Duration>,
     /// By id, as of the last configuration that this node scheduled.
     collectives: BTreeMap<String, Collective>,
     delayed: BTreeMap<String, BTreeSet<String>>,
@@ -118,6 +121,7 @@ pub(crate) fn observe(cx: &mut Context, envelope: &Envelope) {
 
 fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
     near_miss(cx, node != cx.name, end);
+    let onset = onset(cx, &node, end);
     let operation = Operation {
         resource: end.resource.clone(),
         node,
@@ -127,9 +131,27 @@ fn executed(cx: &mut Context, node: String, end: &OperationEnd) {
         failure: None,
         exit_reason: None,
         duration_ms: Some(end.exec_ms),
+        onset,
     };
     let outcome = Failure { exit: end.exit, status: end.status };
     result(cx, operation, end.interval_ms > 0, outcome, end.reason.as_deref());
+}
+
+fn onset(cx: &mut Context, node: &str, end: &OperationEnd) -> Option<Onset> {
+    if end.action == "notify" {
+        return None;
+    }
+    let place = (end.resource.clone(), node.to_owned());
+    let first = cx.recorder.tolerated.remove(&place);
+    let began = first.unwrap_or(cx.now.elapsed.saturating_sub(Duration::from_millis(end.exec_ms)));
+    if end.reason.as_deref().is_some_and(lrm::executor::is_tolerated_failure) {
+        cx.recorder.tolerated.insert(place, began);
+        return None;
+    }
+    let at_least_ms = u64::try_from(cx.now.elapsed.saturating_sub(began).as_millis()).ok()?;
+    let at_most_ms = at_least_ms + u64::from(end.interval_ms);
+    (end.interval_ms > 0 && (first.is_some() || end.status == TIMED_OUT))
+        .then_some(Onset { at_least_ms, at_most_ms })
 }
 
 /// The executor reports the slow operations of this node. A notification that times out is no failure, so it would
@@ -166,6 +188,7 @@ pub(crate) fn result_seen<'e>(
         failure: None,
         exit_reason: None,
         duration_ms: None,
+        onset: None,
     };
     result(
         cx,
@@ -206,6 +229,7 @@ fn result(
         (operation.duration_ms.is_some(), CHANGES.contains(&operation.action.as_str()));
     let place = (operation.resource.clone(), operation.node.clone());
     if is_fine {
+        operation.onset = None;
         let recovered = cx.recorder.failing.remove(&place) && recurs;
         if !(recovered || is_change && (is_own || operation.node != cx.name)) {
             return;
@@ -236,6 +260,7 @@ pub(crate) fn link_lost(cx: &mut Context, resource: &str, node: &str, link: &str
         failure: None,
         exit_reason: None,
         duration_ms: None,
+        onset: None,
     };
     let failure = Failure { exit: 1, status: lrm::outcome::ExecStatus::Error.code() };
     result(cx, operation, true, failure, Some(&format!("{link} is down")));

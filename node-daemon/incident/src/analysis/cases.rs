@@ -31,6 +31,8 @@ pub(super) struct Downtime {
     pub node: String,
     pub began_ms: i64,
     pub is_upper_bound: bool,
+    /// By how much it may have begun before `began_ms`.
+    pub unnoticed_ms: Option<u64>,
     /// The entry that shows the recovery.
     pub end: Option<usize>,
     pub steps: Vec<usize>,
@@ -107,6 +109,7 @@ impl Cases {
             node: node.to_owned(),
             began_ms,
             is_upper_bound: false,
+            unnoticed_ms: None,
             end: None,
             steps: Vec::new(),
         });

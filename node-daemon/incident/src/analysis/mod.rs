@@ -144,6 +144,7 @@ fn incident(
             .end
             .map(|end| timeline.time(end).saturating_sub(outage.began_ms).max(0)),
         is_upper_bound: outage.is_upper_bound,
+        unnoticed_ms: outage.unnoticed_ms,
         recovered_on: outage.end.and_then(|end| match &timeline[end].event {
             Event::Operation(operation) if outage.of.resource().is_some() => {
                 Some(operation.node.clone())

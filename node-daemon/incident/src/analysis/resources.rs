@@ -255,7 +255,15 @@ impl Cases {
         let cause =
             Cause::of_failure(operation).unwrap_or(Cause::Unknown { candidates: Vec::new() });
         let case = self.rooted_at(index, cause);
-        self.begin_resource_outage(case, of, &operation.node, began(timeline, index, operation))
+        let outage = self.begin_resource_outage(
+            case,
+            of,
+            &operation.node,
+            began(timeline, index, operation),
+        );
+        self.outages[outage].unnoticed_ms =
+            operation.onset.map(|it| it.at_most_ms.saturating_sub(it.at_least_ms));
+        outage
     }
 
     fn stopped(
@@ -344,5 +352,6 @@ impl Cases {
 }
 
 fn began(timeline: &Timeline<'_>, index: usize, operation: &Operation) -> i64 {
-    timeline.time(index).saturating_sub_unsigned(operation.duration_ms.unwrap_or(0))
+    let earlier_ms = operation.onset.map(|it| it.at_least_ms).or(operation.duration_ms);
+    timeline.time(index).saturating_sub_unsigned(earlier_ms.unwrap_or(0))
 }

@@ -761,6 +761,14 @@ fn a_monitor_tolerates_failures_below_its_threshold() {
             scene.world.mend();
         }
         assert_eq!(scene.did("flaky", "stop").len(), 1);
+
+        // The outage counts from the first of the last three failures, and not from those that passed.
+        scene.run(30.0);
+        let report = cluster_incident::analysis::explain(&scene.world.records(id(1)), "flaky", 1);
+        let outage = &report.incidents[0].outages[0];
+        assert_eq!(outage.unnoticed_ms, Some(5000));
+        assert!((10_000..15_000).contains(&outage.duration_ms.unwrap()), "{outage}");
+        assert!(outage.to_string().contains(" s to "), "{outage}");
     });
 }
 
