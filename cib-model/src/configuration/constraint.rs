@@ -313,6 +313,10 @@ impl Writer {
                 &path.key("after"),
             )?;
         }
+        for first in items(&resource.waits_for) {
+            let order = Order::default().first(first).then(id).symmetrical(false);
+            self.constraint(section, "rsc_order", &order, &[], &path.key("waits-for"))?;
+        }
         Ok(())
     }
 

@@ -60,6 +60,8 @@ record! {
             with: OneOrMany<String>,
             /// Shorthand for mandatory ordering after these resources.
             after: OneOrMany<String>,
+            /// Shorthand for ordering only the start after these resources: it keeps running when they move or stop.
+            waits_for: OneOrMany<String>,
             /// Shorthand for location constraints that ban the resource from these nodes.
             avoids: OneOrMany<String>,
         }

@@ -195,3 +195,21 @@ fn a_plan_between_two_files_states_what_it_assumes() {
     files.edit("policy.toml", "[[expect]]", "[assume.promotion.db]\nanna = 5\n[[expect]]");
     assert!(!files.expect(plan, 0, "dora is a new node").contains("assume.promotion"));
 }
+
+#[test]
+fn a_resource_that_waits_for_another_starts_after_it_and_outlives_it() {
+    let files = Files::new();
+    let app = "[resource.app]\nagent = 'systemd:app'\nmonitor = '10s'\navoids = 'bert'\nwaits-for = 'web'\n";
+    let expect = "[[expect]]\nuntouched-by-others = 'app'\n";
+    files.edit("policy.toml", "[[expect]]", &format!("{app}{expect}[[expect]]"));
+    files.edit(
+        "policy.toml",
+        "[resource.power]",
+        "resource-defaults.resource-stickiness = 1\n[resource.power]",
+    );
+    let verified = files.expect("verify --no-agents policy.toml", 0, "ok: app");
+    assert!(!verified.contains("order-without-colocation"), "{verified}");
+
+    files.edit("policy.toml", "prefers = { bert = 50 }", "avoids = ['anna', 'bert', 'cleo']");
+    files.expect("simulate policy.toml", 0, "(systemd:app):\t Stopped");
+}

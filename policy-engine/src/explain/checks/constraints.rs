@@ -165,7 +165,9 @@ pub(super) fn orders_without_colocation(
             let flags = cluster.resource(r).flags;
             flags.fence_device || flags.remote_connection
         };
-        let is_lone = is_mandatory
+        // Whoever lets `then` outlive `first` expects to reach it over the network.
+        let is_symmetrical = order.attribute("symmetrical").and_then(cib_model::scalar::parse_boolean) != Some(false);
+        let is_lone = is_mandatory && is_symmetrical
             && brings_up("first-action")
             && brings_up("then-action")
             && !(is_everywhere(b) || is_global(a) || is_global(b))

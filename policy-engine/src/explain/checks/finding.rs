@@ -160,7 +160,7 @@ codes! {
         "Remove or reverse one of the orderings.";
     /// Two resources have an ordering constraint but no colocation, so they may run on different nodes.
     OrderWithoutColocation = "order-without-colocation", Warning, Note,
-        "Colocate the resource with the instance that it needs on its node.";
+        "Colocate the resource with the instance that it needs on its node. For a dependency over the network, use `waits-for` or symmetrical=false.";
     /// A constraint or setting requires the promotion of a resource that is not promotable.
     NotPromotable = "not-promotable", Warning, Warning,
         "Name an action or role that the resource has, or use a promotable clone of an agent that can promote.";
