@@ -108,9 +108,12 @@ impl Answers {
             "/api/transitions" => |answers, _| {
                 Ok(json(&answers.board.incident().map(Incident::inputs).unwrap_or_default()))
             },
-            "/metrics" => {
-                |answers, _| Ok(Response::new(metrics::MEDIA_TYPE, metrics::scrape(&answers.board)))
-            }
+            "/metrics" => |answers, _| {
+                Ok(Response::new(
+                    metrics::MEDIA_TYPE,
+                    metrics::scrape(&answers.board, &answers.health),
+                ))
+            },
             "/api/survival" => return self.survival(request).unwrap_or_else(|refusal| refusal),
             "/api/advice" | "/api/why" | "/api/steps" | "/api/what-if" | "/api/survey"
             | "/api/export" | "/api/policy" => {

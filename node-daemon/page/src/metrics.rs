@@ -3,9 +3,12 @@
 
 use std::time::{Duration, Instant};
 
+use cluster_policy::health::{Assessment, Health};
 use cluster_policy::metrics::{Family, flag, of_pacemaker, quorate};
 
 use crate::board::{Board, Contact, Snapshot};
+use crate::cache::Cache;
+use crate::health;
 
 /// The HTTP content type of the OpenMetrics output.
 pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -32,16 +35,20 @@ pub struct Ring {
 }
 
 /// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
-pub(crate) fn scrape(board: &Board) -> String {
+pub(crate) fn scrape(board: &Board, assessments: &Cache<Assessment>) -> String {
+    let (of_node, snapshot) = (health::of_node(board, assessments), board.snapshot());
+    let current = snapshot.seen.as_ref().filter(|_| snapshot.contact == Contact::Present);
+    let assessment = of_node.as_deref().or_else(|| Some(health::of_cib(current?, board.program)));
     let started = Instant::now();
     let ring = board.ring();
     let corosync = board.has_ring().then(|| (ring.as_ref(), started.elapsed()));
-    render(&board.snapshot(), corosync, board.drill().as_ref())
+    render(&snapshot, assessment, corosync, board.drill().as_ref())
 }
 
 /// `corosync` is the result and the duration of that collector, if there is one.
 fn render(
     snapshot: &Snapshot,
+    assessment: Option<&Assessment>,
     corosync: Option<(Option<&Ring>, Duration)>,
     drill: Option<&cluster_policy::drill::Report>,
 ) -> String {
@@ -62,11 +69,25 @@ fn render(
         success.add(&[("collector", "corosync")], flag(ring.is_some()));
         duration.add(&[("collector", "corosync")], took.as_secs_f64());
     }
+    of_health(assessment).iter().for_each(|family| family.write(&mut out));
     drill.into_iter().flat_map(crate::drill::metrics).for_each(|family| family.write(&mut out));
     duration.write(&mut out);
     success.write(&mut out);
     out.push_str("# EOF\n");
     out
+}
+
+fn of_health(assessment: Option<&Assessment>) -> [Family; 2] {
+    let mut findings = Family::new("understudy_finding", "The current findings of `status`");
+    for finding in assessment.iter().flat_map(|it| &it.findings) {
+        let [code, severity] =
+            [serde_json::json!(finding.code), serde_json::json!(finding.severity)];
+        let [code, severity] = [&code, &severity].map(|it| it.as_str().unwrap_or_default());
+        findings.add(&[("code", code), ("severity", severity), ("subject", &finding.subject)], 1.0);
+    }
+    let health = assessment.map_or(Health::Unknown, |it| it.health) as u8;
+    let help = "The health that `status` reports: 0 is OK, 1 warning, 2 critical and 3 unknown";
+    [Family::one("understudy_health", help, health.into()), findings]
 }
 
 fn of_corosync(ring: &Ring) -> Vec<Family> {

@@ -208,6 +208,7 @@ fn metrics_have_the_names_that_dashboards_know() {
         "old values are not told as present ones"
     );
     assert!(text.contains("ha_cluster_scrape_success{collector=\"pacemaker\"} 0"));
+    assert!(text.contains("\nunderstudy_health 3\n"), "{text}");
 }
 
 #[test]
@@ -420,6 +421,8 @@ fn metrics_report_maintenance_rules_and_a_ring_that_does_not_answer() {
     let (_, text) = get(serve(live, Access::default()), "/metrics");
     for line in [
         "ha_cluster_pacemaker_maintenance_mode_enabled 1",
+        "understudy_health 1",
+        "understudy_finding{code=\"maintenance\",severity=\"warning\",subject=\"cluster\"} 1",
         "ha_cluster_pacemaker_location_constraints{constraint=\"ruled\",node=\"\",resource=\"db\",role=\"\"} 0",
         "ha_cluster_scrape_success{collector=\"corosync\"} 0",
     ] {
