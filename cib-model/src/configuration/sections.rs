@@ -320,7 +320,7 @@ impl Writer {
                 let hint =
                     suggestion(&name, known.iter().filter_map(|node| node.attribute("uname")));
                 return Err(path.error(format!(
-                    "the cluster has no node `{name}` (a new node needs an `id`){hint}"
+                    "the cluster has no node `{name}` (remove it from the file, or give a new node an `id`){hint}"
                 )));
             }
             let id = node.id.clone().map_or_else(|| default_id(&node, &name, number), |id| id.0);

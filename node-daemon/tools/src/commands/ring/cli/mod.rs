@@ -135,7 +135,7 @@ fn status(report: &RingReport, out: &mut String) -> std::fmt::Result {
         None => writeln!(out, "No ring: a new membership is being formed")?,
     }
     if let Some(time) = report.holds_for_ms {
-        writeln!(out, "The quorum state expires in {time} ms unless the token is received again")?;
+        writeln!(out, "The quorum state is valid for {time} ms; each token renews it")?;
     }
     for link in &report.links {
         let state = if link.connected { "connected" } else { "DISCONNECTED" };
