@@ -272,6 +272,13 @@ records! {
         time: Option<i64> = time,
         state: String = text,
     }
+    /// A finding of `status` that the alerts have reported, and not yet its end.
+    AnnouncedFinding = "understudy_announced_finding" {
+        /// Its subject and its title.
+        key: String = subject,
+        title: String = text,
+        severity: String = lead,
+    }
     /// What has been unmanaged since its last probes.
     Unprobed = "understudy_unmanaged" {
         scope: Scope = subject,

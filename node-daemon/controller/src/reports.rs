@@ -9,6 +9,7 @@ use cib_model::records::{
 use cluster_incident::event::agent_text;
 use cluster_messages::{CibOperation, Delivery};
 
+use crate::alerts::Receiver;
 use crate::context::Context;
 use crate::health_checks::HealthChecks;
 use crate::options::alerts::Alert;
@@ -22,9 +23,6 @@ const TAGS: [&str; 6] = [
     AlertTest::TAG,
     HealthCheck::TAG,
 ];
-
-/// An alert's id, and one of its recipients.
-type Receiver = (String, String);
 
 #[derive(Default)]
 pub(crate) struct Reports {
@@ -40,14 +38,11 @@ pub(crate) struct Reports {
     has_written: Option<bool>,
 }
 
-fn receiver(alert: &Alert) -> Receiver {
-    (alert.id.clone(), alert.recipient.clone().unwrap_or_default())
-}
-
-/// Forgets the failures of the `former` alerts that were changed or removed.
+/// Forgets the failures and the undelivered messages of the `former` alerts that were changed or removed.
 pub fn configured(cx: &mut Context, former: &[Alert]) {
     let changed = former.iter().filter(|alert| !cx.options.alerts.contains(alert));
-    if changed.filter_map(|alert| cx.reports.failures.remove(&receiver(alert))).count() > 0 {
+    let receivers = changed.map(Alert::receiver).inspect(|it| cx.deliveries.forget(it));
+    if receivers.filter_map(|receiver| cx.reports.failures.remove(&receiver)).count() > 0 {
         write(cx);
     }
 }
@@ -79,17 +74,15 @@ pub fn test_alerts(cx: &mut Context, id: String) {
     if cx.reports.test.as_ref().is_some_and(|(last, _)| *last == id) {
         return;
     }
-    cx.reports.test = Some((id, cx.options.alerts.iter().map(receiver).collect()));
+    cx.reports.test = Some((id, cx.options.alerts.iter().map(Alert::receiver).collect()));
     crate::alerts::test(cx);
     write(cx);
 }
 
-pub fn delivered(cx: &mut Context, Delivery { alert, variables, error, .. }: Delivery) {
-    let variable = |name: &str| variables.get(name).cloned().unwrap_or_default();
-    let key = (alert, variable("CRM_alert_recipient"));
-    let is_configured = cx.options.alerts.iter().any(|alert| receiver(alert) == key);
+pub fn delivered(cx: &mut Context, key: Receiver, Delivery { variables, error, .. }: Delivery) {
+    let is_configured = cx.options.alerts.iter().any(|alert| alert.receiver() == key);
     let Reports { failures, test, .. } = &mut cx.reports;
-    let is_test = variable("CRM_alert_task") == "test"
+    let is_test = variables.get("CRM_alert_task").is_some_and(|task| task == "test")
         && test.as_mut().is_some_and(|(_, missing)| missing.remove(&key));
     match error.filter(|_| is_configured) {
         Some(error) if is_test || !failures.contains_key(&key) => {

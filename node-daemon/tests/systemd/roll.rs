@@ -90,7 +90,7 @@ fn a_roll_is_refused_retried_or_aborted() {
 
     write_job(&lab, "[ -e /fixed ] || exit 3; systemctl restart understudy-messaging");
     n1.exits(1, "understudy roll --node n2 -- 'sh /share/job'", "exited with status 3");
-    n3.run("understudy status --all | grep 'roll is unfinished'");
+    n3.run("understudy status --all | grep 'roll has stopped'");
     let policy = n3.run("understudy export");
     assert!(!policy.contains("roll") && policy.contains("stickiness = 100"), "{policy}");
     n3.write("/root/policy.toml", policy.replace("stickiness = 100", "stickiness = 200"));

@@ -25,6 +25,7 @@ const OF_THE_DAEMON: &[Entry] = &[
     entry::<crate::commands::report::calls::NextPiece>(),
     entry::<cluster_admin::watchdog::inspect::Inspect>(),
     entry::<crate::commands::status::boot::IsDisabled>(),
+    entry::<crate::commands::status::findings::Findings>(),
     entry::<crate::unit_log::Read>(),
 ];
 

@@ -48,6 +48,9 @@ pub fn ask<C: Call>(
     Control::at(state).ask(node, (C::NAME, call), C::SECRET, timeout)
 }
 
+/// The name of the call for the findings of `status`, which the DC makes to its own node. Its request is `null`.
+pub const FINDINGS: &str = "findings";
+
 /// The name of a call, and the function that answers its JSON.
 pub type Entry = (&'static str, fn(&Here, &str) -> Reply);
 

@@ -5,11 +5,9 @@ use cib_model::settings::hold::Holder;
 use cib_model::settings::{EditError, Editor, Scope, Settings};
 use cluster_client::Lifetime;
 use cluster_client::edit::{self, Edit};
+use cluster_policy::health::ROLL_RECORD;
 
 use super::{Error, Pipeline};
-
-/// The id of the set, and the name of the option, with the record of an unfinished `roll`.
-pub const ROLL_RECORD: &str = "understudy-roll";
 
 /// Removes the roll's hold from a node, and returns whether it had one.
 pub fn release_from_roll(editor: &mut Editor, node: &str) -> bool {

@@ -93,6 +93,9 @@ pub(crate) struct Context {
     pub self_healing: bool,
     pub reports: crate::reports::Reports,
     pub repeats: crate::alerts::Repeats,
+    pub deliveries: crate::alerts::Deliveries,
+    /// Requests a [`cluster_messages::ToController::Assessed`]. An embedded node has none.
+    pub assess: Option<Box<dyn Fn() + Send>>,
     pub handover: Handover,
     pub calls: Calls,
     pub recorder: Recorder,
@@ -146,6 +149,8 @@ impl Context {
             self_healing: false,
             reports: Default::default(),
             repeats: Default::default(),
+            deliveries: Default::default(),
+            assess: None,
             handover: Handover::default(),
             recorder: Recorder::default(),
             calls: Calls::beginning_after(random.u64(..1 << 30)),

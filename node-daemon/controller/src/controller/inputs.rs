@@ -118,7 +118,10 @@ impl Controller {
             ToController::DiskFailing(is_failing) => {
                 reports::disk_changed(&mut self.cx, is_failing)
             }
-            ToController::Alerted(delivery) => reports::delivered(&mut self.cx, delivery),
+            ToController::Alerted(delivery) => alerts::delivered(&mut self.cx, delivery),
+            ToController::Assessed(report) => {
+                self.as_leader(|leader, cx| leader.assessed(cx, report))
+            }
             ToController::TestAlerts(id) => reports::test_alerts(&mut self.cx, id),
             ToController::DcTerminates => crate::recorder::dc_terminates(&mut self.cx, from.node),
             ToController::Tolerance(time) => self.cx.tolerance = time,

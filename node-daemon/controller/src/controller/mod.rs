@@ -101,6 +101,14 @@ impl Controller {
         self
     }
 
+    /// Enables alerts about the cluster's health. Each call of `assess` must not block, and must be answered with
+    /// [`cluster_messages::ToController::Assessed`].
+    #[must_use]
+    pub fn with_assessments(mut self, assess: impl Fn() + Send + 'static) -> Controller {
+        self.cx.assess = Some(Box::new(assess));
+        self
+    }
+
     /// Sets the size above which a cluster counts as large; the default is 16 nodes. In a large cluster, the node with
     /// the lowest id replaces a lost DC, and joining nodes send only a digest of their operation history.
     #[must_use]
@@ -351,6 +359,8 @@ impl Subsystem for Controller {
             }
             controller.election_timeout();
             controller.clients.refresh.write_if_due(&mut controller.cx);
+            let Context { deliveries, out, .. } = &mut controller.cx;
+            crate::alerts::deliver(deliveries, now.elapsed, out);
         });
     }
 
@@ -358,6 +368,7 @@ impl Subsystem for Controller {
         let refresh = self.clients.refresh.poll_timeout();
         [self.timers.next(), self.role.poll_timeout(), self.election.poll_timeout(), refresh]
             .into_iter()
+            .chain([self.cx.deliveries.poll_timeout()])
             .flatten()
             .min()
     }

@@ -13,6 +13,7 @@ use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document};
 use cluster_incident::event::{Failure, agent_text};
 use cluster_incident::report::Cause;
+use cluster_messages::Finding;
 use policy_engine::status::{Instance, NodeState, Resource, Role, Status};
 
 use super::healing::{SOON, publish};
@@ -46,6 +47,8 @@ struct Watched {
     /// The first known cause and the number of failures, since the last announced recovery.
     cause: Option<String>,
     failures: usize,
+    /// The node whose loss is that cause.
+    lost: Option<String>,
     /// The announced recoveries from failures since it was last calm.
     incidents: u32,
 }
@@ -58,6 +61,8 @@ struct View<'c> {
     settings: Settings<'c>,
     status: Status,
     failures: Vec<policy_engine::healing::Failure<'c>>,
+    /// Of the last assessment of the cluster's health.
+    findings: &'c [Finding],
     sets: OnceCell<BTreeMap<String, usize>>,
     next_review: Cell<Option<Duration>>,
 }
@@ -94,7 +99,7 @@ impl<'c> View<'c> {
 
 impl Announcements {
     /// Returns the time until the next review, if one is needed.
-    pub fn review(&mut self, cx: &mut Context, cib: &Document) -> Option<Duration> {
+    pub fn review(&mut self, cx: &mut Context, cib: &Document, findings: &[Finding]) -> Option<Duration> {
         let date = cx.date();
         let view = View {
             cib,
@@ -103,6 +108,7 @@ impl Announcements {
             settings: Settings::at(cib, date),
             status: Status::of_current(cib, date),
             failures: policy_engine::healing::failures(cib).collect(),
+            findings,
             sets: OnceCell::new(),
             next_review: Cell::new(None),
         };
@@ -150,6 +156,11 @@ impl Announcements {
                 let related =
                     || new.iter().find(|failure| view.set_of(failure.primitive) == view.set_of(id));
                 let failure = failure.or_else(related).map(|failure| describe(view, failure));
+                let is_unclean = |name: &&str| {
+                    view.status.node(name).is_some_and(|node| node.state == NodeState::Unclean)
+                };
+                let lost = nodes(&last.state).find(is_unclean).filter(|_| failure.is_none());
+                watched.lost = lost.map(str::to_owned);
                 watched.cause = failure.or_else(|| node_cause(cx, view, id, &last.state));
             }
             if watched.announce(cx, view, resource, &last.state) {
@@ -228,7 +239,9 @@ impl Watched {
                 None if self.failures > 0 => latest.or(first),
                 None => first.or(latest),
             };
-            let cause = cause.as_deref().unwrap_or("`understudy status` has the reason");
+            let finding = view.findings.iter().find(|finding| finding.subject == *id);
+            let cause = cause.as_ref().or(finding.map(|finding| &finding.reason));
+            let cause = cause.map_or("`understudy status` has the reason", String::as_str);
             crate::alerts::summary(cx, "down", id, &from, format!("{id} is down: {cause}"));
             DOWN.clone_into(&mut self.state);
             view.review_in(SOON);
@@ -240,7 +253,10 @@ impl Watched {
         if is_news && !view.is_past(self.since + run) {
             return false;
         }
-        let cause = self.cause.take().map(|cause| format!(": {cause}")).unwrap_or_default();
+        // A node that an administrator fences is lost before the fencing is reported, but it has not failed.
+        let fenced = self.lost.take().filter(|node| cx.recorder.fenced.contains(node));
+        let fenced = fenced.map(|node| format!("node {node} was fenced"));
+        let cause = fenced.or(self.cause.take()).map(|cause| format!(": {cause}")).unwrap_or_default();
         let on = if to.is_empty() { String::new() } else { format!(" on {to}") };
         self.incidents += u32::from(std::mem::take(&mut self.failures) > 0 || last == DOWN);
         let (task, text) = match last {

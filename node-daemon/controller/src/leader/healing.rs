@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cib_model::Document;
-use cib_model::records::{Announced, Record, Records, Retry, Stored};
+use cib_model::records::{Announced, AnnouncedFinding, Record, Records, Retry, Stored};
 use cluster_messages::tenure::Terms;
 use cluster_messages::{
     ActionRequest, AgentName, CibOperation, ReviewAnswer, ReviewRequest, Scope, SharedDocument,
@@ -90,6 +90,7 @@ impl Leader {
         self.review_soon(cx);
         if !cx.has_summaries() {
             publish(cx, &cib, &Records::none::<Announced>());
+            publish(cx, &cib, &Records::none::<AnnouncedFinding>());
         }
         self.healing.failed_to_start =
             if cx.self_healing { healing::failed_to_start(&cib) } else { BTreeSet::new() };
@@ -144,10 +145,13 @@ impl Leader {
         if cib_model::schema::upgrade(&mut cib).is_err() {
             return;
         }
-        if cx.has_summaries()
-            && let Some(pause) = self.healing.announcements.review(cx, &cib)
-        {
-            self.review_in(cx, pause);
+        if cx.has_summaries() {
+            let pause = self.healing.announcements.review(cx, &cib, &self.health.latest);
+            // The message about a resource may need a finding as its cause.
+            self.review_health(cx, &cib, pause.is_some());
+            if let Some(pause) = pause {
+                self.review_in(cx, pause);
+            }
         }
         let actions = self
             .run

@@ -6,6 +6,7 @@ mod adoption;
 mod announcements;
 mod fencing;
 mod healing;
+mod health;
 mod histories;
 mod independence;
 mod join;
@@ -108,6 +109,8 @@ enum Timer {
     CancelWaits,
     /// The pause after failed fencing.
     Fencing,
+    /// The next assessment for the alerts is due.
+    Health,
 }
 
 /// What a controller has while it leads.
@@ -126,6 +129,7 @@ pub(crate) struct Leader {
     removals: removals::Removals,
     reprobes: reprobes::Reprobes,
     healing: healing::Healing,
+    health: health::Health,
     /// The clients, by node and session, for which [`Timer::Cleanup`] was last armed.
     cleanups: BTreeSet<(NodeId, u64)>,
     /// Paths of the stale history that the last transition was scheduled without.
@@ -170,6 +174,7 @@ impl Leader {
             removals: removals::Removals::default(),
             reprobes: reprobes::Reprobes::default(),
             healing: healing::Healing::default(),
+            health: health::Health::default(),
             cleanups: BTreeSet::new(),
             deleted_history: Vec::new(),
             timers: Timers::default(),
@@ -260,6 +265,7 @@ impl Leader {
             Some(Timer::Overtake) => self.overtake(cx),
             Some(Timer::Released) => self.schedule_released(cx),
             Some(Timer::Scores) => self.restart_transition(cx, "Timeout reading promotion scores"),
+            Some(Timer::Health) => self.request_assessment(cx),
             Some(Timer::Review) => self.request_review(cx),
             Some(Timer::Reviewing) => self.abandon_review(cx),
             Some(Timer::CancelWaits) => {

@@ -100,6 +100,10 @@ pub fn read(configuration: Element<'_>, now: DateTime) -> Vec<Alert> {
 }
 
 impl Alert {
+    pub(crate) fn receiver(&self) -> crate::alerts::Receiver {
+        (self.id.clone(), self.recipient.clone().unwrap_or_default())
+    }
+
     /// Other agents do not know that kind, so they get it only on request.
     pub(crate) fn has_summaries(&self, self_healing: bool) -> bool {
         let directory = std::path::Path::new(&self.path).parent();

@@ -158,6 +158,7 @@ enum Wire {
     Reviewed(Box<ReviewAnswer>),
     TaskEnded(String, crate::AgentName, Option<String>),
     TaskOverdue,
+    Assessed(Result<Vec<Finding>, String>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -261,6 +262,7 @@ impl ToController {
             | Self::DcState(_)
             | Self::TestAlerts(_)
             | Self::DcTerminates
+            | Self::Assessed(_)
             | Self::CancelWait(_)
             | Self::ProbeDeleted(_) => sender == SubsystemId::Controller,
             Self::Cleanup { .. } => {
@@ -320,6 +322,7 @@ impl Wire {
                 ToController::Alerted(delivery) => Wire::Alerted(delivery),
                 ToController::TestAlerts(id) => Wire::TestAlerts(id),
                 ToController::DcTerminates => Wire::DcTerminates,
+                ToController::Assessed(report) => Wire::Assessed(report),
                 ToController::TaskOverdue => Wire::TaskOverdue,
                 ToController::CancelWait(resource) => Wire::CancelWait(resource),
                 ToController::TaskEnded { resource, agent, failure } => {
@@ -406,6 +409,7 @@ impl Wire {
             Wire::Alerted(delivery) => ToController::Alerted(delivery).into(),
             Wire::TestAlerts(id) => ToController::TestAlerts(id).into(),
             Wire::DcTerminates => ToController::DcTerminates.into(),
+            Wire::Assessed(report) => ToController::Assessed(report).into(),
             Wire::TaskOverdue => ToController::TaskOverdue.into(),
             Wire::CancelWait(resource) => ToController::CancelWait(resource).into(),
             Wire::CancelLocalWait(resource) => ToExecutor::CancelWait(resource).into(),

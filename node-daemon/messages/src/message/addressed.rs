@@ -132,6 +132,26 @@ pub enum ToController {
         /// Why it has failed; `None` if its lease has ended.
         failure: Option<String>,
     },
+    /// From the controller's host: the findings of `status` that are more than notes, or why it has failed.
+    Assessed(Result<Vec<Finding>, String>),
+}
+
+/// A finding of `status`, with its secrets masked. The fields are those of its JSON.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Finding {
+    pub severity: Severity,
+    pub code: String,
+    pub subject: String,
+    pub title: String,
+    pub reason: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    Warning,
+    Unknown,
+    Critical,
 }
 
 /// The result of an alert agent.

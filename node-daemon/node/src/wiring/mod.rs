@@ -5,6 +5,7 @@
 //! [`cluster_subsystems::transport`].
 
 pub(crate) mod activity;
+mod assessments;
 pub mod attribute_snapshot;
 pub mod definitions;
 pub mod event_loop;

@@ -148,6 +148,10 @@ pub(crate) fn run_with(
         SubsystemId::Controller => {
             let controller = definitions::restore(Controller::new(me, name, seed), node);
             let controller = super::health_checks::restore(controller, node)?;
+            let controller = match program {
+                None => super::assessments::attach(controller, node, &inside)?,
+                Some(_) => controller,
+            };
             let controller = controller.with_watchdog(node.watchdog.is_some());
             let controller = controller.with_cluster_name(node.cluster().cluster_name.clone());
             let start_state = variable("PCMK_node_start_state");

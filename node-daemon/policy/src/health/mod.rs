@@ -9,18 +9,20 @@ mod assessment;
 mod checks;
 mod code;
 mod facts;
+mod masks;
 pub mod serving;
 mod standalone;
 #[cfg(test)]
 mod tests;
 
 pub use assessment::{Assessment, Finding, Fix, Health, Placement, Severity, Summary};
-pub use checks::{ROLL_SUMMARY, assess};
+pub use checks::{ROLL_RECORD, ROLL_SUMMARY, assess};
 pub use code::Code;
 pub use facts::{
     Drift, Facts, FenceOperation, FenceState, Host, Link, Membership, Probe, QuorumDevice, Voter,
     Watchdog,
 };
+pub use masks::with_masked_reasons;
 pub use standalone::STANDALONE;
 
 /// The tolerance in the words that all commands use.

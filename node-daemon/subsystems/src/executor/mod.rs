@@ -278,7 +278,7 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
                 }
                 out.here(SubsystemId::Controller, ExecutorEvent::Unregistered { resource });
             }
-            (_, ExecutorRequest::Alert(run)) => self.alert(now, run),
+            (_, ExecutorRequest::Alert(run)) => self.alert(now, run, out),
             (_, ExecutorRequest::Recall) => {
                 let connected = |node: &str| self.connections.is_open(node);
                 let (ended, in_flight) = self.memory.recall(connected);
@@ -391,7 +391,7 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
         }
     }
 
-    fn alert(&mut self, now: Now, run: AlertRun) {
+    fn alert(&mut self, now: Now, run: AlertRun, out: &mut Outputs) {
         if self.stopping {
             return;
         }
@@ -399,8 +399,9 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
             run.environment.into_iter().map(|(name, value)| (name, Some(value))).collect();
         let timeout = Duration::from_millis(run.timeout_ms);
         let alert = Alert { id: run.id, path: run.path.into(), environment, timeout };
-        if let Err(error) = self.local.alert(now, alert) {
+        if let Err(error) = self.local.alert(now, alert.clone()) {
             log::warn!("executor: failed to start an alert agent: {error}");
+            out.send(ToController::Alerted(Delivery::of(&alert, Some(error.to_string()))));
         }
     }
 

@@ -16,6 +16,8 @@ use policy_engine::status::Status;
 
 use crate::health::{Assessment, Code, Facts, Finding, Health, Host, Probe, Severity, Summary};
 
+/// The id of the set, and the name of the option, with the JSON record of an unfinished `roll`.
+pub const ROLL_RECORD: &str = "understudy-roll";
 /// The cluster option in which `roll` describes its progress.
 pub const ROLL_SUMMARY: &str = "understudy-roll-summary";
 

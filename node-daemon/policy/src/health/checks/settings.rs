@@ -8,8 +8,9 @@ use cib_model::settings::ClusterOption;
 use policy_engine::Level;
 use policy_engine::lint::{self, Agents, NoAgents, Suppression, Urgency, lint_all};
 use policy_engine::report::moves::{self, Existing};
+use serde_json::Value;
 
-use super::{Cluster, ROLL_SUMMARY, counted, fencing, listed};
+use super::{Cluster, ROLL_RECORD, ROLL_SUMMARY, counted, fencing, listed};
 use crate::health::Severity::{Critical, Note, Unknown, Warning};
 use crate::health::{Code, Finding, Fix, Probe, STANDALONE};
 
@@ -33,7 +34,10 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
         out.push(switch(Code::StopAllResources, &words, title, reason));
     }
     if let Some(summary) = cluster.options.get(ROLL_SUMMARY) {
-        let (title, reason) = ("A roll is unfinished", format!("It is {summary}"));
+        let record = cluster.options.get(ROLL_RECORD).and_then(|json| json.parse().ok());
+        let has_stopped = record.is_some_and(|it: Value| it.pointer("/state/Stopped").is_some());
+        let title = if has_stopped { "A roll has stopped" } else { "A roll is unfinished" };
+        let reason = format!("It is {summary}");
         let finding = Finding::new(Warning, Code::RollUnfinished, "cluster", title, reason);
         out.push(finding.fix("Show it", &[cluster.facts.program, "roll", "--status"]));
     }

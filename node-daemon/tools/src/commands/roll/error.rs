@@ -3,7 +3,7 @@
 use std::io;
 
 use cluster_admin::calls::CallError;
-use cluster_admin::pipeline::settings::ROLL_RECORD;
+use cluster_policy::health::ROLL_RECORD;
 use cluster_client::cib::CibError;
 use cluster_types::files::FileError;
 use policy_engine::forecast::{self, End};

@@ -4,12 +4,12 @@ use cib_model::Document;
 use cib_model::operation::Operation;
 use cib_model::settings::hold::Holder;
 use cib_model::settings::{EditError, Editor, Scope, Settings};
-use cluster_admin::pipeline::settings::{ROLL_RECORD, release_from_roll};
+use cluster_admin::pipeline::settings::release_from_roll;
 use cluster_client::Place;
 use cluster_client::cib::{Cib, CibError};
 use cluster_client::edit::{self, Edit};
 use cluster_client::fencer::element;
-use cluster_policy::health::ROLL_SUMMARY;
+use cluster_policy::health::{ROLL_RECORD, ROLL_SUMMARY};
 
 use super::Error;
 use super::plan::is_on;

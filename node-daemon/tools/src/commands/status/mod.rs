@@ -2,6 +2,7 @@
 
 pub(crate) mod boot;
 pub mod cli;
+pub(crate) mod findings;
 pub(crate) mod host;
 
 use std::collections::BTreeSet;

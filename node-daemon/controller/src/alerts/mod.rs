@@ -1,10 +1,12 @@
 //! Runs the configured alert agents for cluster events.
 
+mod deliveries;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_messages::{
-    AlertRun, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, PACEMAKER,
+    AlertRun, Delivery, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, Outputs, PACEMAKER,
     SubsystemId, ToController, WrittenValue,
 };
 use cluster_types::log;
@@ -12,6 +14,7 @@ use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 use lrm::outcome::{ExecStatus, alert_text};
 
+pub(crate) use self::deliveries::{Deliveries, Receiver};
 use crate::context::Context;
 use crate::options::alerts::{Alert, Kind, TIMESTAMP_FORMAT};
 use crate::task::Task;
@@ -63,21 +66,49 @@ fn send_alerts(cx: &mut Context, kind: Kind, variables: &[(&str, String)]) {
     send_to(cx, |alert| alert.gets(kind), kind.name(), variables);
 }
 
+/// Only an alert with summaries has its failed deliveries repeated. An agent that was written for Pacemaker may do its
+/// work and fail anyway.
 fn send_to(
     cx: &mut Context,
     is_selected: impl Fn(&Alert) -> bool,
     kind: &str,
     variables: &[(&str, String)],
 ) {
+    let resource = variables.iter().find(|(name, _)| *name == "rsc" && kind == SERVICE);
+    let subject = resource.map(|(_, id)| id.as_str());
     for alert in cx.options.alerts.iter().filter(|alert| is_selected(alert)) {
         let run = request(cx, kind, alert, variables);
-        cx.out.here(SubsystemId::Executor, run);
+        if alert.has_summaries(cx.self_healing) {
+            cx.deliveries.add(cx.now.elapsed, alert.receiver(), subject, run);
+            deliver(&mut cx.deliveries, cx.now.elapsed, &mut cx.out);
+        } else {
+            cx.out.here(SubsystemId::Executor, ExecutorRequest::Alert(run));
+        }
     }
 }
 
-/// Sends one sentence about a resource. `task` is `down`, `moved` or `back`.
+/// Starts the deliveries that are due.
+pub fn deliver(deliveries: &mut Deliveries, now: Duration, out: &mut Outputs) {
+    for run in deliveries.due(now) {
+        out.here(SubsystemId::Executor, ExecutorRequest::Alert(run));
+    }
+}
+
+/// Takes the result of an alert agent.
+pub fn delivered(cx: &mut Context, result: Delivery) {
+    let recipient = result.variables.get("CRM_alert_recipient").cloned().unwrap_or_default();
+    let receiver = (result.alert.clone(), recipient);
+    cx.deliveries.finished(cx.now.elapsed, &receiver, &result);
+    crate::reports::delivered(cx, receiver, result);
+}
+
+/// Sends a summary. For a resource, `task` is `down`, `moved` or `back`. For the cluster, it is the health, and
+/// `resource` is empty.
 pub fn summary(cx: &mut Context, task: &str, resource: &str, node: &str, text: String) {
-    log::info!(resource; "controller: {text}");
+    match resource {
+        "" => log::info!("controller: {text}"),
+        _ => log::info!(resource; "controller: {text}"),
+    }
     let self_healing = cx.self_healing;
     let variables = [
         ("task", task.to_owned()),
@@ -112,7 +143,7 @@ pub fn test(cx: &mut Context) {
         let variables =
             common.iter().chain(details).map(|(name, value)| (*name, value.to_string()));
         let run = request(cx, kind.map_or(SERVICE, Kind::name), alert, &Vec::from_iter(variables));
-        cx.out.here(SubsystemId::Executor, run);
+        cx.out.here(SubsystemId::Executor, ExecutorRequest::Alert(run));
     }
 }
 
@@ -121,7 +152,7 @@ fn request(
     kind: &str,
     alert: &Alert,
     variables: &[(&str, String)],
-) -> ExecutorRequest {
+) -> AlertRun {
     let mut environment = alert.environment.clone();
     let fixed = [
         ("kind", kind.to_owned()),
@@ -134,13 +165,12 @@ fn request(
     let time = time.map(|text| ("timestamp", text));
     let all = fixed.iter().chain(&time).chain(variables);
     environment.extend(all.map(|(name, value)| (format!("CRM_alert_{name}"), value.clone())));
-    let run = AlertRun {
+    AlertRun {
         id: alert.id.clone(),
         path: alert.path.clone(),
         timeout_ms: alert.timeout_ms,
         environment,
-    };
-    ExecutorRequest::Alert(run)
+    }
 }
 
 /// Sends alerts for the values that this node's attribute manager has written.
