@@ -37,7 +37,13 @@ for program in sbd corosync-notifyd; do
     cp "$scratch/usr/sbin/$program" "$classic/"
     rm -r "$scratch"
 done
-# Installed, it would start as a service.
+# Installed, these would start as services.
+if [ ! -x "$classic/promtool" ]; then
+    scratch=$(mktemp -d)
+    (cd "$scratch" && apt-get download -qq prometheus 2>/dev/null && dpkg -x prometheus_*.deb .)
+    cp "$scratch/usr/bin/prometheus" "$scratch/usr/bin/promtool" "$classic/"
+    rm -r "$scratch"
+fi
 if [ ! -x "$classic/haproxy" ]; then
     scratch=$(mktemp -d)
     (cd "$scratch" && apt-get download -qq haproxy 2>/dev/null && dpkg -x haproxy_*.deb .)

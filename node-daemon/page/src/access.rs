@@ -2,7 +2,7 @@
 //!
 //! The web UI shows the cluster with the rights of the user who runs it. On loopback it admits that user, root, and
 //! users with at least the same read access, identified by the kernel. All other clients need the token, or the metrics
-//! token for `/metrics` only. A non-loopback address requires both a token and TLS.
+//! token for `/metrics` and `/health` only. A non-loopback address requires both a token and TLS.
 //!
 //! Only Linux identifies users. Elsewhere a server without a token generates one: see [`Server::url`](crate::Server::url).
 
@@ -27,6 +27,7 @@ pub struct Access {
     tls: Option<Identity>,
     readers: Option<Arc<dyn Fn(u32) -> bool + Send + Sync>>,
     is_health_only: bool,
+    is_metrics_only: bool,
 }
 
 /// Why an access configuration is invalid.
@@ -73,11 +74,11 @@ pub enum Refusal {
     Origin,
     /// The client is not an allowed user and has no valid token.
     #[error(
-        "access denied: the web UI accepts only root, the user who started it, and clients with its token (--token-file)"
+        "access denied: send this server's token, or connect from its host as root or as the user who started it"
     )]
     Stranger,
-    /// The client has only the metrics token, but requested a path other than `/metrics`.
-    #[error("this token is valid for /metrics only")]
+    /// The client has only the metrics token, or the server serves only metrics, and another path was requested.
+    #[error("only /metrics and /health are allowed")]
     MetricsOnly,
     /// The server answers only the health checks of load balancers.
     #[error("only /health/RESOURCE is served here")]
@@ -106,7 +107,7 @@ impl Access {
         Ok(Access { token, ..self })
     }
 
-    /// Admits clients that present this token, for `/metrics` only.
+    /// Admits clients that present this token, for `/metrics`, `/health` and `/health/RESOURCE` only.
     ///
     /// # Errors
     /// When the token is too short, contains characters that are not allowed in a header, or equals the main token.
@@ -128,13 +129,19 @@ impl Access {
         Access { is_health_only: true, ..self }
     }
 
+    /// Admits nobody to more than the metrics token does.
+    #[must_use]
+    pub fn for_metrics_only(self) -> Access {
+        Access { is_metrics_only: true, ..self }
+    }
+
     pub(crate) fn has_tls(&self) -> bool {
         self.tls.is_some()
     }
 
     /// Adds a random token, unless there is a token or none is needed.
     pub(crate) fn generate_token(&mut self) -> io::Result<()> {
-        if self.token.is_none() && !self.is_health_only {
+        if self.token.is_none() && !self.is_health_only && !self.is_metrics_only {
             (self.token, self.is_token_generated) = (Some(random_token()?), true);
         }
         Ok(())
@@ -169,9 +176,21 @@ impl Access {
         here: SocketAddr,
         owner: impl FnOnce() -> Option<u32>,
     ) -> Result<(), Refusal> {
+        let is_health = request.path.starts_with(crate::load_balancer::PREFIX);
         if self.is_health_only {
-            let is_health = request.path.starts_with(crate::load_balancer::PREFIX);
             return if is_health { Ok(()) } else { Err(Refusal::HealthOnly) };
+        }
+        let given = given_tokens(request, here.port());
+        let has = |token: &Option<String>| {
+            token.as_ref().is_some_and(|token| given.iter().any(|given| is_same(token, given)))
+        };
+        let has_metrics_token = has(&self.metrics_token);
+        let is_metrics = is_health || matches!(&*request.path, "/metrics" | "/health");
+        // A scraper may know the host by any name. The checks below protect browsers, which never get this token.
+        if is_metrics && has_metrics_token {
+            return Ok(());
+        } else if self.is_metrics_only && !is_metrics {
+            return Err(Refusal::MetricsOnly);
         }
         let host = request.header("host").ok_or(Refusal::Host)?;
         if !self.is_called(name_of(host), here.ip()) {
@@ -186,12 +205,7 @@ impl Access {
         if from_elsewhere || cross_site {
             return Err(Refusal::Origin);
         }
-        let given = given_tokens(request, here.port());
-        let has = |token: &Option<String>| {
-            token.as_ref().is_some_and(|token| given.iter().any(|given| is_same(token, given)))
-        };
-        let has_metrics_token = has(&self.metrics_token);
-        if has(&self.token) || has_metrics_token && request.path == "/metrics" {
+        if has(&self.token) {
             return Ok(());
         }
         #[cfg(unix)]
@@ -238,7 +252,10 @@ fn checked(token: &str, other: Option<&str>) -> Result<String, AccessError> {
 }
 
 /// 128 random bits, in hexadecimal.
-pub(crate) fn random_token() -> io::Result<String> {
+///
+/// # Errors
+/// When the system has no random numbers.
+pub fn random_token() -> io::Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)
         .map_err(|error| io::Error::other(format!("no random numbers: {error}")))?;

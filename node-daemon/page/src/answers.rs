@@ -114,6 +114,7 @@ impl Answers {
                     metrics::scrape(&answers.board, &answers.health),
                 ))
             },
+            "/health" => |answers, _| Ok(health::answer(&answers.board, &answers.health)),
             "/api/survival" => return self.survival(request).unwrap_or_else(|refusal| refusal),
             "/api/advice" | "/api/why" | "/api/steps" | "/api/what-if" | "/api/survey"
             | "/api/export" | "/api/policy" => {

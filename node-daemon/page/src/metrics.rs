@@ -36,13 +36,11 @@ pub struct Ring {
 
 /// The metrics of a board. One that should have a ring reports a failed scrape while the ring does not answer.
 pub(crate) fn scrape(board: &Board, assessments: &Cache<Assessment>) -> String {
-    let (of_node, snapshot) = (health::of_node(board, assessments), board.snapshot());
-    let current = snapshot.seen.as_ref().filter(|_| snapshot.contact == Contact::Present);
-    let assessment = of_node.as_deref().or_else(|| Some(health::of_cib(current?, board.program)));
+    let (assessment, snapshot) = (health::current(board, assessments), board.snapshot());
     let started = Instant::now();
     let ring = board.ring();
     let corosync = board.has_ring().then(|| (ring.as_ref(), started.elapsed()));
-    render(&snapshot, assessment, corosync, board.drill().as_ref())
+    render(&snapshot, assessment.as_deref(), corosync, board.drill().as_ref())
 }
 
 /// `corosync` is the result and the duration of that collector, if there is one.

@@ -138,6 +138,15 @@ fn node() -> Vec<Item> {
             include_bytes!("../../../../packaging/units/understudy-health.service"),
         ),
         unit(
+            "understudy-metrics.service",
+            include_bytes!("../../../../packaging/units/understudy-metrics.service"),
+        ),
+        item(
+            PROGRAM,
+            "/usr/share/understudy/prometheus-rules.yml",
+            text(include_bytes!("../../../../packaging/prometheus-rules.yml")),
+        ),
+        unit(
             "understudy-drill.service",
             include_bytes!("../../../../packaging/units/understudy-drill.service"),
         ),

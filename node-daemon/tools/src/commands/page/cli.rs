@@ -23,7 +23,7 @@ use understudy_policy::simulate::{Voice, input};
 use understudy_policy::votes::VotesArguments;
 
 use crate::arguments::StateDirectory;
-use crate::commands::page;
+use crate::commands::page::{self, credentials};
 use crate::commands::status::cli::live_facts_with;
 use crate::host::Native;
 use crate::source::{USER_VARIABLE, now};
@@ -51,7 +51,7 @@ pub struct Arguments {
     /// A file with a token of 20 characters or more, which admits users other than you and root; mode 0600 or 0640
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// A file with another such token, which is valid for /metrics only
+    /// A file with another such token, which is valid for /metrics and /health only
     #[arg(long, value_name = "FILE")]
     metrics_token_file: Option<PathBuf>,
     /// A file with the server's certificate and any intermediate certificates (PEM)
@@ -63,6 +63,9 @@ pub struct Arguments {
     /// Serve only /health/RESOURCE, for load balancers: to everybody, on any address, without a token
     #[arg(long, conflicts_with_all = ["cib", "token_file", "metrics_token_file"])]
     health_only: bool,
+    /// Serve only /metrics and /health, with the token and the certificate in this directory; missing ones are created
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["cib", "token_file", "metrics_token_file", "certificate", "health_only"])]
+    metrics_only: Option<PathBuf>,
     /// The node's corosync.conf, or its directory, for the check that it is in effect
     #[arg(long, value_name = "PATH", default_value = "/etc/corosync")]
     config: PathBuf,
@@ -166,6 +169,14 @@ fn log_fault(fault: Option<&page::Fault>) {
 
 fn access(arguments: &Arguments) -> Result<Access, Error> {
     let mut access = Access::default();
+    if let Some(directory) = &arguments.metrics_only {
+        let path = credentials::token(directory)?;
+        access = with_token_of(&path, |token| access.for_metrics_only().with_metrics_token(token))?;
+        let (certificate, key) = credentials::identity(directory)?;
+        if access.suffices(arguments.listen).is_err() {
+            access = access.with_tls(&certificate, &key)?;
+        }
+    }
     if let Some(path) = &arguments.token_file {
         access = with_token_of(path, |token| access.with_token(token))?;
     }

@@ -1,6 +1,7 @@
 //! `page`: collects the facts behind `/health/RESOURCE`.
 
 pub mod cli;
+mod credentials;
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
