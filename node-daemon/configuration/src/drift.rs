@@ -24,7 +24,8 @@ pub fn differences(
     Ok(compare(&parse(file)?, in_effect))
 }
 
-fn compare(
+/// As [`differences`], for the settings of a file.
+pub fn compare(
     file: &ConfigurationMap,
     in_effect: &BTreeMap<&str, &str>,
 ) -> (Vec<String>, Vec<String>) {

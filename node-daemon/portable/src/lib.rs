@@ -26,6 +26,7 @@ mod tool;
 pub mod votes;
 
 // Options, output and the terminal.
+pub mod change;
 pub mod duration;
 pub mod exit;
 pub mod interrupt;

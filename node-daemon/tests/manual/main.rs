@@ -39,6 +39,7 @@ const PARSED_ONLY: &[&str] = &[
     "node-daemon arbiter",
     "node-daemon check",
     "node-daemon claims",
+    "node-daemon cluster",
     "node-daemon demo",
     "node-daemon drill",
     "node-daemon force-start",
@@ -65,13 +66,14 @@ const PARSED_ONLY: &[&str] = &[
 ];
 
 /// Other programs. The web UI's tests send the request that `curl` does.
-const NOT_RUN: [&str; 13] = [
+const NOT_RUN: [&str; 14] = [
     ".ci/",
     "apt",
     "benches/",
     "cargo",
     "curl",
     "dnf",
+    "echo METRICS_LISTEN",
     "firewall-cmd",
     "git",
     "node-daemon/",

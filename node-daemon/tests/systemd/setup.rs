@@ -86,3 +86,18 @@ pub fn cluster_of(binary: &str) -> (Lab, [Machine; 3]) {
     nodes[0].until_online("n1 n2 n3");
     (lab, nodes)
 }
+
+/// Gives the nodes that start from now on a watchdog that resets nothing. It is `/dev/zero`, which the machine's own
+/// view of sysfs lists as a watchdog, and whose ioctls `strace` answers.
+pub fn simulate_watchdogs(machines: &[Machine]) {
+    const DROP_IN: &str = "[Service]
+ExecStartPre=sh -c 'cd /sys/dev; mount -t tmpfs devices char; mkdir char/1:5; cd char/1:5; ln -s watchdog subsystem; echo inactive >state'
+ExecStart=
+ExecStart=strace -D -f --seccomp-bpf -qq -o /dev/null -e trace=ioctl -P /dev/zero -e inject=ioctl:retval=0 /usr/sbin/node-daemon run
+";
+    run_on_all(machines, "mkdir -p /etc/systemd/system/understudy.service.d");
+    for machine in machines {
+        machine.write("/etc/systemd/system/understudy.service.d/watchdog.conf", DROP_IN);
+    }
+    run_on_all(machines, "systemctl daemon-reload");
+}

@@ -7,6 +7,7 @@ use cluster_client::control::Reply;
 
 /// The calls that need a process of their own.
 const OF_THE_DAEMON: &[Entry] = &[
+    entry::<crate::commands::cluster::Daemons>(),
     entry::<crate::commands::join::standby::StandbyIfUnfenceable>(),
     entry::<crate::commands::roll::fencing::Boot>(),
     entry::<crate::commands::roll::fencing::Cancel>(),

@@ -1,6 +1,5 @@
-//! The options and the output that `resource`, `node` and `maintenance` share.
+//! The options and the output of the commands that forecast a change of the CIB, and wait for its result.
 
-use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use cluster_configuration::directories::local_state;
 use cluster_configuration::program;
 use cluster_infrastructure::Environment;
 use serde_json::json;
+use understudy_policy::change::{ChangeArguments, Failure, Kind, Output};
 use understudy_policy::interrupt;
 use understudy_policy::interrupt::Interrupt;
 use understudy_policy::policy::text;
@@ -20,20 +20,15 @@ use crate::source;
 
 #[derive(Debug, Args)]
 pub(crate) struct Common {
-    /// Only show what would start, stop and move
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// How long to wait for the result
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m")]
     timeout: Duration,
-    /// Print one JSON document at the end, also after a failure
-    #[arg(long)]
-    json: bool,
 }
 
 impl Common {
-    /// Runs an operation, which must be confirmed if there is a `question`. Failed writes are ignored, so that a closed
-    /// pipe does not end it halfway.
+    /// Runs an operation, which must be confirmed if there is a `question`.
     pub fn run(
         &self,
         command: &str,
@@ -53,80 +48,77 @@ impl Common {
         let options = Options {
             place: Place::from_environment(),
             environment: Environment::of(cluster_client::store::votes_of_node(&local_state())),
-            dry_run: self.dry_run,
+            dry_run: self.change.dry_run,
             timeout: self.timeout,
             confirm: &confirm,
             is_cancelled: &|| interrupt.has_arrived(),
         };
-        let (mut forecast, mut notes) = (json!(null), Vec::new());
-        let mut join = None;
-        let mut report = |event: Event<'_>| {
-            let text = match event {
-                Event::Forecast(new) if forecast == json!(new) => return,
-                Event::Forecast(new) => {
-                    forecast = json!(new);
-                    text::effects(new)
-                }
-                Event::Note(note) => {
-                    notes.push(note.clone());
-                    format!("note: {note}\n")
-                }
-                Event::Join(command) => {
-                    join = Some(command.to_owned());
-                    format!("Run this on the new host:\n\n    {command}\n\n")
-                }
-                Event::Observed(change) => format!("{change}\n"),
-                Event::Waiting(outstanding) => format!("waiting for {outstanding}\n"),
-            };
-            if !self.json {
-                let _ = stdout().write_all(text.as_bytes());
-            } else if question.is_some() && !self.dry_run || join.is_some() {
-                let _ = stderr().write_all(text.as_bytes());
-            }
-        };
-        let (outcome, message) =
-            if source::file().is_some() || source::require_local(program::name()).is_err() {
-                (
-                    "refused",
-                    "this command acts on the local cluster, but a CIB_ variable names another CIB"
-                        .to_owned(),
-                )
+        self.change.run(&format!("{} {command}", program::name()), |out| {
+            let is_shown = !out.is_json() || question.is_some() && !out.is_dry_run();
+            let mut progress = Progress { forecast: json!(null), notes: Vec::new(), is_shown };
+            let result = if source::file().is_some()
+                || source::require_local(program::name()).is_err()
+            {
+                Err("this command acts on the local cluster, but a CIB_ variable names another CIB"
+                    .into())
             } else {
-                match operation(&options, &mut report) {
-                    Ok(Outcome::DryRun) => ("dry_run", "Nothing was changed".to_owned()),
-                    Ok(Outcome::Reached(state)) => ("reached", state),
-                    Err(error) => (outcome_of(&error), error.to_string()),
-                }
+                operation(&options, &mut |event| progress.report(event, out))
+                    .map_err(|error| Failure::new(kind_of(&error), error))
             };
-        let has_succeeded = matches!(outcome, "reached" | "dry_run");
-        if self.json {
-            let mut document = json!({ "outcome": outcome, "message": message, "forecast": forecast, "notes": notes });
-            if let Some(command) = join {
-                document["join"] = json!(command);
+            out.set("forecast", progress.forecast);
+            out.set("notes", progress.notes);
+            match result? {
+                Outcome::DryRun => out.result("Nothing was changed."),
+                Outcome::Reached(state) => out.result(format!("{state}.")),
             }
-            let _ = writeln!(stdout(), "{document:#}");
-        } else if has_succeeded {
-            let _ = writeln!(stdout(), "{message}.");
-        }
-        if has_succeeded {
-            return ExitCode::SUCCESS;
-        }
-        let _ = writeln!(stderr(), "{} {command}: {message}", program::name());
-        ExitCode::FAILURE
+            Ok(())
+        })
     }
 }
 
-fn outcome_of(error: &Error) -> &'static str {
-    match (error, error.cause()) {
-        (_, Error::Interrupted) => "interrupted",
-        (_, Error::TimedOut(_)) => "timed_out",
-        (Error::Pinned { .. }, _) => "pinned",
-        (Error::Client(error), _) if error.kind() == ErrorKind::PermissionDenied => "refused",
-        (Error::InEffect(_) | Error::Undone { .. } | Error::NotUndone { .. }, _)
-        | (_, Error::Failed { .. } | Error::Client(_) | Error::Policy(_) | Error::Control(_)) => {
-            "failed"
+struct Progress {
+    forecast: serde_json::Value,
+    notes: Vec<String>,
+    /// With `--json`, only if the user has to act on it.
+    is_shown: bool,
+}
+
+impl Progress {
+    fn report(&mut self, event: Event<'_>, out: &mut Output) {
+        let text = match event {
+            Event::Changing => {
+                out.change();
+                return;
+            }
+            Event::Forecast(new) if self.forecast == json!(new) => return,
+            Event::Forecast(new) => {
+                self.forecast = json!(new);
+                text::effects(new).trim_end().to_owned()
+            }
+            Event::Note(note) => format!("note: {}", self.notes.push_mut(note)),
+            Event::Join(command) => {
+                out.set("join", command);
+                self.is_shown = true;
+                format!("Run this on the new host:\n\n    {command}\n")
+            }
+            Event::Observed(change) => change.to_string(),
+            Event::Waiting(outstanding) => format!("waiting for {outstanding}"),
+        };
+        if self.is_shown && !text.is_empty() {
+            out.line(text);
         }
-        (Error::Step { is_refused: false, .. }, _) => "failed",
-        _ => "refused",
+    }
+}
+
+fn kind_of(error: &Error) -> Kind {
+    match (error, error.cause()) {
+        (_, Error::Interrupted) => Kind::Interrupted,
+        (_, Error::TimedOut(_)) => Kind::TimedOut,
+        (Error::Pinned { .. }, _) => Kind::Pinned,
+        (Error::Client(error), _) if error.kind() == ErrorKind::PermissionDenied => Kind::Refused,
+        (Error::InEffect(_) | Error::Undone { .. } | Error::NotUndone { .. }, _)
+        | (_, Error::Failed { .. } | Error::Client(_) | Error::Policy(_) | Error::Control(_))
+        | (Error::Step { is_refused: false, .. }, _) => Kind::Failed,
+        _ => Kind::Refused,
     }
 }

@@ -60,6 +60,8 @@ pub struct Options<'o> {
 pub enum Event<'e> {
     /// The predicted effects, before any change. It replaces an earlier forecast.
     Forecast(&'e Forecast),
+    /// The operation has something to change. It does that next, unless it is a dry run.
+    Changing,
     /// Something that the forecast does not show.
     Note(String),
     /// The command to run on a new host. It contains a token.
@@ -246,8 +248,8 @@ impl Pipeline<'_> {
         Ok(())
     }
 
-    /// Reports the forecast, and returns whether to carry the change out.
-    pub fn announce(&mut self, forecast: &Forecast) -> Result<bool, Error> {
+    /// Reports the forecast, and returns whether to go on. An operation that `changes` nothing only waits for its goal.
+    pub fn announce(&mut self, forecast: &Forecast, changes: bool) -> Result<bool, Error> {
         let due = self.forecast(&[])?;
         let is_due = BTreeSet::from_iter(due.operations.iter().map(ToString::to_string));
         let caused = forecast.operations.iter().filter(|it| !is_due.contains(&it.to_string()));
@@ -258,8 +260,9 @@ impl Pipeline<'_> {
         self.busy.extend(retried(self.status.cib(), now()));
         (self.events)(Event::Forecast(forecast));
         if self.options.dry_run {
+            changes.then(|| (self.events)(Event::Changing));
             return Ok(false);
-        } else if !(self.options.confirm)() {
+        } else if changes && !(self.options.confirm)() {
             return Err(Error::NotConfirmed);
         } else if (self.options.is_cancelled)() {
             return Err(Error::Interrupted);
@@ -268,6 +271,7 @@ impl Pipeline<'_> {
         {
             return Err(Error::Outdated);
         }
+        changes.then(|| (self.events)(Event::Changing));
         let account = self.account.insert(Account::default());
         account.announce(forecast);
         account.observe(self.status.cib(), self.status.typed());
@@ -338,7 +342,7 @@ impl Pipeline<'_> {
     ) -> Result<Outcome, Error> {
         let forecast = self.settle(change.applied_to(self.status.cib())?)?;
         goal.require(&forecast)?;
-        if !self.announce(&forecast)? {
+        if !self.announce(&forecast, change.has_effect_on(self.status.cib()))? {
             return Ok(Outcome::DryRun);
         }
         self.carry_out(change, goal, &forecast)?;
@@ -352,7 +356,9 @@ impl Pipeline<'_> {
         goal: &Goal,
         forecast: &Forecast,
     ) -> Result<(), Error> {
-        change.commit(self)?;
+        if change.has_effect_on(self.status.cib()) {
+            change.commit(self)?;
+        }
         let result = self.finish(goal, forecast);
         if matches!(result, Err(Error::Failed { .. } | Error::TimedOut(_)))
             && change.is_undone_in(self.status.cib())

@@ -80,6 +80,11 @@ impl Change {
         Ok(editor.into_cib())
     }
 
+    /// Whether it would change this CIB.
+    pub fn has_effect_on(&self, cib: &Document) -> bool {
+        self.transient.is_some() || !self.edits.is_empty() && self.is_undone_in(cib)
+    }
+
     /// Whether the committed change would have an effect on this later CIB again.
     pub(super) fn is_undone_in(&self, cib: &Document) -> bool {
         let text =

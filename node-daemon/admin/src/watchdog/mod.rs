@@ -26,7 +26,8 @@ use policy_engine::forecast::infrastructure::Partition;
 use policy_engine::status::NodeKind;
 
 use self::inspect::{Inspect, Inspection};
-use crate::pipeline::{self, Error, Events, Options, Outcome, Pipeline};
+use crate::pipeline::settings::Change;
+use crate::pipeline::{self, Error, Event, Events, Options, Outcome, Pipeline};
 use crate::processes;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -68,7 +69,8 @@ pub fn on(
         note_costs(pipeline, &setting);
         let mut preview = write(pipeline.status.cib(), &setting, Some(wait));
         preview.extend(dc_flag(pipeline, "true")?);
-        if !pipeline.announce(&pipeline.forecast(&preview)?)? {
+        let changes = Change::from(preview.clone()).has_effect_on(pipeline.status.cib());
+        if !pipeline.announce(&pipeline.forecast(&preview)?, changes)? {
             return Ok(Outcome::DryRun);
         }
         pipeline.commit(&write(pipeline.status.cib(), &setting, interim))?;
@@ -96,7 +98,7 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
         && processes::supervisor(state)
             .is_err_and(|error| error.kind() != ErrorKind::PermissionDenied)
     {
-        return exempt_this_node(state, options);
+        return exempt_this_node(state, options, events);
     }
     pipeline::run(options, events, |pipeline| {
         let (nodes, _) = nodes(pipeline, state, "off")?;
@@ -118,7 +120,7 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
                 "the cluster has no fence device, so it then cannot start or recover resources"
             }
         });
-        if !pipeline.announce(&pipeline.forecast(&preview)?)? {
+        if !pipeline.announce(&pipeline.forecast(&preview)?, true)? {
             return Ok(Outcome::DryRun);
         }
         pipeline.commit(&unset)?;
@@ -134,13 +136,22 @@ pub fn off(state: &Path, options: &Options<'_>, events: Events<'_>) -> Result<Ou
 }
 
 /// The stored CIB may be outdated, so it is not edited. The node reports that it is unarmed when it joins.
-fn exempt_this_node(state: &Path, options: &Options<'_>) -> Result<Outcome, Error> {
+fn exempt_this_node(
+    state: &Path,
+    options: &Options<'_>,
+    events: Events<'_>,
+) -> Result<Outcome, Error> {
+    let host = Host::new(state, &options.place);
+    if !host.is_exempt() {
+        if !options.dry_run && !(options.confirm)() {
+            return Err(refusal("off", "it was not confirmed".to_owned()));
+        }
+        events(Event::Changing);
+    }
     if options.dry_run {
         return Ok(Outcome::DryRun);
-    } else if !(options.confirm)() {
-        return Err(refusal("off", "it was not confirmed".to_owned()));
     }
-    let exempted = Host::new(state, &options.place).set_exempt(true);
+    let exempted = host.set_exempt(true);
     exempted.map_err(|error| refusal("off", format!("{}: {error}", state.display())))?;
     Ok(Outcome::Reached(format!(
         "This node is not running. It will start without arming its watchdog; then run `{} watchdog off` again for the whole cluster",

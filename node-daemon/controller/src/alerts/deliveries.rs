@@ -41,7 +41,9 @@ impl Deliveries {
         }
         let subject = subject.map(str::to_owned);
         if subject.is_some() {
-            self.end_pauses(now, |message| message.receiver == receiver && message.subject == subject);
+            self.end_pauses(now, |message| {
+                message.receiver == receiver && message.subject == subject
+            });
         }
         let (created, pause, due) = (now, FIRST_PAUSE, Some(now));
         self.0.push(Message { receiver, subject, run, created, pause, due });
@@ -80,11 +82,12 @@ impl Deliveries {
     /// The agents to run now.
     pub fn due(&mut self, now: Duration) -> Vec<AlertRun> {
         let due = self.waiting().filter(|(_, due)| *due <= now).map(|(position, _)| position);
+        let due = Vec::from_iter(due);
         let start = |position: usize| {
             self.0[position].due = None;
             self.0[position].run.clone()
         };
-        Vec::from_iter(due).into_iter().map(start).collect()
+        due.into_iter().map(start).collect()
     }
 
     pub fn poll_timeout(&self) -> Option<Duration> {

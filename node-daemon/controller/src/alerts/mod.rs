@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster_messages::{
-    AlertRun, Delivery, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd, Outputs, PACEMAKER,
-    SubsystemId, ToController, WrittenValue,
+    AlertRun, Delivery, ExecutorPlace, ExecutorRequest, FencerNotice, NodeId, OperationEnd,
+    Outputs, PACEMAKER, SubsystemId, ToController, WrittenValue,
 };
 use cluster_types::log;
 use jiff::Timestamp;
@@ -147,12 +147,7 @@ pub fn test(cx: &mut Context) {
     }
 }
 
-fn request(
-    cx: &Context,
-    kind: &str,
-    alert: &Alert,
-    variables: &[(&str, String)],
-) -> AlertRun {
+fn request(cx: &Context, kind: &str, alert: &Alert, variables: &[(&str, String)]) -> AlertRun {
     let mut environment = alert.environment.clone();
     let fixed = [
         ("kind", kind.to_owned()),

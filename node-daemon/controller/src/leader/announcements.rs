@@ -99,7 +99,12 @@ impl<'c> View<'c> {
 
 impl Announcements {
     /// Returns the time until the next review, if one is needed.
-    pub fn review(&mut self, cx: &mut Context, cib: &Document, findings: &[Finding]) -> Option<Duration> {
+    pub fn review(
+        &mut self,
+        cx: &mut Context,
+        cib: &Document,
+        findings: &[Finding],
+    ) -> Option<Duration> {
         let date = cx.date();
         let view = View {
             cib,
@@ -256,7 +261,8 @@ impl Watched {
         // A node that an administrator fences is lost before the fencing is reported, but it has not failed.
         let fenced = self.lost.take().filter(|node| cx.recorder.fenced.contains(node));
         let fenced = fenced.map(|node| format!("node {node} was fenced"));
-        let cause = fenced.or(self.cause.take()).map(|cause| format!(": {cause}")).unwrap_or_default();
+        let cause =
+            fenced.or(self.cause.take()).map(|cause| format!(": {cause}")).unwrap_or_default();
         let on = if to.is_empty() { String::new() } else { format!(" on {to}") };
         self.incidents += u32::from(std::mem::take(&mut self.failures) > 0 || last == DOWN);
         let (task, text) = match last {

@@ -116,14 +116,17 @@ impl Health {
     fn observe(&mut self, now: Duration, latest: Vec<Finding>) -> Option<(&'static str, String)> {
         (self.latest, self.assessed) = (latest, Some(now));
         let announced = self.announced.as_mut()?;
-        let is_incomplete = self.latest.iter().any(|it| INCOMPLETE.contains(&(&it.code, &it.subject)));
+        let is_incomplete =
+            self.latest.iter().any(|it| INCOMPLETE.contains(&(&it.code, &it.subject)));
         let mut current = if is_incomplete { announced.clone() } else { Findings::new() };
-        current.extend(self.latest.iter().rev().map(|it| (key(it), (it.severity, it.title.clone()))));
+        current
+            .extend(self.latest.iter().rev().map(|it| (key(it), (it.severity, it.title.clone()))));
 
         let (before, after) = (worst(announced), worst(&current));
         let is_new = |key: &String, severity| announced.get(key).is_none_or(|old| old.0 < severity);
         let new = Vec::from_iter(self.latest.iter().filter(|it| is_new(&key(it), it.severity)));
-        let resolved = Vec::from_iter(announced.iter().filter(|(key, _)| !current.contains_key(*key)));
+        let resolved =
+            Vec::from_iter(announced.iter().filter(|(key, _)| !current.contains_key(*key)));
         let changes = (new.iter().map(|finding| Change::New(key(finding))))
             .chain(resolved.iter().map(|(key, _)| Change::Resolved((*key).clone())))
             .chain((after > before).then_some(Change::Worse))

@@ -331,18 +331,16 @@ impl Drill {
             out.push(Finding::new(verdict, Check::Quorum, format!("quorum is lost: {reason}")));
         }
         // The takeovers show the other results.
-        out.extend(scenario.basis.affected.iter().filter_map(|service| {
-            let label = match service.impact {
-                Impact::Interrupted if service.collateral => "interrupted",
-                Impact::Down if service.accepted => "accepted",
-                _ => return None,
-            };
-            Some(Finding::new(
-                Verdict::Ok,
-                Check::Placement,
-                format!("{label}: {}", service.reason),
-            ))
-        }));
+        let affected = || scenario.basis.affected.iter();
+        let note = |text| Finding::new(Verdict::Ok, Check::Placement, text);
+        let restarted = affected().filter(|it| it.impact == Impact::Interrupted && it.collateral);
+        let restarted = Vec::from_iter(restarted.map(|it| &*it.resource)).join(", ");
+        out.extend(
+            (!restarted.is_empty())
+                .then(|| note(format!("interrupted on other nodes too: {restarted}"))),
+        );
+        let accepted = affected().filter(|it| it.impact == Impact::Down && it.accepted);
+        out.extend(accepted.map(|service| note(format!("accepted: {}", service.reason))));
         let conditions = scenario
             .basis
             .conditions

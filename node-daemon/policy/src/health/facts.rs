@@ -51,6 +51,8 @@ pub struct Facts {
     pub watchdog: Probe<Watchdog>,
     /// The shortest `fencing-watchdog-timeout` that is safe with it.
     pub least_watchdog_wait: Option<Duration>,
+    /// The timeout that `corosync.conf` needs, if that of `watchdog on` is shorter.
+    pub needed_watchdog_timeout: Option<Duration>,
     /// Why the DLM on this node cannot ask about fencing.
     pub dlm_problem: Option<String>,
     /// How long a node may be silent.
@@ -89,6 +91,7 @@ impl Facts {
             replaced_binary: Probe::Skipped,
             drift: Probe::Skipped,
             least_watchdog_wait: None,
+            needed_watchdog_timeout: None,
             dlm_problem: None,
             tolerance: None,
             drill_alarm: None,

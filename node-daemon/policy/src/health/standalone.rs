@@ -9,6 +9,9 @@ pub(crate) fn command<'w>(words: &[&'w str]) -> Option<Vec<&'w str>> {
     let (start, rest): (&[&str], _) = match arguments {
         ["agent", "describe", rest @ ..] => (&["crm_resource", "--show-metadata"], rest),
         ["agent", "list", "stonith:", rest @ ..] => (&["stonith_admin", "--list-installed"], rest),
+        ["cluster", "start"] => {
+            (&["crm_attribute", "--name", "stop-all-resources", "--delete"], &[])
+        }
         ["node", "confirm-down", rest @ ..] => (&["stonith_admin", "--confirm"], rest),
         ["resource", "cleanup", "--node", rest @ ..] => {
             (&["crm_resource", "--cleanup", "--node"], rest)

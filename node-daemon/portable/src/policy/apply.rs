@@ -5,23 +5,35 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use anstream::{eprintln, println};
+use anstream::eprintln;
 use cib_model::configuration::OnConflict;
 use cluster_policy::time::now;
 use cluster_policy::{Applied, ApplyOptions, Outcome, Plan, Policy, Report, Store};
 use signal_hook::flag;
 
 use super::arguments::{ApplyArguments, CommitArguments, PolicyArguments};
-use super::{CommandError, connect, finish, show, text};
+use super::{CommandError, connect, text};
+use crate::change::{Failure, Kind, Output};
 use crate::host::Host;
 use crate::interrupt;
 
 /// Shows the plan, asks, commits it and reports the outcome.
 pub fn apply(host: &dyn Host, arguments: &ApplyArguments) -> ExitCode {
     let ApplyArguments { policy: input, conflicts, commit } = arguments;
-    let apply =
-        |policy| run(host, &policy, input, conflicts.action(), commit, &repeated(host, input));
-    finish(host, "apply", input.load(true).and_then(apply))
+    commit.change.run(&format!("{} apply", host.program()), |out| {
+        let (policy, resume) = (input.load(true)?, repeated(host, input));
+        run(host, &policy, input, conflicts.action(), commit, &resume, out).map_err(failure)
+    })
+}
+
+/// Adds the `outcome` for scripts.
+pub fn failure(error: CommandError) -> Failure {
+    match error {
+        CommandError::Outcome { outcome: Outcome::TimedOut(_), .. } => {
+            Failure::new(Kind::TimedOut, error)
+        }
+        error => error.into(),
+    }
 }
 
 /// `resume` is the command line that finishes the change if this process dies.
@@ -32,13 +44,19 @@ pub fn run(
     on_conflict: OnConflict,
     arguments: &CommitArguments,
     resume: &[String],
-) -> Result<ExitCode, CommandError> {
+    out: &mut Output,
+) -> Result<(), CommandError> {
     let (mut source, current) = connect(host)?;
     if arguments.trial.is_some() && !source.is_live() {
         return Err(CommandError::TrialOnFile);
     }
     let plan = input.plan(host, policy, &current, Some(&*source), on_conflict)?;
-    show(&plan);
+    out.set("plan", &plan);
+    if !out.is_json() {
+        super::show(&plan);
+    } else if !arguments.yes && !out.is_dry_run() {
+        out.line(text::plan(&plan));
+    }
     plan.check_applicable(arguments.trial.is_some())?;
     if !plan.verification.passes() && !arguments.force {
         return Err(CommandError::Verification);
@@ -51,7 +69,10 @@ pub fn run(
         return Err(CommandError::Replication(loss));
     }
     if !plan.has_changes() {
-        return Ok(ExitCode::SUCCESS);
+        if out.is_json() {
+            out.result("No changes.");
+        }
+        return Ok(());
     }
     let operations = plan.forecast.iter().flat_map(|it| &it.operations);
     let unmonitored = operations.filter(|it| {
@@ -64,31 +85,34 @@ pub fn run(
             "note: the trial ends before the second monitor of {unmonitored}, and may miss a failure"
         );
     }
-    if !arguments.yes && !interrupt::confirm("Apply this plan?") {
+    if !arguments.yes && !out.is_dry_run() && !interrupt::confirm("Apply this plan?") {
         return Err(CommandError::NotConfirmed);
+    } else if !out.change() {
+        out.result("\nNothing was changed.");
+        return Ok(());
     }
     let signalled = catch_first_signal()?;
     let is_cancelled = || signalled.load(Ordering::Relaxed);
+    if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
+        out.line(format!("\nStopping {} first.", text::listed(&stage.resources)));
+    }
     let applied = commit(&plan, &mut *source, arguments, resume, &is_cancelled)?;
     match arguments.trial {
-        Some(time) => println!(
+        Some(time) => out.result(format!(
             "\nApplied on trial. The cluster reverts it at the first failure, or in {time:?} unless everything is running."
-        ),
-        None => println!("\nApplied."),
+        )),
+        None => out.result("\nApplied."),
     }
     if !source.is_live() {
-        return source
-            .save()
-            .map(|()| ExitCode::SUCCESS)
-            .map_err(|error| CommandError::Io("save the CIB", error));
+        return source.save().map_err(|error| CommandError::Io("save the CIB", error));
     }
     let report = applied
         .report(&mut *source, arguments.timeout, &is_cancelled)
         .map_err(CommandError::UnknownOutcome)?;
     let outcome = match report.outcome.clone() {
         Outcome::Running => {
-            println!("{}", summary(&report));
-            return Ok(ExitCode::SUCCESS);
+            out.result(summary(&report));
+            return Ok(());
         }
         Outcome::TimedOut(_) if is_cancelled() => Outcome::Degraded(match arguments.trial {
             Some(_) => "the wait was interrupted. The trial goes on, and `understudy rollback --unfinished` reverts it".to_owned(),
@@ -135,9 +159,6 @@ fn commit(
     (options.utc_offset, options.is_cancelled) = (now().offset(), is_cancelled);
     let node = source.author().1.unwrap_or_default();
     options.resume = shlex::try_join(resume.iter().map(String::as_str)).ok().map(|it| (node, it));
-    if let Some(stage) = plan.stop_stage.as_ref().filter(|_| source.is_live()) {
-        println!("\nStopping {} first.", text::listed(&stage.resources));
-    }
     let result = plan.apply_with(source, &options);
     let is_undone = result.as_ref().is_err_and(|it| {
         !matches!(it, cluster_policy::Error::Unfinished(_) | cluster_policy::Error::Store(_))

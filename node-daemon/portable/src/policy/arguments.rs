@@ -6,6 +6,7 @@ use std::time::Duration;
 use cib_model::configuration::OnConflict;
 use clap::{Args, ValueEnum};
 
+use crate::change::ChangeArguments;
 use crate::duration::duration;
 
 /// Options of `export`.
@@ -142,6 +143,8 @@ pub struct CommitArguments {
     /// Apply despite a new error, an unmet expectation, a missing agent, or a resource that cannot be stopped first
     #[arg(long)]
     pub(super) force: bool,
+    #[command(flatten)]
+    pub change: ChangeArguments,
 }
 
 pub(crate) fn suppression(text: &str) -> Result<(String, String), &'static str> {

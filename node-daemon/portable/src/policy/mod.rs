@@ -194,7 +194,7 @@ impl PolicyArguments {
     }
 }
 
-pub fn show(plan: &Plan) {
+fn show(plan: &Plan) {
     print!("{}", text::plan(plan));
     plan.verification.notes.iter().for_each(|note| eprintln!("note: {note}"));
 }

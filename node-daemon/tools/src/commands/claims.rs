@@ -3,12 +3,14 @@
 use std::fmt::Write;
 use std::process::ExitCode;
 
-use anstream::{print, println};
+use anstream::print;
 use clap::{Args, Subcommand};
 use cluster_client::control::{self, Claims, Control, Holder, TenureState as State};
-use cluster_configuration::program;
+use cluster_configuration::{command_name, program};
+use understudy_policy::change::{ChangeArguments, Output};
 
 use crate::arguments::StateDirectory;
+use crate::commands::init::cli::exit;
 
 /// Options of `claims`.
 #[derive(Debug, Clone, Args)]
@@ -32,6 +34,8 @@ enum Command {
         /// Confirm that the resource is not running on that node; if it is, it will run twice
         #[arg(long)]
         force: bool,
+        #[command(flatten)]
+        change: ChangeArguments,
     },
 }
 
@@ -39,11 +43,8 @@ enum Command {
 enum Error {
     #[error(transparent)]
     Control(#[from] control::Error),
-    #[error(
-        "node '{node}' holds no claim on resource '{resource}'; `{} claims` lists the names",
-        program::name()
-    )]
-    NoClaim { node: String, resource: String },
+    #[error("there is no node '{0}'; `{p} claims` lists the names", p = program::name())]
+    UnknownNode(String),
     #[error(
         "if {resource} is running on {node}, releasing the claim lets it run twice; \
          check that it is stopped there, then repeat with --force"
@@ -56,39 +57,44 @@ enum Error {
 /// Runs the command.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let control = Control::at(&arguments.state);
-    let result = match arguments.command.clone() {
-        None | Some(Command::List) => {
-            control.claims().map(|claims| print!("{}", text(&claims))).map_err(Error::from)
-        }
-        Some(Command::Release { resource, node, force }) => {
-            release(&control, resource, node, force)
-        }
-    };
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{} claims: {error}", program::name());
-            ExitCode::FAILURE
-        }
+    if let Some(Command::Release { resource, node, force, change }) = arguments.command.clone() {
+        let release = |out: &mut Output| Ok(release(&control, resource, node, force, out)?);
+        return change.run(command_name!("claims"), release);
     }
+    exit(command_name!("claims"), || {
+        print!("{}", text(&control.claims()?));
+        Ok(())
+    })
 }
 
-fn release(control: &Control, resource: String, node: String, force: bool) -> Result<(), Error> {
-    let holder_in = |claims: Claims| claims.holder(&node).filter(|it| it.holds(&resource)).cloned();
-    let Some(holder) = holder_in(control.claims()?) else {
-        return Err(Error::NoClaim { node, resource });
+fn release(
+    control: &Control,
+    resource: String,
+    node: String,
+    force: bool,
+    out: &mut Output,
+) -> Result<(), Error> {
+    let Some(holder) = control.claims()?.holder(&node).cloned() else {
+        return Err(Error::UnknownNode(node));
     };
-    if !force {
+    if !holder.holds(&resource) {
+        out.result(format!("{node} holds no claim on {resource}. Nothing was changed."));
+        return Ok(());
+    } else if !force {
         return Err(Error::NotForced { node, resource });
+    } else if !out.change() {
+        out.result(format!("Would release the claims of {node} on {resource}"));
+        return Ok(());
     }
-    if holder_in(control.revoke(&holder.name, &resource)?).is_some() {
+    if control.revoke(&holder.name, &resource)?.holder(&node).is_some_and(|it| it.holds(&resource))
+    {
         return Err(Error::ClaimedAgain { node, resource });
     }
-    println!("Released the claims of {node} on {resource}");
+    out.result(format!("Released the claims of {node} on {resource}"));
     if holder.tenure.is_some_and(|(_, is_member)| is_member) {
-        println!(
+        out.line(format!(
             "{node} is a member; `crm_resource --refresh -r {resource}` checks that it is stopped there"
-        );
+        ));
     }
     Ok(())
 }

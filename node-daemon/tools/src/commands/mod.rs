@@ -9,6 +9,7 @@ pub mod alert;
 pub mod arbiter;
 pub mod check;
 pub mod claims;
+pub mod cluster;
 pub mod demo;
 pub mod drill;
 pub mod force_start;
@@ -64,6 +65,8 @@ pub enum Command {
     Node(node::cli::Arguments),
     /// Suspend or resume monitoring and recovery for the cluster, a node or a resource
     Maintenance(maintenance::Arguments),
+    /// Stop or start the whole cluster, without fencing any node
+    Cluster(cluster::cli::Arguments),
     /// Turn the retries of failed resources on or off
     SelfHealing(self_healing::cli::Arguments),
     /// Test the alerts
@@ -129,6 +132,7 @@ impl Command {
             Command::Status(arguments) => status::cli::run(&arguments),
             Command::Resource(arguments) => resource::cli::run(&arguments),
             Command::Node(arguments) => node::cli::run(&arguments),
+            Command::Cluster(arguments) => cluster::cli::run(&arguments),
             Command::SelfHealing(arguments) => self_healing::cli::run(&arguments),
             Command::Alert(arguments) => alert::cli::run(&arguments),
             Command::Watchdog(arguments) => watchdog::run(&arguments),

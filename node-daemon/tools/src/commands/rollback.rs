@@ -10,13 +10,14 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{DifferenceKind, OnConflict, trial};
 use clap::Args;
-use cluster_configuration::{directories, program};
+use cluster_configuration::{command_name, directories, program};
+use cluster_policy::Outcome;
 use cluster_policy::history::{History, Revision, Version};
-use cluster_policy::{Outcome, Store};
+use understudy_policy::change::Output;
 use understudy_policy::host::Connection;
 use understudy_policy::policy::arguments::{CheckArguments, CommitArguments, PolicyArguments};
 use understudy_policy::policy::error::{CommandError, about};
-use understudy_policy::policy::{apply, connect, finish, print_json, show, text};
+use understudy_policy::policy::{apply, connect, finish, print_json, text};
 
 use crate::arguments::StateDirectory;
 use crate::host::Native;
@@ -28,6 +29,7 @@ const MOST_CHANGES: usize = 3;
 #[derive(Debug, Clone, Args)]
 #[command(
     mut_arg("yes", |it| it.requires("action")),
+    mut_arg("dry_run", |it| it.requires("action")),
     mut_arg("trial", |it| it.requires("target").conflicts_with("unfinished"))
 )]
 pub struct RollbackArguments {
@@ -37,15 +39,9 @@ pub struct RollbackArguments {
     /// List the configurations that this node retains, newest first (the default)
     #[arg(long, conflicts_with = "action")]
     list: bool,
-    /// Print the list as JSON
-    #[arg(long, conflicts_with = "action")]
-    json: bool,
     /// Revert a change on trial, or undo the stop stage of an interrupted `apply` or `rollback`, without asking
     #[arg(long, group = "action")]
     unfinished: bool,
-    /// Show what would happen, and change nothing
-    #[arg(long, requires = "action")]
-    dry_run: bool,
     #[command(flatten)]
     commit: CommitArguments,
     #[command(flatten)]
@@ -102,33 +98,38 @@ pub type ReadVersions<E> = fn(&Path) -> io::Result<(Vec<Document>, Vec<E>)>;
 
 /// Lists earlier configurations, applies one, or undoes an unfinished change.
 pub fn rollback(arguments: &RollbackArguments, read: ReadVersions<impl Display>) -> ExitCode {
-    let run = || {
+    if arguments.target.is_none() && !arguments.unfinished {
+        let list = || -> Result<ExitCode, Error> {
+            let history = arguments.history(&connect(&Native)?.1, read)?;
+            match arguments.commit.change.json {
+                true => print_json(&history)?,
+                false => print_list(&history),
+            }
+            Ok(ExitCode::SUCCESS)
+        };
+        return finish(&Native, "rollback", list());
+    }
+    arguments.commit.change.run(command_name!("rollback"), |out| {
         let (source, current) = connect(&Native)?;
-        if arguments.unfinished
-            && current.root().child("configuration").and_then(trial::deadline).is_some()
-        {
-            return arguments.end_trial(source).map(|()| ExitCode::SUCCESS);
-        } else if arguments.unfinished {
-            return undo(source, &current, arguments.dry_run).map(|()| ExitCode::SUCCESS);
-        }
-        let history = arguments.history(&current, read)?;
-        history.notes.iter().for_each(|note| eprintln!("note: {note}"));
-        match arguments.target {
-            Some(target) => return arguments.restore(&history, target, &current, &*source),
-            None if arguments.json => print_json(&history)?,
-            None => print_list(&history),
-        }
-        Ok(ExitCode::SUCCESS)
-    };
-    finish(&Native, "rollback", run())
+        let trial = current.root().child("configuration").and_then(trial::deadline);
+        let result = match arguments.target {
+            Some(target) => arguments.restore(&arguments.history(&current, read)?, target, out),
+            None if trial.is_some() => arguments.end_trial(source, out),
+            None => undo(source, &current, out),
+        };
+        result.map_err(|error| match error {
+            Error::Command(error) => apply::failure(error),
+            error => error.into(),
+        })
+    })
 }
 
 impl RollbackArguments {
-    fn end_trial(&self, mut source: Box<dyn Connection>) -> Result<(), Error> {
+    fn end_trial(&self, mut source: Box<dyn Connection>, out: &mut Output) -> Result<(), Error> {
         if !source.is_live() {
             return Err(CommandError::TrialOnFile.into());
-        } else if self.dry_run {
-            println!("The DC would revert the change on trial.");
+        } else if !out.change() {
+            out.result("The DC would revert the change on trial.");
             return Ok(());
         }
         let Some(applied) =
@@ -144,7 +145,7 @@ impl RollbackArguments {
                 Err(Error::Reverting(cause))
             }
             (Outcome::Reverted(_), None) if report.down.is_empty() => {
-                println!(
+                out.result(
                     "The change on trial is reverted, and all managed, enabled resources are running."
                 );
                 Ok(())
@@ -166,16 +167,11 @@ impl RollbackArguments {
         let (saved, damaged) = read(&path).map_err(|error| Error::History { path, error })?;
         let mut history = History::new(current, saved)?;
         history.notes.extend(damaged.iter().map(|error| format!("skipped {error}")));
+        history.notes.iter().for_each(|note| eprintln!("note: {note}"));
         Ok(history)
     }
 
-    fn restore(
-        &self,
-        history: &History,
-        target: Target,
-        current: &Document,
-        store: &dyn Store,
-    ) -> Result<ExitCode, Error> {
+    fn restore(&self, history: &History, target: Target, out: &mut Output) -> Result<(), Error> {
         let revision = match target {
             Target::Previous => history.previous()?,
             Target::Version(version) => history.find(version),
@@ -190,22 +186,10 @@ impl RollbackArguments {
             policy = policy.suppress(code, subject);
         }
         let [_, time, user, client, node, _] = row(revision);
-        println!("Rollback to {name} of {time}, by {user} via {client} on {node}.\n");
+        out.line(format!("Rollback to {name} of {time}, by {user} via {client} on {node}.\n"));
         let input = PolicyArguments { file: name.into(), checks: self.checks.clone() };
-        if !self.dry_run {
-            return apply::run(
-                &Native,
-                &policy,
-                &input,
-                OnConflict::Keep,
-                &self.commit,
-                &repeated(revision),
-            )
-            .map_err(Error::Command);
-        }
-        let plan = input.plan(&Native, &policy, current, Some(store), OnConflict::Keep)?;
-        show(&plan);
-        Ok(if plan.verification.passes() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        let resume = repeated(revision);
+        Ok(apply::run(&Native, &policy, &input, OnConflict::Keep, &self.commit, &resume, out)?)
     }
 }
 
@@ -221,20 +205,20 @@ fn repeated(revision: &Revision) -> Vec<String> {
 fn undo(
     mut source: Box<dyn Connection>,
     current: &Document,
-    is_dry_run: bool,
+    out: &mut Output,
 ) -> Result<(), Error> {
     let mut resources = Stage::read(current).map(|stage| stage.resources).unwrap_or_default();
-    if !is_dry_run && Stage::read(current).is_some() {
+    if Stage::read(current).is_some() && out.change() {
         resources = cluster_policy::undo_stop_stage(&mut *source)?;
         source.save().map_err(|error| CommandError::Io("save the CIB", error))?;
     }
-    match text::listed(&resources) {
-        names if names.is_empty() => println!("No change is unfinished."),
-        names if is_dry_run => {
-            println!("Undoing the unfinished change would let {names} start again.")
+    out.result(match text::listed(&resources) {
+        names if names.is_empty() => "No change is unfinished.".to_owned(),
+        names if out.is_dry_run() => {
+            format!("Undoing the unfinished change would let {names} start again.")
         }
-        names => println!("The unfinished change is undone, so {names} can start again."),
-    }
+        names => format!("The unfinished change is undone, so {names} can start again."),
+    });
     Ok(())
 }
 

@@ -29,7 +29,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> Opt
     };
     Some(match (wish, id) {
         ('H', _) => {
-            let code = order::shut_down(&local_state());
+            let code = order::run(&local_state(), &Order::ShutDown);
             Said { code, ..printed("Shutting down corosync\n".to_owned()) }
         }
         ('R', _) => reload(begins),

@@ -1,5 +1,6 @@
 //! `corosync-quorumtool`: shows the quorum status and changes votes.
 
+use cluster_client::control::Order;
 use std::io::{Write, stdout};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> u8 
     };
     if let Some(text) = words.value('e') {
         return match order::expected_votes(text) {
-            Ok(votes) => order::set_expected(&local_state(), votes),
+            Ok(votes) => order::run(&local_state(), &Order::Expected(votes)),
             Err(error) => wrong(error),
         };
     }
@@ -36,7 +37,7 @@ pub(super) fn run(words: &Words, report: impl Fn() -> Option<RingReport>) -> u8 
         let own = shown.node.to_string();
         let node = order::node(words.value('n').unwrap_or(&own));
         return match (order::votes(text), node) {
-            (Ok(votes), Ok(node)) => order::set_votes(&local_state(), &node, votes),
+            (Ok(votes), Ok(node)) => order::run(&local_state(), &Order::Votes { node, votes }),
             (Err(error), _) | (_, Err(error)) => wrong(error),
         };
     }

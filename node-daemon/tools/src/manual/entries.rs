@@ -91,6 +91,10 @@ pub(super) fn of_subcommand(name: &str) -> Entry {
             ("Work on a resource by hand", "maintenance on web"),
             ("Show what ending the cluster's maintenance would do", "maintenance off --dry-run"),
         ]),
+        "cluster" => (USUAL, &[STATE], &[
+            ("Stop everything before the power is cut", "cluster stop"),
+            ("Wait up to half an hour for all hosts, and start the resources", "cluster start --timeout 30m"),
+        ]),
         "self-healing" => (USUAL, &[STATE], &[
             ("Show whether recorded failures would move a resource", "self-healing on --dry-run"),
         ]),

@@ -4,7 +4,7 @@ use clap::Command;
 
 /// Each task with its subcommands.
 pub const TASKS: [(&str, &[&str]); 7] = [
-    ("Daily work", &["status", "resource", "node", "maintenance", "roll"]),
+    ("Daily work", &["status", "resource", "node", "maintenance", "roll", "cluster"]),
     (
         "Configuration",
         &[

@@ -175,6 +175,15 @@ fn choose(
     }
 }
 
+/// A host that sends to this ring address, while no node runs here. A port that cannot be bound has none.
+pub(crate) fn caller(address: IpAddr, port: u16) -> Option<IpAddr> {
+    // Members ping each listed node every 250 ms, unless the cluster is large.
+    const LISTEN_FOR: std::time::Duration = std::time::Duration::from_millis(600);
+    let socket = UdpSocket::bind((address, port)).ok()?;
+    socket.set_read_timeout(Some(LISTEN_FOR)).ok()?;
+    Some(socket.recv_from(&mut [0]).ok()?.1.ip())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

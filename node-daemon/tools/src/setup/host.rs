@@ -31,6 +31,8 @@ pub struct Options {
     pub ipc_directory: Option<PathBuf>,
     /// Accepts a host that already is the requested node even while that node is stopped.
     pub if_needed: bool,
+    /// Only check this host.
+    pub dry_run: bool,
 }
 
 #[derive(Debug, thiserror::Error)]

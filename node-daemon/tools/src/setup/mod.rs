@@ -13,7 +13,6 @@ use std::{io, thread};
 
 use cluster_configuration::edit::EditError;
 use cluster_configuration::{NodeSettings, SettingsError};
-use serde::Serialize;
 
 pub use cluster_types::files::FileError;
 pub use host::{DEFAULT_DIRECTORY, InvalidName, Options, name};
@@ -43,7 +42,7 @@ pub enum Event {
 }
 
 /// The node that this host is afterwards.
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub struct Node {
     /// `false` if it was that node before.
     pub changed: bool,
@@ -53,6 +52,12 @@ pub struct Node {
 }
 
 impl Node {
+    /// The result of a dry run.
+    pub(crate) fn planned(host: &host::Host, cluster: Option<&String>) -> Node {
+        let (node, addresses) = (host.node.clone(), host.addresses.clone());
+        Node { changed: true, cluster: cluster.cloned(), node, addresses }
+    }
+
     pub(crate) fn new(settings: &NodeSettings, changed: bool) -> Node {
         let cluster = settings.cluster();
         let addresses = cluster.local_node().addresses.values().copied().collect();

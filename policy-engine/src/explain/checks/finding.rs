@@ -328,7 +328,7 @@ codes! {
         "Remove the cause of the delays, or raise the token timeout.";
     /// A node is fenced only by a device that loses power with it.
     PowerLoss = "power-loss", Warning, Note,
-        "Run `understudy watchdog on` and set `watchdog-fencing = true` in a policy's `assume` table, or add a power switch as a second fencing level.";
+        "Add a power switch as a second fencing level, or use the watchdog, which needs three nodes or two and an arbiter: `understudy watchdog on`, and `watchdog-fencing = true` in a policy's `assume` table.";
     /// DLM cannot ask the cluster about fencing, so its locks stay frozen after a node failure.
     DlmCannotFence = "dlm-cannot-fence", Error, Critical,
         "Install the library that the finding names.";

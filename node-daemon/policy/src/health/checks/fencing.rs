@@ -20,6 +20,13 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     }));
     out.extend(watchdog(cluster).filter(|_| cluster.status.facts.fencing_enabled));
     out.extend(unarmed_peers(cluster));
+    out.extend(cluster.facts.needed_watchdog_timeout.map(|least| {
+        let title = "This node's watchdog timeout is too short";
+        let reason = "It may reset a node for which the others or the arbiter would still wait.";
+        let (program, least) = (cluster.facts.program, format!("{}s", least.as_secs()));
+        Finding::new(Warning, Code::Watchdog, "watchdog", title, reason)
+            .fix("Raise it", &[program, "watchdog", "on", "--watchdog-timeout", &least])
+    }));
 }
 
 /// [`watchdog`] reports the local node.
@@ -178,7 +185,11 @@ pub(super) fn summary(cluster: &Cluster<'_>) -> String {
     };
     let mut text = format!("{state}, {}", counted(devices(cluster).len(), "device"));
     if let Some(timeout) = watchdog_timeout(cluster) {
-        text += &format!(", by watchdog after {timeout}");
+        let membership = cluster.facts.membership.known();
+        text += &match membership.is_some_and(|it| it.nodes.len() < 3 && it.device.is_none()) {
+            true => ", not by watchdog without a third node or an arbiter".to_owned(),
+            false => format!(", by watchdog after {timeout}"),
+        };
     }
     match cluster.facts.watchdog.known() {
         Some(Watchdog::Own(device)) => text += &format!("; {device} armed"),

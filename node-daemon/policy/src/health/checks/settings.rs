@@ -30,7 +30,7 @@ pub(super) fn check(cluster: &Cluster<'_>, out: &mut Vec<Finding>) {
     }
     if cluster.status.facts.stop_all_resources {
         let (title, reason) = ("All resources are disabled", "stop-all-resources is true.");
-        let words = ["crm_attribute", "--name", "stop-all-resources", "--update", "false"];
+        let words = [cluster.facts.program, "cluster", "start"];
         out.push(switch(Code::StopAllResources, &words, title, reason));
     }
     if let Some(summary) = cluster.options.get(ROLL_SUMMARY) {

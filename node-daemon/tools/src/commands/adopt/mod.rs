@@ -6,7 +6,7 @@ mod carried;
 pub mod cli;
 mod forecast;
 mod holds;
-mod hosts;
+pub(crate) mod hosts;
 mod migration;
 mod obstacles;
 mod pacemaker;

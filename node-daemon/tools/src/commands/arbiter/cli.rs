@@ -1,14 +1,15 @@
 //! `arbiter`.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anstream::{print, println};
+use anstream::println;
 use clap::{Args, Subcommand};
 use cluster_configuration::command_name;
 use quorum::device::net::PORT;
+use understudy_policy::change::{ChangeArguments, Failure, Output};
 
 use crate::commands::arbiter;
 use crate::commands::arbiter::{Joined, Node, Status, Store};
@@ -19,7 +20,11 @@ use crate::commands::token::cli::log;
 
 /// Options of `arbiter`.
 #[derive(Debug, Clone, Args)]
-#[command(args_conflicts_with_subcommands = true)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    mut_arg("dry_run", |it| it.requires("join")),
+    mut_arg("json", |it| it.requires("join"))
+)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -35,6 +40,8 @@ pub struct Arguments {
     /// With --join: how long to wait for HOST to accept joins [default: 10m with a pre-shared token, else not at all]
     #[arg(long, value_name = "DURATION", requires = "join", value_parser = crate::arguments::duration)]
     wait: Option<Duration>,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// Address to listen on; the default is all IPv4 and IPv6 addresses
     #[arg(long, value_name = "ADDRESS", default_value = "::", conflicts_with = "join")]
     listen: IpAddr,
@@ -64,73 +71,127 @@ enum Command {
         /// Do so even if its nodes are connected; they lose the arbiter's vote
         #[arg(long)]
         force: bool,
+        #[command(flatten)]
+        change: ChangeArguments,
     },
     /// Print the certificate of the authority, creating it if necessary
-    Authority,
+    Authority(ChangeArguments),
     /// Enroll a corosync cluster: print a certificate for its certificate request
     Sign {
         /// The request from `corosync-qdevice-net-certutil -r`, in DER or PEM
         request: PathBuf,
+        #[command(flatten)]
+        change: ChangeArguments,
     },
 }
 
 /// Runs the server or one of its commands.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    let store = &Store::new(&arguments.state);
-    exit(command_name!("arbiter"), || {
-        match (&arguments.command, arguments.join.as_deref()) {
-            (Some(Command::Status { json: true }), _) => {
-                println!("{:#}", serde_json::json!(arbiter::status(store, log)?))
+    let (store, name) = (&Store::new(&arguments.state), command_name!("arbiter"));
+    match (&arguments.command, arguments.join.as_deref()) {
+        (Some(Command::Status { json }), _) => exit(name, || {
+            match (json, arbiter::status(store, log)?) {
+                (true, status) => println!("{:#}", serde_json::json!(status)),
+                (false, status) => print_status(status),
             }
-            (Some(Command::Status { .. }), _) => print_status(arbiter::status(store, log)?),
-            (Some(Command::Forget { cluster, force }), _) => {
-                arbiter::forget(store, cluster, *force)?;
-                println!("Forgot cluster {cluster}. Its certificate is no longer accepted.");
-            }
-            (Some(Command::Authority), _) => print!("{}", arbiter::authority(store)?),
-            (Some(Command::Sign { request }), _) => {
-                let signed = arbiter::sign(store, request)?;
-                print!("{}", signed.certificate);
-                eprintln!("Enrolled cluster {}.", signed.cluster);
-                if !signed.is_served? {
-                    eprintln!("The server is not running. {}", arbiter::how_to_start(store));
-                }
-            }
-            (None, Some([member, token @ ..])) => {
-                let token = match (token, &arguments.token_file) {
-                    ([text], None) => token::read(text)?,
-                    ([], Some(path)) => token::read_file(path)?.remove(0),
-                    _ => clap::Error::raw(
-                        clap::error::ErrorKind::WrongNumberOfValues,
-                        "--join needs either TOKEN or --token-file\n",
-                    )
-                    .exit(),
-                };
-                let (member, address) = (member.clone(), arguments.address.clone());
-                let contact = Contact { member, token, wait: arguments.wait };
-                match arbiter::join(store, &contact, address, &mut |it| show(it, false))? {
-                    Some(joined) => print_joined(joined),
-                    None => println!(
-                        "This host already serves {}; nothing was changed.",
-                        contact.member
-                    ),
-                }
-            }
-            (None, _) => {
-                let address = (arguments.listen, arguments.port).into();
-                arbiter::serve(store, address, arguments.key_from_stdin, log)?;
-            }
+            Ok(())
+        }),
+        (Some(Command::Forget { cluster, force, change }), _) => {
+            change.run(name, |out| forget(store, cluster, *force, out))
         }
-        Ok(())
-    })
+        (Some(Command::Authority(change)), _) => change.run(name, |out| {
+            match store.has_authority() || out.change() {
+                true => print_certificate(&arbiter::authority(store)?, out),
+                false => out.result("Would create the authority."),
+            }
+            Ok(())
+        }),
+        (Some(Command::Sign { request, change }), _) => {
+            change.run(name, |out| sign(store, request, out))
+        }
+        (None, Some([member, token @ ..])) => {
+            arguments.change.run(name, |out| join(store, arguments, member, token, out))
+        }
+        (None, _) => exit(name, || {
+            let address = (arguments.listen, arguments.port).into();
+            Ok(arbiter::serve(store, address, arguments.key_from_stdin, log)?)
+        }),
+    }
 }
 
-fn print_joined(Joined { cluster, device_votes, expected_votes }: Joined) {
-    println!("This host is now the arbiter of cluster {cluster}.");
-    match device_votes {
-        0 => println!("It gets its vote when the cluster has a second node."),
-        _ => println!("It has {device_votes} of {expected_votes} votes, and all nodes count it."),
+fn forget(store: &Store, cluster: &str, force: bool, out: &mut Output) -> Result<(), Failure> {
+    if !store.has_authority() {
+        return Err(arbiter::Error::NotEnrolled(cluster.to_owned()).into());
+    } else if !store.is_enrolled(cluster) {
+        out.result(format!("Cluster {cluster} is not enrolled. Nothing was changed."));
+        return Ok(());
     }
+    arbiter::forget(store, cluster, force, out.is_dry_run())?;
+    match out.change() {
+        true => {
+            out.result(format!("Forgot cluster {cluster}. Its certificate is no longer accepted."))
+        }
+        false => out.result(format!("Would forget cluster {cluster}.")),
+    }
+    Ok(())
+}
+
+fn sign(store: &Store, request: &Path, out: &mut Output) -> Result<(), Failure> {
+    let signed = arbiter::sign(store, request, out.is_dry_run())?;
+    out.change();
+    let Some(signed) = signed else {
+        out.result("Would sign the request.");
+        return Ok(());
+    };
+    print_certificate(&signed.certificate, out);
+    eprintln!("Enrolled cluster {}.", signed.cluster);
+    if !signed.is_served? {
+        eprintln!("The server is not running. {}", arbiter::how_to_start(store));
+    }
+    Ok(())
+}
+
+fn print_certificate(pem: &str, out: &mut Output) {
+    out.set("certificate", pem);
+    if !out.is_json() {
+        out.line(pem.trim_end());
+    }
+}
+
+fn join(
+    store: &Store,
+    arguments: &Arguments,
+    member: &str,
+    token: &[String],
+    out: &mut Output,
+) -> Result<(), Failure> {
+    let token = match (token, &arguments.token_file) {
+        ([text], None) => token::read(text)?,
+        ([], Some(path)) => token::read_file(path)?.remove(0),
+        _ => clap::Error::raw(
+            clap::error::ErrorKind::WrongNumberOfValues,
+            "--join needs either TOKEN or --token-file\n",
+        )
+        .exit(),
+    };
+    let contact = Contact { member: member.to_owned(), token, wait: arguments.wait };
+    if arbiter::has_joined(store, &contact)? {
+        out.result(format!("This host already serves {member}; nothing was changed."));
+        return Ok(());
+    } else if !out.change() {
+        out.result(format!(
+            "This host would become the arbiter. A dry run does not contact {member}."
+        ));
+        return Ok(());
+    }
+    let Joined { cluster, device_votes, expected_votes } =
+        arbiter::join(store, &contact, arguments.address.clone(), &mut |it| show(it, out))?;
+    out.result(format!("This host is now the arbiter of cluster {cluster}."));
+    out.line(match device_votes {
+        0 => "It gets its vote when the cluster has a second node.".to_owned(),
+        _ => format!("It has {device_votes} of {expected_votes} votes, and all nodes count it."),
+    });
+    Ok(())
 }
 
 fn print_status(Status { port, clusters, nodes }: Status) {

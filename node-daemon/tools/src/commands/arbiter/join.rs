@@ -30,21 +30,22 @@ pub struct Joined {
     pub expected_votes: u32,
 }
 
+/// Whether this is a repeat with a pre-shared token, which would wait for a member that no longer listens.
+pub fn has_joined(store: &Store, contact: &Contact) -> Result<bool, Error> {
+    if !contact.token.is_preshared() {
+        return Ok(false);
+    }
+    let nodes = control::status(store)?.map(|server| server.nodes).unwrap_or_default();
+    Ok(resolve(&contact.member).any(|ip| nodes.iter().any(|it| it.address.to_canonical() == ip)))
+}
+
 /// Makes this host the arbiter of a cluster. The nodes reach it at `address`, or else at the one that the member sees.
-/// `None` for a repeat with a pre-shared token, which would otherwise wait for a member that no longer listens.
 pub fn join(
     store: &Store,
     contact: &Contact,
     address: Option<String>,
     report: &mut dyn FnMut(Event),
-) -> Result<Option<Joined>, Error> {
-    if contact.token.is_preshared()
-        && let Some(server) = control::status(store)?
-        && resolve(&contact.member)
-            .any(|ip| server.nodes.iter().any(|it| it.address.to_canonical() == ip))
-    {
-        return Ok(None);
-    }
+) -> Result<Joined, Error> {
     let mut channel = contact.connect(Kind::Arbiter, report)?;
     let introduction: Introduction = channel.receive(TIMEOUT)?;
     let cluster = &introduction.cluster;
@@ -64,7 +65,7 @@ pub fn join(
     match outcome {
         Ok(Outcome::Added { device_votes, expected_votes, warnings }) => {
             warnings.into_iter().map(Event::Warning).for_each(report);
-            Ok(Some(Joined { cluster: cluster.clone(), device_votes, expected_votes }))
+            Ok(Joined { cluster: cluster.clone(), device_votes, expected_votes })
         }
         Ok(Outcome::InDoubt(reason)) => Err(Error::InDoubt { cluster: cluster.clone(), reason }),
         Err(error) => match undo(store, &locked, cluster, &steps) {

@@ -15,7 +15,7 @@ use std::path::Path;
 
 pub(crate) use admit::admit;
 pub use control::Node;
-pub use join::{Joined, join};
+pub use join::{Joined, has_joined, join};
 use serde::Serialize;
 pub use serve::{how_to_start, serve};
 pub use store::{DEFAULT, Store};
@@ -105,15 +105,14 @@ pub fn status(store: &Store, log: fn(&str)) -> Result<Status, Error> {
     }
 }
 
-/// Revokes a cluster's certificate; without `force` only if none of its nodes is connected.
-pub fn forget(store: &Store, cluster: &str, force: bool) -> Result<(), Error> {
-    if !store.is_enrolled(cluster) {
-        return Err(Error::NotEnrolled(cluster.to_owned()));
-    }
+/// Revokes the certificate of an enrolled cluster; without `force` only if none of its nodes is connected.
+pub fn forget(store: &Store, cluster: &str, force: bool, dry_run: bool) -> Result<(), Error> {
     let locked = store.lock()?;
     let mut nodes = control::status(store)?.into_iter().flat_map(|server| server.nodes);
     if !force && nodes.any(|node| node.cluster == cluster) {
         return Err(Error::Connected(cluster.to_owned()));
+    } else if dry_run {
+        return Ok(());
     }
     locked.forget(cluster)?;
     control::reload(store).map(drop)
@@ -132,18 +131,21 @@ pub struct Signed {
     pub is_served: Result<bool, Error>,
 }
 
-/// Enrolls the cluster whose certificate request is in this file.
-pub fn sign(store: &Store, path: &Path) -> Result<Signed, Error> {
+/// Enrolls the cluster whose certificate request is in this file. `None` after a dry run.
+pub fn sign(store: &Store, path: &Path, dry_run: bool) -> Result<Option<Signed>, Error> {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path);
     file.and_then(|file| file.take(MAX_INPUT).read_to_end(&mut bytes)).map_err(at(path))?;
     let request = request::parse(&bytes).map_err(|error| at(path)(io::Error::other(error)))?;
+    if dry_run {
+        return store.check_new(&request.name).map(|()| None);
+    }
     let (cluster, locked) = (&request.name, store.lock()?);
     store.check_new(cluster)?;
     let certificate = locked.authority()?.certify(cluster, &request)?;
     locked.enroll(cluster, certificate.der())?;
     let is_served = control::reload(store).map(|report| report.is_some());
-    Ok(Signed { cluster: request.name, certificate: certificate.pem(), is_served })
+    Ok(Some(Signed { cluster: request.name, certificate: certificate.pem(), is_served }))
 }
 
 /// Whether the server of the systemd unit runs; `None` if this host is no arbiter.

@@ -22,13 +22,18 @@ pub enum Error {
     Systemd(#[from] io::Error),
 }
 
-/// Opens the start gate of the unit, and starts it. The cluster takes it over when this node joins again.
-pub fn force_start(name: &str) -> Result<UnitName, Error> {
+/// The unit to start; `None` if it runs.
+fn stopped_unit(name: &str) -> Result<Option<UnitName>, Error> {
     if systemd::runs(UNIT) {
         return Err(Error::NodeRunning);
     }
     let unit = UnitName::for_action(name);
+    Ok(systemd::run(&["is-active", "--", unit.as_str()]).is_err().then_some(unit))
+}
+
+/// Opens the start gate of the unit, and starts it. The cluster takes it over when this node joins again.
+fn force_start(unit: &UnitName) -> Result<(), Error> {
     cluster_admin::bus::open_gate(unit.as_str())?;
     systemd::run(&["start", "--", unit.as_str()])?;
-    if systemd::runs(unit.as_str()) { Ok(unit) } else { Err(Error::Inactive(unit)) }
+    if systemd::runs(unit.as_str()) { Ok(()) } else { Err(Error::Inactive(unit.clone())) }
 }

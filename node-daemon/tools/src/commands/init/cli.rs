@@ -4,11 +4,10 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anstream::println;
 use clap::Args;
 use cluster_configuration::settings::default_state;
 use cluster_configuration::{command_name, program};
-use serde_json::json;
+use understudy_policy::change::{ChangeArguments, Output};
 
 use crate::commands::init::{Options, Outcome, init, tolerance};
 use crate::commands::token::{DEFAULT_LIFETIME, cli as token};
@@ -63,9 +62,8 @@ pub(crate) struct HostArguments {
     /// Succeed without a change if this host already is that node of that cluster, even while it is stopped
     #[arg(long)]
     if_needed: bool,
-    /// Print the result as JSON; its field `changed` is false for a repeat
-    #[arg(long)]
-    pub json: bool,
+    #[command(flatten)]
+    pub change: ChangeArguments,
 }
 
 impl HostArguments {
@@ -78,15 +76,24 @@ impl HostArguments {
             state,
             ipc_directory,
             if_needed,
-            ..
+            change: ChangeArguments { dry_run, .. },
         } = self.clone();
-        setup::Options { node, addresses, no_systemd, config, state, ipc_directory, if_needed }
+        setup::Options {
+            node,
+            addresses,
+            no_systemd,
+            config,
+            state,
+            ipc_directory,
+            if_needed,
+            dry_run,
+        }
     }
 }
 
 /// Runs `init`.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    exit(command_name!("init"), || {
+    arguments.host.change.run(command_name!("init"), |out| {
         let mut preshared = Vec::new();
         for path in &arguments.token_file {
             preshared.extend(token::read_file(path)?);
@@ -102,33 +109,31 @@ pub fn run(arguments: &Arguments) -> ExitCode {
             preshared,
             host: arguments.host.options(),
         };
-        let Outcome { node, issued } =
-            init(&options, &mut |event| show(event, arguments.host.json))?;
-        let (tolerance, advice) = tolerance(&options)?;
-        if arguments.host.json {
-            let mut result = json!(node);
-            result["tolerance_seconds"] = json!(tolerance.as_secs_f64());
-            result["tolerance_advice"] = json!(advice);
-            result["tokens"] = json!(issued.unwrap_or_default().tokens);
-            println!("{result:#}");
-        } else if node.changed {
-            println!("Cluster {} is running, with node {}.", options.name, describe(&node));
-            if options.preshared.iter().any(|token| token.is_for_nodes()) {
-                println!("It is in standby until another node has joined.");
-            }
-            println!(
-                "Before it is excluded, {}.",
-                cluster_policy::health::describe_tolerance(tolerance)
-            );
-            advice.inspect(|advice| println!("{advice}"));
-            println!("\n{}\n", fencing_advice());
-            issued.inspect(|issued| token::invite(issued, DEFAULT_LIFETIME, false));
-        } else {
-            println!(
-                "Node {} is already in cluster {}; nothing was changed.",
-                node.node, options.name
-            );
+        let Outcome { node, issued } = init(&options, &mut |event| show(event, out))?;
+        set_node(&node, out);
+        out.set("tokens", issued.as_ref().map_or(&[][..], |issued| &issued.tokens));
+        let name = &options.name;
+        if node.changed && !out.change() {
+            out.result(format!("Would create cluster {name}, with node {}.", describe(&node)));
+            return Ok(());
         }
+        let (tolerance, advice) = tolerance(&options)?;
+        out.set("tolerance_seconds", tolerance.as_secs_f64());
+        out.set("tolerance_advice", &advice);
+        if !node.changed {
+            let node = node.node;
+            out.result(format!("Node {node} is already in cluster {name}; nothing was changed."));
+            return Ok(());
+        }
+        out.result(format!("Cluster {name} is running, with node {}.", describe(&node)));
+        if options.preshared.iter().any(|token| token.is_for_nodes()) {
+            out.line("It is in standby until another node has joined.");
+        }
+        let tolerance = cluster_policy::health::describe_tolerance(tolerance);
+        out.line(format!("Before it is excluded, {tolerance}."));
+        advice.inspect(|advice| out.line(advice));
+        out.line(format!("\n{}\n", fencing_advice()));
+        issued.inspect(|issued| token::invite(issued, DEFAULT_LIFETIME, false, out));
         Ok(())
     })
 }
@@ -148,8 +153,17 @@ pub(crate) fn describe(node: &Node) -> String {
     format!("{} at {}", node.node, addresses.join(" and "))
 }
 
-pub(crate) fn show(event: Event, json: bool) {
-    let step = |text: &str| if json { eprintln!("{text}") } else { println!("{text}") };
+pub(crate) fn set_node(node: &Node, out: &mut Output) {
+    out.set("cluster", &node.cluster);
+    out.set("node", &node.node);
+    out.set("addresses", &node.addresses);
+}
+
+pub(crate) fn show(event: Event, out: &mut Output) {
+    if matches!(event, Event::Resuming | Event::Discarding | Event::Installed(_)) {
+        out.change();
+    }
+    let step = |text: &str| out.line(text);
     let program = program::name();
     match event {
         Event::Resuming => step("Finishing an interrupted join or init."),

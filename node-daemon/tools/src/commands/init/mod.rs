@@ -2,7 +2,7 @@
 
 pub mod cli;
 
-use std::net::{IpAddr, UdpSocket};
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,9 +20,6 @@ pub use crate::setup::Event;
 use crate::setup::files::Journal;
 use crate::setup::host::{DEFAULT_DIRECTORY, Host};
 use crate::setup::{self, Node, addresses, platform, runner};
-
-/// Members ping each listed node every 250 ms, unless the cluster is large.
-const LISTEN_FOR: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub struct Options {
@@ -80,7 +77,9 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
         if host.settings().is_ok_and(|settings| settings.cluster().nodes.len() > 1) {
             return Err(Error::UnfinishedJoin);
         }
-        if host.stored_cib().is_none() {
+        if options.host.dry_run {
+            return Ok(Outcome { node: Node::planned(&host, Some(&options.name)), issued: None });
+        } else if host.stored_cib().is_none() {
             report(Event::Discarding);
             runner::stop_messaging(&host)?;
             journal.undo()?;
@@ -99,11 +98,15 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
         [] => vec![addresses::first()?],
         given => given.to_vec(),
     };
-    if let Some(member) = caller(addresses[0], options.port.unwrap_or(DEFAULT_PORT)) {
+    if let Some(member) = addresses::caller(addresses[0], options.port.unwrap_or(DEFAULT_PORT)) {
         return Err(Error::StillListed(member, host.node.clone()));
     }
-    let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
-    let configuration = configuration(options, &host, &addresses)?;
+    let texts: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+    let configuration = configuration(options, &host, &texts)?;
+    if options.host.dry_run {
+        let node = Node { addresses, ..Node::planned(&host, Some(&options.name)) };
+        return Ok(Outcome { node, issued: None });
+    }
 
     let mut journal = Journal::create(&host.state)?;
     if let Err(error) = install(&host, &mut journal, &configuration, report) {
@@ -117,13 +120,6 @@ pub fn init(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
 pub fn tolerance(options: &Options) -> Result<(Duration, Option<String>), Error> {
     let tolerance = Host::new(&options.host)?.settings()?.cluster().timing.tolerance();
     Ok((tolerance, platform::advice(Path::new("/"), tolerance)))
-}
-
-/// A host that sends to this ring address. If the port cannot be bound, the checks before the start report that.
-fn caller(address: IpAddr, port: u16) -> Option<IpAddr> {
-    let socket = UdpSocket::bind((address, port)).ok()?;
-    socket.set_read_timeout(Some(LISTEN_FOR)).ok()?;
-    Some(socket.recv_from(&mut [0]).ok()?.1.ip())
 }
 
 fn check_tokens(options: &Options) -> Result<(), Error> {

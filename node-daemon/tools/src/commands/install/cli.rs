@@ -1,15 +1,15 @@
 //! `install`: installs or removes the binary and its supporting files.
 
-use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anstream::println;
 use clap::{Args, Command, ValueEnum};
 use clap_complete::Shell;
 use cluster_admin::systemd::UNIT;
-use cluster_configuration::program::{self, LINK};
+use cluster_configuration::command_name;
+use cluster_configuration::program::LINK;
+use understudy_policy::change::{ChangeArguments, Failure, Kind, Output};
 
 use crate::commands::install;
 use crate::commands::install::{Commands, Document, Event, MARK, Options, Outcome, PROGRAM};
@@ -32,9 +32,8 @@ pub struct Arguments {
     /// For the scripts of a package: do everything but write or delete the package's own files
     #[arg(long, conflicts_with = "only")]
     packaged: bool,
-    /// Show the changes without making them
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// Uninstall; configuration, keys and state are kept
     #[arg(long)]
     remove: bool,
@@ -54,21 +53,24 @@ enum Part {
 
 /// Installs or removes; `program` is the command line of this program, and `links` are its other names.
 pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCode {
-    let Arguments { ref root, only, keep_stack, packaged, dry_run, remove } = *arguments;
+    let Arguments { ref root, only, keep_stack, packaged, change, remove } = *arguments;
     let only = only.map(|part| match part {
         Part::Node => install::Part::Node,
         Part::Commands => install::Part::Commands,
         Part::Names => install::Part::Names,
         Part::Remote => install::Part::Remote,
     });
-    let options = Options { root, only, keep_stack, packaged, dry_run, remove };
-    let execute = || -> Result<Outcome, Box<dyn Error>> {
-        Ok(install::install(&options, &commands(program, links, root)?, &mut print_event)?)
-    };
-    execute()
-        .inspect(|outcome| print_outcome(arguments, outcome))
-        .inspect_err(|error| eprintln!("{} install: {error}", program::name()))
-        .map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS)
+    let options = Options { root, only, keep_stack, packaged, dry_run: change.dry_run, remove };
+    change.run(command_name!("install"), |out| {
+        let commands = commands(program, links, root)?;
+        let outcome = install::install(&options, &commands, &mut |event| print_event(event, out));
+        let outcome = outcome.map_err(|error| Failure::new(Kind::Failed, error))?;
+        if outcome.has_changed {
+            out.change();
+        }
+        print_outcome(arguments, &outcome, out);
+        Ok(())
+    })
 }
 
 fn commands(program: Command, links: Vec<Link>, root: &Path) -> io::Result<Commands> {
@@ -112,41 +114,41 @@ fn manual(name: &str, command: &Command, pages: &mut Vec<Document>) -> io::Resul
     command.get_subcommands().filter(visible).try_for_each(|part| manual(name, part, pages))
 }
 
-fn print_event(event: Event) {
+fn print_event(event: Event, out: &Output) {
     match event {
-        Event::NamesKept { stack, reason } => println!(
+        Event::NamesKept { stack, reason } => out.line(format!(
             "{stack} {reason} on this host, so its units keep their names. To change over:
     node-daemon adopt                  # a running cluster; its resources go on
     node-daemon install --only names   # this host alone, while it is stopped"
-        ),
+        )),
         Event::Disabled(unit) => {
-            println!("Disabled {unit}. To start this node at boot, enable {UNIT}.")
+            out.line(format!("Disabled {unit}. To start this node at boot, enable {UNIT}."))
         }
         Event::MessagingNotStarted(error) => eprintln!("node-daemon install: warning: {error}"),
     }
 }
 
-fn print_outcome(arguments: &Arguments, outcome: &Outcome) {
-    let verb = match (arguments.dry_run, arguments.remove) {
+fn print_outcome(arguments: &Arguments, outcome: &Outcome, out: &mut Output) {
+    let verb = match (arguments.change.dry_run, arguments.remove) {
         (true, false) => "Would install",
         (true, true) => "Would remove",
         (false, false) => "Installed",
         (false, true) => "Removed",
     };
-    if arguments.dry_run {
+    if arguments.change.dry_run {
         for path in &outcome.done {
-            println!("{verb} {}", path.display());
+            out.line(format!("{verb} {}", path.display()));
         }
     } else {
-        println!("{verb} {} files.", outcome.done.len());
+        out.result(format!("{verb} {} files.", outcome.done.len()));
     }
     if !outcome.foreign.is_empty() && !arguments.remove {
-        println!(
+        out.line(format!(
             "{} files belong to another package and were not replaced:",
             outcome.foreign.len()
-        );
+        ));
         for path in &outcome.foreign {
-            println!("    {}", path.display());
+            out.line(format!("    {}", path.display()));
         }
     }
     let more = matches!(arguments.only, Some(Part::Commands | Part::Remote));
@@ -154,15 +156,15 @@ fn print_outcome(arguments: &Arguments, outcome: &Outcome) {
         || arguments.keep_stack
         || arguments.packaged
         || arguments.remove
-        || arguments.dry_run
+        || arguments.change.dry_run
         || arguments.root != Path::new("/")
     {
         return;
     }
-    println!("Next, create a cluster with `understudy init`, or join one with `understudy join`.");
-    println!("If this host is configured already:");
-    println!("    understudy check                      # is the configuration right?");
-    println!("    systemctl enable --now {UNIT}     # start this node now and at boot");
+    out.line("Next, create a cluster with `understudy init`, or join one with `understudy join`.");
+    out.line("If this host is configured already:");
+    out.line("    understudy check                      # is the configuration right?");
+    out.line(format!("    systemctl enable --now {UNIT}     # start this node now and at boot"));
 }
 
 #[cfg(test)]

@@ -52,9 +52,22 @@ fn is_program(path: &Path) -> bool {
     identity(path).is_some_and(|own| Some(own) == identity(&path.with_file_name(PROGRAM)))
 }
 
-fn is_current(path: &Path, text: &[u8]) -> bool {
-    path.metadata().is_ok_and(|file| file.mode() & 0o777 == 0o644)
-        && fs::read(path).is_ok_and(|found| found == text)
+/// Whether one of our files is as it would be installed. Such a file is left alone: understudy-compat owns some, and
+/// `rpm --verify` would report a new modification time.
+pub fn is_current(path: &Path, content: &Content) -> bool {
+    let has = |mode, bytes: &[u8]| {
+        path.metadata().is_ok_and(|file| file.mode() & 0o777 == mode)
+            && fs::read(path).is_ok_and(|found| found == bytes)
+    };
+    match content {
+        Content::Link(to) | Content::Obsolete(to) => path.read_link().is_ok_and(|it| it == *to),
+        // If the link were replaced, sbd would no longer recognize the running daemon, and would reset the host.
+        Content::HardLink => is_program(path) || is_executing(path),
+        Content::Text(text) => has(0o644, text),
+        Content::Script(text) => has(0o755, text),
+        Content::Editable(_) | Content::ObsoleteText => path.exists(),
+        Content::Program => fs::read("/proc/self/exe").is_ok_and(|own| has(0o755, &own)),
+    }
 }
 
 /// Whether a process was executed by this path.
@@ -66,14 +79,6 @@ fn is_executing(path: &Path) -> bool {
 /// Replaces a file atomically, so a running node keeps the program that it was started from. Modes do not depend on
 /// the umask.
 pub fn put(path: &Path, content: &Content) -> io::Result<()> {
-    // If the link were replaced, sbd would no longer recognize the running daemon, and would reset the host.
-    if matches!(content, Content::HardLink) && (is_program(path) || is_executing(path)) {
-        return Ok(());
-    }
-    // understudy-compat owns such files, and `rpm --verify` would report a new modification time.
-    if matches!(content, Content::Text(text) if is_current(path, text)) {
-        return Ok(());
-    }
     create_directories(path.parent().unwrap_or(Path::new("/")))?;
     cluster_types::files::remove_leftovers(path)?;
     let (file, program) = (AtomicFile::new(path), path.with_file_name(PROGRAM));
@@ -85,8 +90,8 @@ pub fn put(path: &Path, content: &Content) -> io::Result<()> {
         Content::HardLink => file.create_with(|new| symlink(PROGRAM, new)),
         Content::Text(text) => file.mode(0o644).write(text),
         Content::Script(text) => file.mode(0o755).write(text),
-        Content::Editable(text) if !path.exists() => file.mode(0o644).write(text.as_bytes()),
-        Content::Editable(_) | Content::ObsoleteText => Ok(()),
+        Content::Editable(text) => file.mode(0o644).write(text.as_bytes()),
+        Content::ObsoleteText => Ok(()),
         Content::Program => {
             let mut own = fs::File::open("/proc/self/exe")?;
             file.mode(0o755).write_with(|new| io::copy(&mut own, new).map(drop))

@@ -83,6 +83,8 @@ pub enum Error {
 pub struct Outcome {
     /// The files that were installed or removed, or would be.
     pub done: Vec<PathBuf>,
+    /// Whether any of them differed.
+    pub has_changed: bool,
     /// The files that belong to other packages.
     pub foreign: Vec<PathBuf>,
 }
@@ -253,7 +255,9 @@ fn apply(options: &Options, items: &[Item]) -> Result<Outcome, Error> {
             }
             Found::Nothing if options.remove => {}
             _ => {
-                match (options.dry_run, options.remove) {
+                let changes = options.remove || !files::is_current(&path, &item.content);
+                outcome.has_changed |= changes;
+                match (options.dry_run || !changes, options.remove) {
                     (true, _) => {}
                     (false, true) => fs::remove_file(&path).map_err(named)?,
                     (false, false) => files::put(&path, &item.content).map_err(named)?,

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anstream::println;
 use clap::Args;
 use cluster_configuration::{command_name, program};
+use understudy_policy::change::Output;
 
-use crate::commands::init::cli::{HostArguments, describe, exit, fencing_advice, show};
+use crate::commands::init::cli::{HostArguments, describe, fencing_advice, set_node, show};
 use crate::commands::join::{Contact, Options, Outcome, join};
 use crate::commands::token::cli as token;
 
@@ -33,7 +33,7 @@ pub struct Arguments {
 
 /// Runs `join`.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    exit(command_name!("join"), || {
+    arguments.host.change.run(command_name!("join"), |out| {
         let Arguments { member, host, wait, .. } = arguments;
         let token = match &arguments.token_file {
             Some(path) => token::read_file(path)?.remove(0),
@@ -41,41 +41,46 @@ pub fn run(arguments: &Arguments) -> ExitCode {
         };
         let contact = Contact { member: member.clone(), token, wait: *wait };
         let outcome =
-            join(&Options { contact, host: host.options() }, &mut |event| show(event, host.json))?;
-        match &outcome.node {
-            node if host.json => println!("{:#}", serde_json::json!(node)),
-            node if node.changed => print(&outcome),
-            node => println!(
-                "Node {} is already in the cluster of {member}; nothing was changed.",
-                node.node
-            ),
+            join(&Options { contact, host: host.options() }, &mut |event| show(event, out))?;
+        set_node(&outcome.node, out);
+        let name = &outcome.node.node;
+        if !outcome.node.changed {
+            out.result(format!(
+                "Node {name} is already in the cluster of {member}; nothing was changed."
+            ));
+        } else if out.change() {
+            print(&outcome, out);
+        } else {
+            out.result(format!(
+                "This host would join as {name}. A dry run does not contact {member}."
+            ));
         }
         Ok(())
     })
 }
 
-fn print(Outcome { node, votes, has_fence_device, is_in_standby }: &Outcome) {
+fn print(Outcome { node, votes, has_fence_device, is_in_standby }: &Outcome, out: &mut Output) {
     let (program, name) = (program::name(), &node.node);
     let cluster = node.cluster.as_deref().unwrap_or("without a name");
-    println!("Node {} has joined cluster {cluster}.", describe(node));
+    out.result(format!("Node {} has joined cluster {cluster}.", describe(node)));
     match votes {
-        Some(votes) if votes.flags.two_node => println!(
+        Some(votes) if votes.flags.two_node => out.line(format!(
             "With two nodes, either has quorum alone (two_node), and fencing decides a split brain.\n\
              A third node, or an arbiter (`{program} token --arbiter`), is safer."
-        ),
-        Some(votes) => println!("Quorum now needs {} of {} votes.", votes.quorum, votes.expected),
+        )),
+        Some(votes) => out.line(format!("Quorum now needs {} of {} votes.", votes.quorum, votes.expected)),
         None => {}
     }
     if *is_in_standby {
-        println!(
+        out.line(format!(
             "\nNo fence device covers {name}, so it is in standby. Add one, and run `{program} node online {name}`."
-        );
+        ));
     } else if *has_fence_device {
-        println!(
+        out.line(format!(
             "\nCheck that a fence device covers {name}; `{program} status` warns if none does."
-        );
+        ));
     } else {
-        println!("\n{}", fencing_advice());
+        out.line(format!("\n{}", fencing_advice()));
     }
-    println!("\nTo add another host, use an unused token, or run `{program} token`.");
+    out.line(format!("\nTo add another host, use an unused token, or run `{program} token`."));
 }

@@ -57,6 +57,12 @@ pub struct Outcome {
     pub is_in_standby: bool,
 }
 
+impl Outcome {
+    fn of(node: Node) -> Outcome {
+        Outcome { node, votes: None, has_fence_device: false, is_in_standby: false }
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("failed to end the standby of the first node: {0}; run this command again")]
@@ -106,7 +112,9 @@ impl Contact {
 pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome, Error> {
     let host = Host::new(&options.host)?;
     if let Some(journal) = Journal::resume(&host.state)? {
-        if was_admitted(&host) {
+        if options.host.dry_run {
+            return Ok(Outcome::of(Node::planned(&host, None)));
+        } else if was_admitted(&host) {
             report(Event::Resuming);
             return finish(&host, journal, None, report);
         }
@@ -123,14 +131,13 @@ pub fn join(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome,
         }) {
             return Err(Error::LockedOut(host.cluster_files()));
         }
-        return Ok(Outcome {
-            node: Node::new(&settings, false),
-            votes: None,
-            has_fence_device: false,
-            is_in_standby: false,
-        });
+        return Ok(Outcome::of(Node::new(&settings, false)));
     }
     host.check_vacant()?;
+    // Contact with the member would use up the token.
+    if options.host.dry_run {
+        return Ok(Outcome::of(Node::planned(&host, None)));
+    }
     let mut channel = options.contact.connect(Kind::Node, report)?;
     let offer = apply(&host, &mut channel)?;
     let mut journal = Journal::create(&host.state)?;

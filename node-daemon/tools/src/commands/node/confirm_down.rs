@@ -7,7 +7,7 @@ use cib_model::{Document, Element};
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::goal::Goal;
 use cluster_admin::pipeline::{Error, Events, Options, Outcome, Pipeline};
-use cluster_client::control::{Code, Control, Order, RingReport};
+use cluster_client::control::{Claims, Code, Control, Holder, Order, RingReport, TenureState};
 use policy_engine::status::{Node, NodeKind, NodeState};
 
 /// Between requests to the quorum service.
@@ -26,12 +26,18 @@ pub fn confirm_down(
         let nodes: Vec<Node> =
             names.iter().map(|name| pipeline.node(name)).collect::<Result<_, _>>()?;
         let listed = Vec::from_iter(nodes.iter().map(|it| &*it.name)).join(", ");
-        if !checked_ring(pipeline, control, &nodes)?.quorate {
+        let reached = Outcome::Reached(format!("The cluster goes on without {listed}"));
+        if checked_ring(pipeline, control, &nodes)?.quorate {
+            let claims = control.claims()?;
+            if nodes.iter().all(|node| is_fenced(node, &claims)) {
+                return Ok(reached);
+            }
+        } else {
             pipeline.note(format!("this partition gets quorum without {listed}; do not start a node that cannot reach it"));
         }
         let forecast = pipeline.settle(without(pipeline.status.cib(), &nodes))?;
         pipeline.affects_unless_retried(forecast.changes.iter().map(|it| &*it.resource));
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, true)? {
             return Ok(Outcome::DryRun);
         }
         // Before quorum, so that the DC does not begin to fence the nodes, which could power them on.
@@ -47,8 +53,15 @@ pub fn confirm_down(
                 .map(|it| format!("the DC to record that {} is down", it.subject)))
         })?;
         pipeline.finish(&goal, &forecast)?;
-        Ok(Outcome::Reached(format!("The cluster goes on without {listed}")))
+        Ok(reached)
     })
+}
+
+fn is_fenced(node: &Node, claims: &Claims) -> bool {
+    let is_released = |holder: &Holder| {
+        holder.claims.is_empty() && holder.tenure.is_none_or(|(it, _)| it == TenureState::Fenced)
+    };
+    node.state == NodeState::Offline && claims.holder(&node.name).is_none_or(is_released)
 }
 
 fn confirm(

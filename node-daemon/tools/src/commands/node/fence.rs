@@ -47,7 +47,7 @@ pub fn fence(
             forecast.fenced.push(name.clone());
         }
         pipeline.affects_unless_retried(forecast.changes.iter().map(|it| &*it.resource));
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, true)? {
             return Ok(Outcome::DryRun);
         }
         let control = Control::at(&local_state());

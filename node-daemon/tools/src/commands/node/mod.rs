@@ -80,7 +80,7 @@ pub fn online(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<O
 }
 
 /// Polls for something that an administrator or the network has to bring about.
-fn wait_until(
+pub(crate) fn wait_until(
     goal: &str,
     timeout: Duration,
     options: &Options<'_>,

@@ -62,7 +62,7 @@ pub fn replace(
             &[forecast::Event::NodeJoins(name.clone())],
         )?;
         let forecast = forecast::Forecast::from(joined);
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, true)? {
             return Ok(Outcome::DryRun);
         }
         let changed =

@@ -177,6 +177,9 @@ impl<'a> Plan<'a> {
         file.edited(&plan.edit(link, new.address))?;
         let change = format!("link {link} of {}: {} -> {}", node.name, plan.old, new.address);
         events(Event::Note(change + "; this stops and moves no resource"));
+        if plan.old != new.address || is_only_link && file.links().len() > 1 {
+            events(Event::Changing);
+        }
         Ok(plan)
     }
 

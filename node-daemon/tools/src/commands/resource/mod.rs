@@ -64,7 +64,7 @@ pub fn start(name: &str, options: &Options<'_>, events: Events<'_>) -> Result<Ou
             pipeline.note(format!("the agent of {name} chooses the primary, so the promotion and its effects are not predicted"));
             goals.push(Goal::Promoted(name.to_owned(), None));
         }
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, !edits.is_empty())? {
             return Ok(Outcome::DryRun);
         }
         pipeline.carry_out(&edits.into(), &Goal::All(goals), &forecast)?;
@@ -144,11 +144,12 @@ pub fn cleanup(
         let cleaned = request.preview(&pipeline.status).map_err(|error| {
             name.and_then(|name| pipeline.resource(name).err()).unwrap_or(error.into())
         })?;
+        let changes = cleaned.to_xml() != pipeline.status.cib().to_xml();
         let forecast = pipeline.settle(cleaned)?;
         if refresh || !pipeline.status.failures().is_empty() {
             pipeline.note("the forecast assumes that the probes find each resource as it was before any failure");
         }
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, changes)? {
             return Ok(Outcome::DryRun);
         }
         let mut erased = pipeline.cluster.cleanup(request)?;

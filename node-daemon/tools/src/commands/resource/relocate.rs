@@ -7,6 +7,7 @@ use cib_model::settings::Settings;
 use cib_text::without_number;
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::goal::{Goal, final_status, is_promotable, places};
+use cluster_admin::pipeline::settings::Change;
 use cluster_admin::pipeline::{Error, Events, Options, Outcome, Pipeline};
 use cluster_client::edit::{self, Edit, location};
 use cluster_client::{Cleanup, Constraint};
@@ -57,7 +58,9 @@ pub fn relocate(
                 plan.failed.join(", ")
             ));
         }
-        if !pipeline.announce(&forecast)? {
+        let release = Change::from(plan.release(pipeline, pin));
+        let changes = from != to || release.has_effect_on(pipeline.status.cib());
+        if !pipeline.announce(&forecast, changes)? {
             return Ok(Outcome::DryRun);
         }
         let earlier = moves(pipeline, id);

@@ -74,7 +74,7 @@ pub fn restart(
             pipeline.note(format!("the agent of {id} may choose another primary"));
         }
         let forecast = policy_engine::forecast::Forecast::from(stopped.followed_by(started));
-        if !pipeline.announce(&forecast)? {
+        if !pipeline.announce(&forecast, true)? {
             return Ok(Outcome::DryRun);
         }
         temporary::scope(pipeline, &id, &own, end, |pipeline| {

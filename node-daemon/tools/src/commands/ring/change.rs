@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
 
 use cluster_admin::calls;
 use cluster_admin::calls::ring_files::Change;
+use cluster_configuration::DEFAULT_PORT;
 use cluster_configuration::edit::{Document, Edit};
 use cpg::security::{Cipher, Key};
 
@@ -32,13 +32,6 @@ pub enum Request {
         force: bool,
     },
     Edit(Edit),
-}
-
-#[derive(Debug)]
-pub struct Options {
-    pub state: PathBuf,
-    pub request: Request,
-    pub dry_run: bool,
 }
 
 #[derive(Debug)]
@@ -85,12 +78,29 @@ pub enum Difference {
     },
 }
 
-/// Makes the change on all nodes or on none.
-pub fn change(options: &Options, report: &mut dyn FnMut(Event)) -> Result<Outcome, Error> {
-    Ring::open(&options.state)?.change(&options.request, options.dry_run, report)
-}
-
 impl Ring {
+    /// Whether all members have what is requested, in their files and in effect.
+    pub(crate) fn has(&self, request: &Request) -> Result<bool, Cause> {
+        let is_met = |file: &Document| {
+            let edit = match request {
+                Request::RotateKey | Request::Edit(Edit::Version) => return false,
+                Request::AddLink { addresses, link, port } => {
+                    let mut links = file.links().into_iter();
+                    return links
+                        .any(|it| link.unwrap_or(it) == it && is_link(file, it, addresses, *port));
+                }
+                Request::Edit(Edit::RemoveLink(link)) => return !file.links().contains(link),
+                Request::Edit(Edit::RemoveDevice) => return !file.has_device(),
+                Request::SetToken { milliseconds, .. } => &Edit::SetToken(*milliseconds),
+                Request::Edit(edit) => edit,
+            };
+            let settings_after = |edit| file.edited(edit).map(|file| settings(&file));
+            settings_after(edit).is_ok_and(|new| Ok(new) == settings_after(&Edit::Version))
+        };
+        Ok(is_met(&self.file) && self.has_in_effect(&self.file) && self.files()?.iter().all(is_met))
+    }
+
+    /// Makes the change on all nodes or on none.
     pub(crate) fn change(
         &self,
         request: &Request,
@@ -134,6 +144,17 @@ fn revoke_tokens(
         }
     }
     Ok(())
+}
+
+fn is_link(file: &Document, link: u8, addresses: &[(String, String)], port: Option<u16>) -> bool {
+    let has_address = |(node, address): &(String, String)| {
+        file.node(node).is_ok_and(|node| node.addresses.get(&link) == Some(address))
+    };
+    let own_port = file.map().number(&format!("totem.interface.{link}.mcastport"));
+    let own_port = own_port.unwrap_or(u64::from(DEFAULT_PORT) + u64::from(link));
+    addresses.len() == file.nodes().len()
+        && addresses.iter().all(has_address)
+        && port.is_none_or(|port| own_port == u64::from(port))
 }
 
 fn new_link(

@@ -15,7 +15,7 @@ use cluster_admin::calls::sealing;
 use cluster_client::control::{self, Answer, Code, Control, RingReport, StagedOrder};
 use cluster_configuration::edit::{Document, Edit, EditError, Node};
 
-pub use self::change::{Difference, Options, Outcome, Request, change};
+pub use self::change::{Difference, Outcome, Request};
 use cluster_admin::calls;
 use cluster_admin::calls::ring_files::{Discard, KeyId, Read, Stage};
 pub(crate) use cluster_admin::calls::sealing::Recipient;
@@ -194,6 +194,17 @@ impl Ring {
     fn read(&self, nodes: &[u32]) -> Result<Vec<Document>, Cause> {
         let parse = |text: &String| Document::parse(text.as_bytes()).map_err(Cause::Edit);
         self.ask(nodes, &Read)?.iter().map(parse).collect()
+    }
+
+    /// Whether the running node has the settings of this file, apart from those that need a restart.
+    pub fn has_in_effect(&self, file: &Document) -> bool {
+        let in_effect = self.report.map.iter().map(|(key, _, value)| (&**key, &**value)).collect();
+        cluster_configuration::drift::compare(file.map(), &in_effect).0.is_empty()
+    }
+
+    /// The files of the members.
+    fn files(&self) -> Result<Vec<Document>, Cause> {
+        self.read(self.report.ring.as_ref().map_or(&[self.report.node][..], |ring| &ring.members))
     }
 
     /// The id of the local node's key; `None` if its file turns encryption off.

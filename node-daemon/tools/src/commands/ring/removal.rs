@@ -43,6 +43,8 @@ pub struct Options {
 
 #[derive(Debug)]
 pub enum Event {
+    /// The cluster has no node of this name or id.
+    Unknown(String),
     ShuttingDown(String),
     Changed(Outcome),
     /// The node keeps its `corosync.conf`.
@@ -59,12 +61,19 @@ pub enum Event {
     },
 }
 
-pub fn remove(options: &Options, report: &mut dyn FnMut(Event)) -> Result<(), Error> {
+/// Returns whether the cluster had any of the nodes.
+pub fn remove(options: &Options, report: &mut dyn FnMut(Event)) -> Result<bool, Error> {
     let ring = Ring::open(&options.state)?;
     let cluster = Cluster::at(options.place.clone()).with_name("ring");
     let status = quorate_status(&ring, &cluster)?;
     let (nodes, mut names) = resolve(&ring, &status, &options.nodes)?;
     names.extend(nodes.iter().map(|node| node.name.clone()));
+    for label in &options.nodes {
+        if ring.node(label).is_err() && status.node(label).is_none() {
+            report(Event::Unknown(label.clone()));
+        }
+    }
+    let is_found = !names.is_empty();
     for name in &names {
         check_clean(
             &status,
@@ -85,7 +94,7 @@ pub fn remove(options: &Options, report: &mut dyn FnMut(Event)) -> Result<(), Er
             report(Event::StillNamed { node, ids });
         }
     }
-    Ok(())
+    Ok(is_found)
 }
 
 pub(crate) fn quorate_status(ring: &Ring, cluster: &Cluster) -> Result<Status, Cause> {
@@ -145,6 +154,7 @@ fn resolve(
                 nodes.push(node);
             }
             (Err(_), Some(node)) => drop(left_over.insert(node.name.clone())),
+            (Err(_), None) if status.node(label).is_none() => {}
             (Err(error), None) => return Err(refused(error)),
         }
     }

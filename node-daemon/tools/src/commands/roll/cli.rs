@@ -1,16 +1,16 @@
 //! `roll`: drains one node after the other, runs a command on it, and waits until it is back.
 
-use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use anstream::{eprintln, println};
+use anstream::eprintln;
 use clap::{ArgGroup, Args};
 use cluster_admin::calls::CallError;
-use cluster_configuration::program;
+use cluster_configuration::{command_name, program};
 use policy_engine::forecast::Change;
+use understudy_policy::change::{ChangeArguments, Failure, Kind, Output};
 
 use crate::arguments::{DurationError, StateDirectory, duration};
 use crate::commands::roll;
@@ -29,9 +29,8 @@ pub struct Arguments {
     /// The command and its arguments; a single word is a line for /bin/sh
     #[arg(last = true, required_unless_present_any = ["status", "resume", "abort", "serve"])]
     command: Vec<String>,
-    /// Check and show the plan, and change nothing
-    #[arg(long, group = "new")]
-    dry_run: bool,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// Roll only these nodes
     #[arg(long, value_name = "NODE", value_delimiter = ',', group = "new")]
     node: Vec<String>,
@@ -85,41 +84,47 @@ fn seconds(text: &str) -> Result<u64, DurationError> {
 /// Runs `roll`.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let state = &arguments.state;
-    let result = match arguments {
-        Arguments { serve: Some(task), .. } => roll::serve(state, task, &mut print_event),
-        Arguments { status: true, .. } => match status(state) {
-            Ok(false) => return ExitCode::FAILURE,
-            result => result.map(drop),
-        },
-        Arguments { abort: true, .. } => abort(state),
-        _ => start_or_resume(arguments),
-    };
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    print_error("roll", error);
-    ExitCode::FAILURE
+    arguments.change.run(command_name!("roll"), |out| match arguments {
+        Arguments { serve: Some(task), .. } => {
+            roll::serve(state, task, &mut |event| print_event(event, out)).map_err(failure)
+        }
+        Arguments { status: true, .. } => status(state, out),
+        Arguments { abort: true, .. } | Arguments { resume: true, .. }
+            if matches!(roll::store::load(), Ok(None)) =>
+        {
+            out.result("No roll is unfinished. Nothing was changed.");
+            Ok(())
+        }
+        Arguments { abort: true, .. } => abort(state, out).map_err(failure),
+        _ => start_or_resume(arguments, out).map_err(failure),
+    })
 }
 
-fn print_error(command: &str, error: Error) {
-    eprintln!("{} {command}: {error}", program::name());
+/// Adds the next steps to an error.
+fn failure(error: Error) -> Failure {
+    let mut failure = Failure::from(&error);
     if let Error::DriverLost { node, record } = &error
         && let Some(method) = record.current().and_then(|step| step.tests.first())
     {
-        eprintln!("If {node} has lost power, then {method} has fenced the wrong node.");
+        failure.message +=
+            &format!("\nIf {node} has lost power, then {method} has fenced the wrong node.");
     }
     if let Error::AnotherRoll(record) | Error::Stopped(record) | Error::DriverLost { record, .. } =
         error
     {
-        eprintln!("{}", advice(&record));
+        failure.message += &format!("\n{}", advice(&record));
     }
+    failure
 }
 
-/// Runs `drill --fence`. Returns whether every test has passed, or `None` if none was begun.
+/// Runs `drill --fence`. A failure before the first test is a refusal.
 pub(crate) fn prove_fencing(
     state: &Path,
     nodes: &[String],
     allow_stop: &[String],
     yes: bool,
-) -> Option<bool> {
+    out: &mut Output,
+) -> Result<(), Failure> {
     let options = Options {
         state,
         command: &[],
@@ -132,19 +137,25 @@ pub(crate) fn prove_fencing(
         command_timeout: None,
         boot_timeout: None,
     };
-    let plan = roll::plan_fencing(&options).map_err(|error| print_error("drill", error)).ok()?;
-    print_plan(&plan);
-    println!("A device that is aimed at the wrong node takes that node down, with its resources.");
-    if !yes && !understudy_policy::interrupt::confirm("Fence these nodes, one after the other?") {
-        eprintln!("Nothing was changed. Use --yes to go on without this question.");
-        return None;
+    let plan = roll::plan_fencing(&options).map_err(failure);
+    let plan = plan.map_err(|failure| Failure { kind: Some(Kind::Refused), ..failure })?;
+    print_plan(&plan, out);
+    out.line("A device that is aimed at the wrong node takes that node down, with its resources.");
+    if !out.change() {
+        out.result("Nothing was changed.");
+        return Ok(());
+    } else if !yes
+        && !understudy_policy::interrupt::confirm("Fence these nodes, one after the other?")
+    {
+        let message = "Nothing was changed. Use --yes to go on without this question.";
+        return Err(Failure::new(Kind::Refused, message));
     }
-    let started = interruption().and_then(|it| roll::start(&options, plan, &it, &mut print_event));
-    let passed = started.map_err(|error| print_error("drill", error)).is_ok();
-    if passed {
-        println!("Each test has fenced its node, and no other.");
-    }
-    Some(passed)
+    let start = |it: Arc<AtomicBool>| {
+        roll::start(&options, plan, &it, &mut |event| print_event(event, out))
+    };
+    interruption().and_then(start).map_err(failure)?;
+    out.result("Each test has fenced its node, and no other.");
+    Ok(())
 }
 
 fn interruption() -> Result<Arc<AtomicBool>, Error> {
@@ -153,7 +164,7 @@ fn interruption() -> Result<Arc<AtomicBool>, Error> {
     Ok(interrupted)
 }
 
-fn start_or_resume(arguments: &Arguments) -> Result<(), Error> {
+fn start_or_resume(arguments: &Arguments, out: &mut Output) -> Result<(), Error> {
     let options = Options {
         state: &arguments.state,
         command: &arguments.command,
@@ -166,57 +177,71 @@ fn start_or_resume(arguments: &Arguments) -> Result<(), Error> {
         command_timeout: arguments.command_timeout,
         boot_timeout: arguments.boot_timeout,
     };
-    let plan = (!arguments.resume).then(|| roll::plan(&options).inspect(print_plan)).transpose()?;
-    if arguments.dry_run {
+    let plan = (!arguments.resume).then(|| roll::plan(&options)).transpose()?;
+    plan.as_ref().inspect(|plan| print_plan(plan, out));
+    if !out.change() {
+        out.result("Nothing was changed.");
         return Ok(());
     }
     let interrupted = interruption()?;
-    let resume = |how| roll::resume(&options, how, &interrupted, &mut print_event);
+    let on_event = &mut |event| print_event(event, out);
     let record = match plan {
-        Some(plan) => roll::start(&options, plan, &interrupted, &mut print_event),
-        None if arguments.retry => resume(Resume::Retry),
-        None if arguments.skip => resume(Resume::Skip),
-        None => resume(Resume::Continue),
+        Some(plan) => roll::start(&options, plan, &interrupted, on_event),
+        None if arguments.retry => roll::resume(&options, Resume::Retry, &interrupted, on_event),
+        None if arguments.skip => roll::resume(&options, Resume::Skip, &interrupted, on_event),
+        None => roll::resume(&options, Resume::Continue, &interrupted, on_event),
     };
-    record.map(|record| println!("Roll {}.", record.summary()))
+    record.map(|record| out.result(format!("Roll {}.", record.summary())))
 }
 
-fn abort(state: &Path) -> Result<(), Error> {
+fn abort(state: &Path, out: &mut Output) -> Result<(), Error> {
     let program = program::name();
-    let Some(last) = roll::abort(state, &mut print_event)? else {
-        println!("Removed an invalid record. `{program} status` shows nodes that stay in standby.");
+    if !out.change() {
+        out.result("Would end the unfinished roll.");
+        return Ok(());
+    }
+    let Some(last) = roll::abort(state, &mut |event| print_event(event, out))? else {
+        out.result(format!(
+            "Removed an invalid record. `{program} status` shows nodes that stay in standby."
+        ));
         return Ok(());
     };
-    println!("Roll {}.", last.summary());
+    out.result(format!("Roll {}.", last.summary()));
     if let Some(Step { node, standby: Some(_), .. }) = last.current() {
-        println!(
+        out.line(format!(
             "{node} stays in standby, because it is down or its command may still take it down. Later:"
-        );
-        println!("    {program} node online {node}");
+        ));
+        out.line(format!("    {program} node online {node}"));
     }
     Ok(())
 }
 
-/// Returns false if the roll has neither finished nor is in progress.
-fn status(state: &Path) -> Result<bool, Error> {
-    let Some(Status { record, driver: waiting }) = roll::status(state, &mut print_event)? else {
-        println!("No roll has run.");
-        return Ok(true);
+/// Fails if the roll has neither finished nor is in progress.
+fn status(state: &Path, out: &mut Output) -> Result<(), Failure> {
+    let status = roll::status(state, &mut |event| print_event(event, out)).map_err(failure)?;
+    let Some(Status { record, driver: waiting }) = status else {
+        out.result("No roll has run.");
+        return Ok(());
     };
-    println!("Roll {}", record.summary());
-    match &record.state {
-        State::Running(driver) => match waiting.as_deref() {
-            Some("") => println!("{} drives it.", driver.node),
-            Some(reason) => println!("{} drives it, and waits: {reason}", driver.node),
-            None => println!("Its driver on {} does not run.\n{}", driver.node, advice(&record)),
-        },
-        State::Stopped(_) => println!("{}", advice(&record)),
-        State::Finished | State::Aborted => {}
+    out.result(format!("Roll {}", record.summary()));
+    match (&record.state, waiting.as_deref()) {
+        (State::Running(driver), Some("")) => out.line(format!("{} drives it.", driver.node)),
+        (State::Running(driver), Some(reason)) => {
+            out.line(format!("{} drives it, and waits: {reason}", driver.node))
+        }
+        (State::Running(driver), None) => {
+            out.line(format!("Its driver on {} does not run.\n{}", driver.node, advice(&record)))
+        }
+        (State::Stopped(_), _) => out.line(advice(&record)),
+        (State::Finished | State::Aborted, _) => {}
     }
-    Ok(waiting.is_some() || record.state == State::Finished)
+    match waiting.is_some() || record.state == State::Finished {
+        true => Ok(()),
+        false => Err(Failure::new(Kind::Failed, "the roll is neither finished nor in progress")),
+    }
 }
 
-fn print_event(event: Event) {
+fn print_event(event: Event, out: &Output) {
     let line = match event {
         Event::Step { step, report } => {
             let standby = if step.standby.is_some() { ", in standby" } else { "" };
@@ -235,8 +260,7 @@ fn print_event(event: Event) {
             return eprintln!("failed to store the result on {node}: {error}");
         }
     };
-    // The roll goes on if the terminal is gone.
-    let _ = writeln!(anstream::stdout(), "{line}");
+    out.line(line);
 }
 
 /// Such as ` (exit status 0, rebooted)`.
@@ -256,29 +280,29 @@ fn exit_reason(report: Option<Result<Report, CallError>>) -> String {
     format!(" ({reason}{})", if report.rebooted { ", rebooted" } else { "" })
 }
 
-fn print_plan(plan: &Plan) {
+fn print_plan(plan: &Plan, out: &Output) {
     let Plan { steps, remote_nodes, includes_local_node, .. } = plan;
     let listed = |changes: &[Change]| match changes {
         [] => "no changes".to_owned(),
         _ => changes.iter().map(Change::to_string).collect::<Vec<_>>().join(", "),
     };
     for (index, step) in steps.iter().enumerate() {
-        println!("{}. {}", index + 1, step.node);
-        println!("   drain:  {}", listed(&step.on_drain));
-        plan.tests(&step.node).for_each(|method| println!("   fence:  by {method}"));
-        println!("   return: {}", listed(&step.on_return));
+        out.line(format!("{}. {}", index + 1, step.node));
+        out.line(format!("   drain:  {}", listed(&step.on_drain)));
+        plan.tests(&step.node).for_each(|method| out.line(format!("   fence:  by {method}")));
+        out.line(format!("   return: {}", listed(&step.on_return)));
     }
     if !remote_nodes.is_empty() {
-        println!(
+        out.line(format!(
             "The command does not run on remote and guest nodes: {}.",
             remote_nodes.join(", ")
-        );
+        ));
     }
     if *includes_local_node {
         let name = program::name();
-        println!(
+        out.line(format!(
             "The roll goes on if this session ends; `{name} roll --status` on any node shows it."
-        );
+        ));
     }
 }
 

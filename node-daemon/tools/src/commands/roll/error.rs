@@ -3,8 +3,8 @@
 use std::io;
 
 use cluster_admin::calls::CallError;
-use cluster_policy::health::ROLL_RECORD;
 use cluster_client::cib::CibError;
+use cluster_policy::health::ROLL_RECORD;
 use cluster_types::files::FileError;
 use policy_engine::forecast::{self, End};
 

@@ -34,6 +34,8 @@ impl Call for Findings {
 
 fn shortened(Finding { severity, code, subject, title, reason, .. }: &Finding) -> Value {
     let [subject, title, reason] = [(subject, MAX_TITLE), (title, MAX_TITLE), (reason, MAX_REASON)]
-        .map(|(text, limit)| text[..text.floor_char_boundary(limit)].replace(char::is_control, " "));
+        .map(|(text, limit)| {
+            text[..text.floor_char_boundary(limit)].replace(char::is_control, " ")
+        });
     json!({ "severity": severity, "code": code, "subject": subject, "title": title, "reason": reason })
 }

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use cib_model::{Document, schema};
-use cluster_admin::processes;
+use cluster_admin::watchdog::inspect::Inspect;
+use cluster_admin::{calls, processes, watchdog};
 use cluster_client::cib::{Cib, CibError, with_schema};
 use cluster_client::control::{self, Control, Failure, RingReport};
 use cluster_client::fencer::Fencer;
@@ -140,8 +141,17 @@ fn of_node(options: &Options, cib: Option<Document>) -> Facts {
         let timeout = armed
             .and_then(|(pid, watchdog)| processes::watchdog_timeout(options.state, pid, watchdog));
         facts.least_watchdog_wait = timeout.map(fencing::watchdog::least_wait);
+        facts.needed_watchdog_timeout = needed_watchdog_timeout(options.state, &report);
     }
     facts
+}
+
+/// An arbiter that is added later needs a longer timeout than `watchdog on` has chosen. Only root can ask.
+fn needed_watchdog_timeout(state: &Path, report: &RingReport) -> Option<Duration> {
+    let armed = watchdog::Host::new(state, &Place::from_environment()).record().settings()?;
+    let (node, request) = (report.node.to_string(), Inspect { wanted: None });
+    let found = calls::ask(state, &node, &request, Duration::from_secs(1)).ok()?;
+    (found.fixed.is_none() && armed.timeout < found.least_timeout).then_some(found.least_timeout)
 }
 
 fn probe<T>(result: io::Result<T>) -> Probe<T> {

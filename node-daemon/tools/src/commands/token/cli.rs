@@ -3,15 +3,16 @@
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anstream::println;
 use clap::Args;
 use clap::builder::RangedI64ValueParser;
-use cluster_admin::calls::tokens::Issued;
+use cluster_admin::calls::tokens::{self, Issued};
 use cluster_configuration::{DEFAULT_PORT, command_name, program};
+use understudy_policy::change::{ChangeArguments, Output};
 
 use crate::arguments::{StateDirectory, duration_in};
 use crate::commands::token;
@@ -46,6 +47,8 @@ pub struct Arguments {
     revoke: bool,
     #[command(flatten)]
     state: StateDirectory,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// Run the listener in the foreground
     #[arg(long, hide = true)]
     listen: bool,
@@ -80,45 +83,67 @@ pub(crate) fn log(line: &str) {
 
 /// Runs `token`.
 pub fn run(arguments: &Arguments) -> ExitCode {
-    crate::commands::init::cli::exit(command_name!("token"), || {
+    arguments.change.run(command_name!("token"), |out| {
         let Arguments { count, arbiter, ref state, .. } = *arguments;
         let lifetime = arguments.valid_for.unwrap_or(DEFAULT_LIFETIME);
         if arguments.listen {
             token::listen(state, log)?;
+        } else if arguments.revoke && out.is_dry_run() {
+            // The listener exits with its last token.
+            let has_tokens = UnixStream::connect(tokens::socket_of(state)).is_ok();
+            has_tokens.then(|| out.change());
+            out.result(if has_tokens { "Would revoke the tokens." } else { "No token is valid." });
         } else if arguments.revoke {
-            println!("Revoked {} token(s).", cluster_admin::calls::tokens::revoke(state)?);
+            let revoked = tokens::revoke(state)?;
+            (revoked > 0).then(|| out.change());
+            out.result(format!("Revoked {revoked} token(s)."));
         } else if arguments.generate {
-            println!("{}", Token::generate(arguments.port, lifetime, count, arbiter)?.reveal());
+            print(&[Token::generate(arguments.port, lifetime, count, arbiter)?.reveal()], out);
         } else {
+            let member = Member::new(state)?;
+            if !out.change() {
+                out.result(format!("Would issue {count} token(s)."));
+                return Ok(());
+            }
             let scope = if arbiter { Scope::Arbiter } else { Scope::Any };
-            let issued = Member::new(state)?.issue(count, lifetime, scope)?;
-            match arguments.quiet {
-                true => println!("{}", issued.tokens.join("\n")),
-                false => invite(&issued, lifetime, arbiter),
+            let issued = member.issue(count, lifetime, scope)?;
+            match arguments.quiet || out.is_json() {
+                true => print(&issued.tokens, out),
+                false => invite(&issued, lifetime, arbiter, out),
             }
         }
         Ok(())
     })
 }
 
-/// Prints a command line for each further host.
-pub(crate) fn invite(issued: &Issued, lifetime: Duration, is_for_arbiter: bool) {
+fn print(tokens: &[String], out: &mut Output) {
+    out.set("tokens", tokens);
+    if !out.is_json() {
+        out.line(tokens.join("\n"));
+    }
+}
+
+/// Prints a command line for each further host. With `--json` it does not, because standard error is often logged.
+pub(crate) fn invite(issued: &Issued, lifetime: Duration, is_for_arbiter: bool, out: &Output) {
+    if out.is_json() {
+        return;
+    }
     let (Issued { address, port, tokens, .. }, program) = (issued, program::name());
     let (heading, command) = match tokens.len() {
         _ if is_for_arbiter => ("To add an arbiter, run this on it", "arbiter --join"),
         1 => ("To add a node, run this on it", "join"),
         _ => ("To add nodes, run one of these lines on each", "join"),
     };
-    println!("{heading}:\n");
-    tokens.iter().for_each(|token| println!("    {program} {command} {address} {token}"));
+    out.line(format!("{heading}:\n"));
+    tokens.iter().for_each(|token| out.line(format!("    {program} {command} {address} {token}")));
     let time = match lifetime.as_secs() {
         seconds if seconds % 60 == 0 => format!("{} min", seconds / 60),
         seconds => format!("{seconds} s"),
     };
-    println!("\nA token works once, within {time}, over TCP port {port}. Keep it secret.");
+    out.line(format!("\nA token works once, within {time}, over TCP port {port}. Keep it secret."));
     if !is_for_arbiter {
-        println!(
+        out.line(format!(
             "It gives the cluster's key. `{program} token` prints more, and `{program} token --arbiter` one for an arbiter."
-        );
+        ));
     }
 }

@@ -7,19 +7,24 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use cluster_configuration::program;
+use cluster_configuration::{command_name, program};
 use cluster_policy::drill::{Report, Verdict};
+use understudy_policy::change::{ChangeArguments, Failure, Kind};
 
 use crate::arguments::{StateDirectory, duration_in};
 use crate::commands::drill;
 use crate::commands::drill::{Event, Options};
+use crate::commands::roll::cli::prove_fencing;
 
 /// Options of `drill`.
 #[derive(Debug, Clone, Args)]
+#[command(
+    mut_arg("json", |it| it.help("Print the result as JSON")),
+    mut_arg("dry_run", |it| it.requires("fence").help("With --fence: show the tests, and run none"))
+)]
 pub struct Arguments {
-    /// Print the result as one line of JSON
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    change: ChangeArguments,
     /// Print the result of the last drill instead of running one
     #[arg(long, conflicts_with_all = ["skip", "timeout"])]
     last: bool,
@@ -30,7 +35,7 @@ pub struct Arguments {
     #[arg(long, value_name = "DURATION", value_parser = duration_in(Duration::from_secs(1)..=Duration::from_secs(120)))]
     timeout: Option<Duration>,
     /// Prove fencing: drain one node after the other, and really fence it by each device and by its watchdog
-    #[arg(long, conflicts_with_all = ["json", "last", "skip", "timeout"])]
+    #[arg(long, conflicts_with_all = ["last", "skip", "timeout"])]
     fence: bool,
     /// With --fence: test only these nodes
     #[arg(long, value_name = "NODE", value_delimiter = ',', requires = "fence")]
@@ -52,17 +57,16 @@ const NO_RESULT: u8 = crate::commands::status::cli::USAGE;
 pub fn run(arguments: &Arguments) -> ExitCode {
     let Arguments { ref state, ref skip, timeout, .. } = *arguments;
     if arguments.fence {
-        let passed = crate::commands::roll::cli::prove_fencing(
-            state,
-            &arguments.node,
-            &arguments.allow_stop,
-            arguments.yes,
-        );
-        if passed.is_some() {
-            // `status` shows the stored result. After a failed test, the cluster may be unable to answer.
-            let _ = drill::drill(&Options { state, skip, timeout }, &mut drop);
-        }
-        return ExitCode::from(passed.map_or(NO_RESULT, |passed| if passed { 0 } else { 2 }));
+        let Arguments { node, allow_stop, yes, change, .. } = arguments;
+        return change.run(command_name!("drill"), |out| {
+            let result = prove_fencing(state, node, allow_stop, *yes, out);
+            let is_refused = result.as_ref().is_err_and(|it| it.kind == Some(Kind::Refused));
+            if !is_refused && !change.dry_run {
+                // `status` shows the stored result. After a failed test, the cluster may be unable to answer.
+                let _ = drill::drill(&Options { state, skip, timeout }, &mut drop);
+            }
+            result.map_err(|it| Failure { status: if is_refused { NO_RESULT } else { 2 }, ..it })
+        });
     }
     let warn = |text: String| eprintln!("{} drill: {text}", program::name());
     let report = match arguments.last {
@@ -75,7 +79,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     let Ok(report) = report.inspect_err(|error| warn(error.to_string())) else {
         return ExitCode::from(NO_RESULT);
     };
-    ExitCode::from(match (print(&report, arguments.json), report.verdict) {
+    ExitCode::from(match (print(&report, arguments.change.json), report.verdict) {
         (Err(error), _) if error.kind() != io::ErrorKind::BrokenPipe => {
             warn(format!("failed to write the result: {error}"));
             NO_RESULT

@@ -62,7 +62,10 @@ fn failure(failure: &Failure) -> Vec<Row> {
         .findings
         .iter()
         .any(|it| (it.check, it.verdict) == (Check::Quorum, Verdict::WouldFail));
-    rows.extend(failure.takeovers.iter().filter(|_| !lacks_quorum).flat_map(takeover));
+    // The members of a group then follow the order in which they start.
+    let mut takeovers = Vec::from_iter(failure.takeovers.iter().filter(|_| !lacks_quorum));
+    takeovers.sort_by_key(|it| it.duration.as_ref().map(|time| (time.seconds * 1000.0) as u64));
+    rows.extend(takeovers.into_iter().flat_map(takeover));
     if let (true, Some(duration)) = (failure.takeovers.is_empty(), &failure.duration) {
         rows.push(vec!["nothing moves".into(), about(duration), parts(duration)]);
     }

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use anstream::println;
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use cluster_client::control::Control;
 use cluster_configuration::edit::Edit;
 use cluster_configuration::program;
+use understudy_policy::change::{Failure, Kind, Output};
 
 use crate::commands::arbiter::REVOKE_CERTIFICATE;
 use crate::commands::ring;
-use crate::commands::ring::{Difference, Outcome, Request, removal};
+use crate::commands::ring::{Difference, Outcome, Request, Ring, removal};
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum Command {
@@ -22,8 +22,6 @@ pub(crate) enum Command {
         /// Go on although a resource would stay stopped, or an offline node may still run one or could have quorum
         #[arg(long)]
         force: bool,
-        #[command(flatten)]
-        options: Options,
     },
     /// Add a link on all nodes
     AddLink {
@@ -36,21 +34,14 @@ pub(crate) enum Command {
         /// UDP port (default: 5405 plus the link's number)
         #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
         port: Option<u16>,
-        #[command(flatten)]
-        options: Options,
     },
     /// Remove a link on all nodes; another link must work between all of them
     RemoveLink {
         /// Number of the link
         link: u8,
-        #[command(flatten)]
-        options: Options,
     },
     /// Replace the ring's encryption key on all nodes, and revoke their join tokens
-    RotateKey {
-        #[command(flatten)]
-        options: Options,
-    },
+    RotateKey,
     /// Set the token timeout on all nodes
     SetToken {
         /// New totem.token, such as 5s; a bare number is milliseconds. Each node beyond two adds totem.token_coefficient to it
@@ -59,29 +50,15 @@ pub(crate) enum Command {
         /// Go on although a node warns, for example that its watchdog may expire first
         #[arg(long)]
         force: bool,
-        #[command(flatten)]
-        options: Options,
     },
     /// Choose whether a silent node is excluded after the token timeout alone, on all nodes
     SetFastExclusion {
         /// With no, the nodes also wait for totem.consensus, as corosync does; yes removes that key
         #[arg(value_parser = ["yes", "no"])]
         value: String,
-        #[command(flatten)]
-        options: Options,
     },
     /// Remove the quorum device on all nodes
-    RemoveDevice {
-        #[command(flatten)]
-        options: Options,
-    },
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Args)]
-pub(crate) struct Options {
-    /// Only validate and show the changes
-    #[arg(long)]
-    pub dry_run: bool,
+    RemoveDevice,
 }
 
 fn address(text: &str) -> Result<(String, String), String> {
@@ -89,86 +66,101 @@ fn address(text: &str) -> Result<(String, String), String> {
     Ok((node.to_owned(), address.to_owned()))
 }
 
-/// Runs a command, and returns its exit status.
-pub(crate) fn run(state: &Path, command: &Command) -> u8 {
-    let report = |error: &ring::Error| eprintln!("{} ring: {error}", program::name());
-    execute(state, command.clone()).inspect_err(report).map_or(1, |()| 0)
+pub(crate) fn run(state: &Path, command: Command, out: &mut Output) -> Result<(), Failure> {
+    execute(state, command, out).map_err(|error| match error.is_in_doubt() {
+        true => {
+            out.change();
+            error.into()
+        }
+        false => Failure::new(Kind::Refused, error),
+    })
 }
 
-fn execute(state: &Path, command: Command) -> Result<(), ring::Error> {
-    let removes_device = matches!(command, Command::RemoveDevice { .. });
+fn execute(state: &Path, command: Command, out: &mut Output) -> Result<(), ring::Error> {
+    let removes_device = command == Command::RemoveDevice;
     let changes_tolerance =
         matches!(command, Command::SetToken { .. } | Command::SetFastExclusion { .. });
-    let (request, Options { dry_run }) = match command {
-        Command::RemoveNode { nodes, force, options: Options { dry_run } } => {
+    let dry_run = out.is_dry_run();
+    let request = match command {
+        Command::RemoveNode { nodes, force } => {
             let (state, place) = (state.to_owned(), cluster_client::Place::from_environment());
             let options = removal::Options { state, place, nodes, force, dry_run };
-            return removal::remove(&options, &mut show_removal);
+            match removal::remove(&options, &mut |event| show_removal(event, out))? {
+                true => _ = out.change(),
+                false => out.result("Nothing was changed."),
+            }
+            return Ok(());
         }
-        Command::AddLink { addresses, link, port, options } => {
-            (Request::AddLink { addresses, link, port }, options)
+        Command::AddLink { addresses, link, port } => Request::AddLink { addresses, link, port },
+        Command::RemoveLink { link } => Request::Edit(Edit::RemoveLink(link)),
+        Command::RotateKey => Request::RotateKey,
+        Command::SetToken { milliseconds, force } => Request::SetToken { milliseconds, force },
+        Command::SetFastExclusion { value } => {
+            Request::Edit(Edit::SetFastExclusion(value == "yes"))
         }
-        Command::RemoveLink { link, options } => (Request::Edit(Edit::RemoveLink(link)), options),
-        Command::RotateKey { options } => (Request::RotateKey, options),
-        Command::SetToken { milliseconds, force, options } => {
-            (Request::SetToken { milliseconds, force }, options)
-        }
-        Command::SetFastExclusion { value, options } => {
-            (Request::Edit(Edit::SetFastExclusion(value == "yes")), options)
-        }
-        Command::RemoveDevice { options } => (Request::Edit(Edit::RemoveDevice), options),
+        Command::RemoveDevice => Request::Edit(Edit::RemoveDevice),
     };
-    let options = ring::Options { state: state.to_owned(), request, dry_run };
-    let outcome = ring::change(&options, &mut |event| println!("{event}."))?;
-    print(&outcome);
+    let ring = Ring::open(state)?;
+    if ring.has(&request)? {
+        out.result("The cluster is already configured that way. Nothing was changed.");
+        return Ok(());
+    }
+    let outcome = ring.change(&request, dry_run, &mut |event| out.line(format!("{event}.")))?;
+    print(&outcome, out);
+    if !out.change() {
+        return Ok(());
+    }
     if changes_tolerance
-        && !dry_run
         && let Some(tolerance) =
             Control::at(state).status().ok().and_then(|report| report.tolerance())
     {
-        println!("Now {}.", cluster_policy::health::describe_tolerance(tolerance));
+        out.line(format!("Now {}.", cluster_policy::health::describe_tolerance(tolerance)));
     }
-    if removes_device && !dry_run {
+    if removes_device {
         let (program, name) = (program::name(), outcome.cluster);
-        println!("If the server is an arbiter, run `{program} arbiter forget {name}` there.");
+        out.line(format!(
+            "If the server is an arbiter, run `{program} arbiter forget {name}` there."
+        ));
     }
     Ok(())
 }
 
-fn show_removal(event: removal::Event) {
+fn show_removal(event: removal::Event, out: &mut Output) {
     use removal::Event;
-    match event {
-        Event::ShuttingDown(name) => println!("Shutting down {name}; its resources move away."),
-        Event::Changed(outcome) => print(&outcome),
-        Event::WasOffline(name) => println!(
+    let text = match event {
+        Event::Changed(outcome) => return print(&outcome, out),
+        Event::RemovedFromCib(name) => return out.result(format!("Removed {name} from the CIB.")),
+        Event::Unknown(name) => format!("The cluster has no node {name}."),
+        Event::ShuttingDown(name) => format!("Shutting down {name}; its resources move away."),
+        Event::WasOffline(name) => format!(
             "{name} was offline: if it still has its corosync.conf, delete that before it starts."
         ),
-        Event::HasKey => println!(
+        Event::HasKey => format!(
             "Removed nodes still have the key; `{} ring rotate-key` replaces it.",
             program::name()
         ),
-        Event::HasCertificate => println!(
+        Event::HasCertificate => format!(
             "A removed node may still have the quorum device's certificate. {REVOKE_CERTIFICATE}"
         ),
-        Event::RemovedFromCib(name) => println!("Removed {name} from the CIB."),
         Event::StillNamed { node, ids } => {
-            println!("These CIB elements still name {node}: {}", ids.join(", "))
+            format!("These CIB elements still name {node}: {}", ids.join(", "))
         }
-    }
+    };
+    out.line(text);
 }
 
-fn print(outcome: &Outcome) {
+fn print(outcome: &Outcome, out: &mut Output) {
     for difference in &outcome.differences {
-        match difference {
-            Difference::Key => println!("~ the key"),
-            Difference::Removed { key, value } => println!("- {key}: {value}"),
-            Difference::Added { key, value } => println!("+ {key}: {value}"),
-            Difference::Changed { key, from, to } => println!("~ {key}: {from} -> {to}"),
-        }
+        out.line(match difference {
+            Difference::Key => "~ the key".to_owned(),
+            Difference::Removed { key, value } => format!("- {key}: {value}"),
+            Difference::Added { key, value } => format!("+ {key}: {value}"),
+            Difference::Changed { key, from, to } => format!("~ {key}: {from} -> {to}"),
+        });
     }
     outcome.warnings.iter().for_each(|warning| eprintln!("Warning: {warning}"));
-    match outcome.dry_run {
-        true => println!("Valid on all nodes. Nothing was changed."),
-        false => println!("Applied on all nodes."),
-    }
+    out.result(match outcome.dry_run {
+        true => "Valid on all nodes. Nothing was changed.",
+        false => "Applied on all nodes.",
+    });
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod change;
 pub mod order;
+mod runtime;
 
 use std::fmt::Write;
 use std::path::Path;
@@ -11,7 +12,9 @@ use std::process::ExitCode;
 use anstream::{print, println};
 use clap::{Args, Subcommand};
 use cluster_client::control::{Control, RingReport};
+use cluster_configuration::command_name;
 use cluster_page::metrics::Ring;
+use understudy_policy::change::ChangeArguments;
 
 use crate::arguments::StateDirectory;
 
@@ -24,42 +27,26 @@ enum Part {
     Stats,
     /// Show process groups (CPG) and their members
     Groups,
-    /// Reload corosync.conf on all nodes
-    Reload,
-    /// Set the expected votes of the running cluster
-    Expected {
-        /// New expected votes; refused if below the current total votes or if quorum would be lost
-        #[arg(value_parser = order::expected_votes, allow_hyphen_values = true)]
-        votes: u32,
-    },
-    /// Set the votes of a node in the running cluster
-    Votes {
-        /// Name or id of the node
-        #[arg(value_parser = order::node)]
-        node: String,
-        /// Its new votes; refused if quorum would be lost
-        #[arg(value_parser = order::votes, allow_hyphen_values = true)]
-        votes: u32,
-    },
-    /// Stop waiting for all nodes (wait_for_all)
-    CancelWaitForAll,
-    /// Shut this node down cleanly
-    ShutDown,
+    #[command(flatten)]
+    Runtime(runtime::Command),
     #[command(flatten)]
     Change(change::Command),
 }
 
 /// Options of `ring`.
 #[derive(Debug, Clone, Args)]
+#[command(
+    mut_arg("dry_run", |it| it.global(true)),
+    mut_arg("json", |it| it.global(true).help("Print the whole report as JSON, or for a change its `outcome`, `changed` and `message`"))
+)]
 pub struct Arguments {
     /// What to show or to do
     #[command(subcommand)]
     part: Part,
     #[command(flatten)]
     state: StateDirectory,
-    /// Print the whole report as JSON
-    #[arg(long, global = true)]
-    json: bool,
+    #[command(flatten)]
+    change: ChangeArguments,
 }
 
 /// Status of `ring status` without quorum, as the classic quorum tool ends.
@@ -68,16 +55,14 @@ pub const NOT_QUORATE: u8 = 2;
 /// Runs the `ring` subcommand.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let state = &arguments.state;
-    let status = match &arguments.part {
-        Part::Status | Part::Stats | Part::Groups => return show(arguments),
-        Part::Reload => order::reload(state),
-        Part::Expected { votes } => order::set_expected(state, *votes),
-        Part::Votes { node, votes } => order::set_votes(state, node, *votes),
-        Part::CancelWaitForAll => order::cancel_waiting(state),
-        Part::ShutDown => order::shut_down(state),
-        Part::Change(command) => change::run(state, command),
-    };
-    ExitCode::from(status)
+    let name = command_name!("ring");
+    match arguments.part.clone() {
+        Part::Status | Part::Stats | Part::Groups => show(arguments),
+        Part::Runtime(command) => {
+            arguments.change.run(name, |out| runtime::run(state, command, out))
+        }
+        Part::Change(command) => arguments.change.run(name, |out| change::run(state, command, out)),
+    }
 }
 
 fn show(arguments: &Arguments) -> ExitCode {
@@ -88,7 +73,7 @@ fn show(arguments: &Arguments) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if arguments.json {
+    if arguments.change.json {
         match serde_json::to_string_pretty(&report) {
             Ok(json) => println!("{json}"),
             Err(error) => {

@@ -4,8 +4,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anstream::println;
-use cluster_client::control::{Answer, Code, Control, Order, Refused};
+use cluster_client::control::{self, Answer, Code, Control, Order, Refused};
 
 /// Exit status when it could not be done.
 const FAILURE: u8 = 1;
@@ -38,73 +37,40 @@ pub(crate) fn number_of_node(text: &str) -> Result<u32, String> {
     text.parse().ok().filter(|id| *id > 0).ok_or_else(|| wrong.to_owned())
 }
 
-pub(crate) fn set_expected(state: &Path, votes: u32) -> u8 {
-    carry_out(state, &Order::Expected(votes), "Unable to set expected votes")
+/// [`carry_out`] for corosync's tools. Returns the exit status.
+pub(crate) fn run(state: &Path, order: &Order) -> u8 {
+    carry_out(state, order).inspect_err(|reason| eprintln!("{reason}")).map_or(FAILURE, |()| 0)
 }
 
-pub(crate) fn set_votes(state: &Path, node: &str, votes: u32) -> u8 {
-    let order = Order::Votes { node: node.to_owned(), votes };
-    carry_out(state, &order, &format!("Unable to set votes {votes} for nodeid: {node}"))
+/// Changes votes, or shuts the node down. The error is the text to print.
+pub(super) fn carry_out(state: &Path, order: &Order) -> Result<(), String> {
+    let answer = persistently(state, order).map_err(|error| error.to_string())?;
+    let Some(Refused { code, reason }) = answer.refused else { return Ok(()) };
+    let action = match order {
+        Order::Expected(_) => "set expected votes".to_owned(),
+        Order::Votes { node, votes } => format!("set votes {votes} for nodeid: {node}"),
+        Order::CancelWaiting => "cancel wait_for_all".to_owned(),
+        _ => "stop".to_owned(),
+    };
+    Err(format!("Unable to {action}: {code}\n{reason}"))
 }
 
-pub(crate) fn cancel_waiting(state: &Path) -> u8 {
-    carry_out(state, &Order::CancelWaiting, "Unable to cancel wait_for_all")
-}
-
-pub(crate) fn shut_down(state: &Path) -> u8 {
-    carry_out(state, &Order::ShutDown, "Unable to stop")
-}
-
-fn carry_out(state: &Path, order: &Order, unable: &str) -> u8 {
-    match ask(state, order) {
-        None => FAILURE,
-        Some(Answer { refused: Some(Refused { code, reason }), .. }) => {
-            eprintln!("{unable}: {code}\n{reason}");
-            FAILURE
-        }
-        Some(_) => 0,
-    }
-}
-
-/// The answer; if there is none, that is told.
+/// The answer. If there is none, the error is printed.
 pub(crate) fn ask(state: &Path, order: &Order) -> Option<Answer> {
+    let program = cluster_configuration::program::name();
+    persistently(state, order).inspect_err(|error| eprintln!("{program} ring: {error}")).ok()
+}
+
+/// Repeats the request while a ring is forming.
+pub(super) fn persistently(state: &Path, order: &Order) -> Result<Answer, control::Error> {
     let end = Instant::now() + PERSISTENCE;
     loop {
-        let again = |answer: &Answer| {
-            let refused = answer.refused.as_ref();
-            refused.is_some_and(|refused| refused.code == Code::TryAgain) && Instant::now() < end
-        };
-        match Control::at(state).order(order) {
-            Ok(answer) if again(&answer) => thread::sleep(PAUSE),
-            Ok(answer) => return Some(answer),
-            Err(error) => {
-                eprintln!("{} ring: {error}", cluster_configuration::program::name());
-                return None;
-            }
+        let answer = Control::at(state).order(order)?;
+        if answer.refused.as_ref().is_none_or(|it| it.code != Code::TryAgain)
+            || Instant::now() >= end
+        {
+            return Ok(answer);
         }
+        thread::sleep(PAUSE);
     }
-}
-
-pub(crate) fn reload(state: &Path) -> u8 {
-    println!("Reloading corosync.conf...");
-    let Some(answer) = ask(state, &Order::Reload) else { return FAILURE };
-    if let Some(Refused { code, reason }) = answer.refused {
-        eprintln!("Could not reload configuration. Error {code}\n{reason}");
-        return code.number();
-    }
-    for key in answer.changed {
-        println!("changed: {key}");
-    }
-    for notice in answer.notices {
-        eprintln!("Warning: {notice}");
-    }
-    if !answer.errors.is_empty() {
-        for error in answer.errors {
-            eprintln!("ERROR from reload: {error} - see the node's log for more information");
-        }
-        eprintln!("Errors in applying config, corosync.conf might not match the running system");
-        return FAILURE;
-    }
-    println!("Done");
-    0
 }
