@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Subcommand;
-use cluster_lab::{Machine, in_parallel};
+use cluster_lab::Machine;
 use serde_json::Value;
 
 use crate::setup::{self, run_on_all};
@@ -44,7 +44,7 @@ struct Script<'s> {
 impl Script<'_> {
     fn state(&self) -> Vec<String> {
         let running = self.hosts.iter().filter(|host| host.is_on());
-        in_parallel(running.cloned(), |host| host.sh(&format!("set +e; {STATE}")).stdout)
+        running.map(|host| host.sh(&format!("set +e; {STATE}")).stdout).collect()
     }
 
     /// Runs the command dry, then for real, and then again. Returns the document of the real run.
