@@ -124,7 +124,7 @@ impl Health {
 
         let (before, after) = (worst(announced), worst(&current));
         let is_new = |key: &String, severity| announced.get(key).is_none_or(|old| old.0 < severity);
-        let new = Vec::from_iter(self.latest.iter().filter(|it| is_new(&key(it), it.severity)));
+        let mut new = Vec::from_iter(self.latest.iter().filter(|it| is_new(&key(it), it.severity)));
         let resolved =
             Vec::from_iter(announced.iter().filter(|(key, _)| !current.contains_key(*key)));
         let changes = (new.iter().map(|finding| Change::New(key(finding))))
@@ -147,7 +147,18 @@ impl Health {
             Change::Better => (HEALTH_DELAY * factor).min(LONGEST_DELAY),
             Change::Resolved(_) => (FINDING_DELAY * factor).min(LONGEST_DELAY),
         };
-        self.changes.iter().find(|(change, since)| now >= **since + delay(change))?;
+        let is_due = |(change, since): &(&Change, &Duration)| now >= **since + delay(change);
+        let due = Vec::from_iter(self.changes.iter().filter(is_due).map(|(change, _)| change));
+        due.first()?;
+        // Good news does not announce a finding that may be about to pass.
+        if after <= before && !due.iter().any(|change| matches!(change, Change::New(_))) {
+            for key in new.drain(..).map(key) {
+                match announced.get(&key) {
+                    Some(old) => current.insert(key, old.clone()),
+                    None => current.remove(&key),
+                };
+            }
+        }
 
         let mut text = String::new();
         if let Some((first, others)) = new.split_first() {
@@ -155,11 +166,12 @@ impl Health {
             text += &list("Also", others.iter().map(|finding| &finding.title));
         }
         text += &list("Resolved", resolved.iter().map(|(_, (_, title))| title));
-        let remaining = self.latest.iter().filter(|it| !is_new(&key(it), it.severity));
+        let remaining =
+            self.latest.iter().filter(|it| !new.iter().any(|new| std::ptr::eq(*new, *it)));
         text += &list("Still open", remaining.map(|finding| &finding.title));
         self.incidents += u32::from(!new.is_empty());
         (*announced, self.last_message) = (current, now);
-        self.changes.clear();
+        self.changes.retain(|change, _| matches!(change, Change::New(_)));
         Some((word(after), text))
     }
 }
@@ -249,7 +261,14 @@ mod tests {
     #[test]
     fn the_steps_of_a_roll_are_not_reported() {
         let roll = [(20, "roll"), (90, "roll a"), (90, "roll b"), (90, "roll c"), (90, "")];
-        assert_eq!(messages(&roll).len(), 2);
+        assert_eq!(
+            messages(&roll),
+            [
+                "30 warning roll. Why. Also: a.",
+                "230 warning Resolved: a. Still open: roll; c.",
+                "320 ok Resolved: roll."
+            ]
+        );
     }
 
     #[test]
