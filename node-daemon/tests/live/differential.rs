@@ -49,6 +49,7 @@ tests! {
     crm_resource: agrees(&read("crm-resource")),
     failover: agrees(&read("failover")),
     fenced_before_quorum: agrees(&read("fenced-before-quorum")),
+    maintenance_after_migration: agrees(&read("maintenance-after-migration")),
     nameless: holds(&read("nameless")),
     notify_remote: holds(&read("notify-remote")),
     overtaking: holds(&read("overtaking")),

@@ -52,8 +52,11 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
     // A monitor keeps its variables, so an explained difference in them comes again with each step.
     let mut lasting = BTreeSet::new();
     let mut earlier = Vec::new();
-    for (index, step) in scenario.steps.iter().enumerate() {
-        let history = Scenario { steps: scenario.steps[..=index].to_vec(), ..scenario.clone() };
+    let mut history = Scenario { steps: Vec::new(), ..scenario.clone() };
+    for step in &scenario.steps {
+        // Pacemaker would accept them, and the rest of the history could not be compared.
+        let step = &players[0].without_refused_edits(step);
+        history.steps.push(step.clone());
         let mut begun = SystemTime::now();
         let mut logged = Vec::from_iter(players.iter().map(log_lines));
         let mut seen = in_parallel(&mut players, |player| player.step(step));
@@ -69,8 +72,11 @@ pub fn compare(scenario: &Scenario, binary: &Path, mut replays: usize) -> Compar
             let mut evidence = gather(&history.steps, &earlier, &seen[0], &seen[1]);
             evidence.extend(log.iter().chain(&facts).cloned());
             let has_settled = seen.iter().all(Observation::has_settled);
-            let diverged =
-                facts.iter().any(|fact| ["runs", "down", "monitor"].contains(&kind(fact)));
+            let diverged = facts.iter().any(|fact| {
+                // After exit status 106, only Pacemaker has the change.
+                ["runs", "down", "monitor"].contains(&kind(fact))
+                    || kind(fact) == "exit" && fact.ends_with(" 106")
+            });
             let mut listed = explain(&mut facts, &evidence);
             if !facts.is_empty() {
                 evidence.extend(disagreements(players[1].cluster(), binary, begun));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use super::edit::Edit;
 use super::observe::{UNSETTLED, place};
 use super::record::Recorder;
 use super::xml::Element;
@@ -239,6 +240,16 @@ impl Player {
     pub(super) fn console(&self) -> Machine {
         let nodes = self.cluster.nodes().into_iter().filter(is_up);
         nodes.min_by_key(|node| self.side(node)).unwrap_or_else(|| self.cluster.machine("node1"))
+    }
+
+    /// The step without the edits that Understudy refuses, if the cluster has no quorum.
+    pub(crate) fn without_refused_edits(&self, step: &Step) -> Step {
+        let has_quorum = Status::of(&self.console()).is_none_or(|status| status.quorum);
+        let is_accepted = |(_, action): &&(String, Action)| match action {
+            Action::Edit(edit) => has_quorum || matches!(edit, Edit::Options(_)),
+            _ => true,
+        };
+        Step(step.0.iter().filter(is_accepted).cloned().collect())
     }
 
     /// Forms the ring first, so that no node of those is fenced for starting late.

@@ -20,6 +20,9 @@ enum Stale {
     /// A finished `migrate_to` without a `migrate_from` in the target's history. The scheduler would compare the clocks
     /// of both nodes, and recover the resource again and again if the target's is behind.
     FinishedMigration,
+    /// The `migrate_to` of a complete migration, after a probe has replaced the stop that followed it. The scheduler
+    /// would stop the resource on the source again.
+    ProbedSource,
     /// A resource on a remote node with a pending stop of an earlier transition. The scheduler would take it for
     /// running, and start what depends on it. Without history it is probed, and the probe waits for the stop.
     PendingRemoteStop,
@@ -114,6 +117,16 @@ fn stale_entry<'d>(
         {
             Some((Stale::FinishedMigration, entry))
         }
+        "migrate_to"
+            if has(entry, "rc-code", "0")
+                && found_stopped(later_state(entry)?)
+                && history_on(cib, entry.attribute("migrate_target"), resource)?
+                    .children()
+                    .any(|other| has_succeeded(other, "migrate_from"))
+                && is_finished(cib, entry)? =>
+        {
+            Some((Stale::ProbedSource, entry))
+        }
         _ => None,
     }
 }
@@ -128,20 +141,32 @@ fn history_on<'d>(
     state.descendants().find(|it| it.name() == resource.name() && it.xml_id() == resource.xml_id())
 }
 
-/// Whether the source has a later state of the resource, and the target is done with the migration, too.
-fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
-    let resource = migration.parent()?;
-    let number = |entry: Element<'_>, name| entry.attribute(name)?.parse::<i64>().ok();
-    let is_done =
-        |entry: &Element<'_>| has(*entry, "interval", "0") && has(*entry, "op-status", "0");
-    let found_stopped =
-        |entry| has(entry, "operation", "monitor") && has(entry, "rc-code", "7") && is_done(&entry);
-    let later = resource.children().find(|entry| {
+fn number(entry: Element<'_>, name: &str) -> Option<i64> {
+    entry.attribute(name)?.parse().ok()
+}
+
+fn is_done(entry: &Element<'_>) -> bool {
+    has(*entry, "interval", "0") && has(*entry, "op-status", "0")
+}
+
+fn found_stopped(entry: Element<'_>) -> bool {
+    has(entry, "operation", "monitor") && has(entry, "rc-code", "7") && is_done(&entry)
+}
+
+/// The source's stop, start or probe that has followed a migration.
+fn later_state(migration: Element<'_>) -> Option<Element<'_>> {
+    migration.parent()?.children().find(|entry| {
         number(*entry, "call-id") > number(migration, "call-id")
             && (has_succeeded(*entry, "stop")
                 || has_succeeded(*entry, "start")
                 || found_stopped(*entry))
-    })?;
+    })
+}
+
+/// Whether the source has a later state of the resource, and the target is done with the migration, too.
+fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
+    let resource = migration.parent()?;
+    let later = later_state(migration)?;
     let (began, ended) = (key(migration)?, key(later)?);
     // A transition stops the source only when the target has taken over.
     if (&began.uuid, began.transition) == (&ended.uuid, ended.transition) {
