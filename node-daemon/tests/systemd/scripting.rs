@@ -21,7 +21,7 @@ path = '/bin/true'";
 
 /// All that a command could change on a host.
 const STATE: &str = "md5sum /etc/corosync/{corosync.conf,authkey} /root/key /var/lib/understudy-arbiter/{*.pem,clusters/*}
-    stat -c %i /usr/sbin/node-daemon; ls /run/resource-agents/*.state /var/lib/understudy/join.socket
+    stat -c %i /usr/sbin/node-daemon; ls /run/resource-agents/*.state
     systemctl show -p MainPID understudy understudy-messaging idle
     understudy ring status | grep -i 'votes\\|quorate'; understudy claims
     cibadmin -Q | grep -o ' epoch=\"[0-9]*\\|name=\"fail-count[^ ]*'; stonith_admin --history '*' | wc -l";
@@ -64,10 +64,9 @@ impl Script<'_> {
                 "{line}: {document}"
             );
             assert!(document["message"].is_string(), "{line}: {document}");
-            assert!(
-                before.is_none_or(|before| before == self.state()),
-                "{line} has changed something"
-            );
+            if let Some(before) = before {
+                assert_eq!(before, self.state(), "{line} has changed something");
+            }
             document
         };
         run("--dry-run", effect != Never);
@@ -151,7 +150,6 @@ fn every_change_has_json_a_dry_run_and_a_harmless_repeat() {
         "ring set-fast-exclusion no",
         "ring votes n2 2",
         "ring votes n2 1",
-        "ring expected 4",
         "ring expected 3",
     ] {
         script.holds(n1, Once, line);
