@@ -19,7 +19,7 @@ fn the_manual_lists_the_intended_differences() {
 /// Each entry excuses histories, so a new one must be a deliberate choice.
 #[test]
 fn the_lists_of_differences_have_not_grown() {
-    assert_eq!((INTENDED.len(), KNOWN_FAULTS.len()), (37, 0));
+    assert_eq!((INTENDED.len(), KNOWN_FAULTS.len()), (40, 0));
 }
 
 #[test]
