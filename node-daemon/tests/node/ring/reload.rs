@@ -54,8 +54,9 @@ fn a_file_that_cannot_be_used_changes_nothing_and_is_refused_with_its_place() {
         let said = text(&output.stderr);
         assert_eq!(output.status.code(), Some(7), "as corosync-cfgtool ends");
         assert!(
-            said.starts_with("Could not reload configuration. Error CS_ERR_INVALID_PARAM\n")
-                && said.contains(expected),
+            said.starts_with(
+                "node-daemon ring: Could not reload configuration. Error CS_ERR_INVALID_PARAM\n"
+            ) && said.contains(expected),
             "{totem}: {said}"
         );
     }

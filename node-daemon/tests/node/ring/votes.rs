@@ -33,7 +33,10 @@ fn expected_votes_and_the_votes_of_a_node_change_where_quorum_allows_it() {
     let ring = bed.status(1).unwrap()["ring"].clone();
 
     let said = refused(&bed, &["expected", "2"]);
-    assert!(said.starts_with("Unable to set expected votes: CS_ERR_INVALID_PARAM\n"), "{said}");
+    assert!(
+        said.starts_with("node-daemon ring: Unable to set expected votes: CS_ERR_INVALID_PARAM\n"),
+        "{said}"
+    );
     assert!(said.contains("2 are fewer than the 3 votes present"), "{said}");
     done(&bed, &["expected", "5"]);
     bed.until("all expect five", || (1..=3).all(|n| bed.is(n, 3, 5)));
@@ -51,7 +54,9 @@ fn expected_votes_and_the_votes_of_a_node_change_where_quorum_allows_it() {
     bed.until("expected votes follow", || (1..=3).all(|n| bed.is(n, 3, 11)));
     let said = refused(&bed, &["votes", "2", "0"]);
     assert!(
-        said.starts_with("Unable to set votes 0 for nodeid: 2: CS_ERR_INVALID_PARAM\n"),
+        said.starts_with(
+            "node-daemon ring: Unable to set votes 0 for nodeid: 2: CS_ERR_INVALID_PARAM\n"
+        ),
         "{said}"
     );
     for nobody in ["9", "nobody"] {

@@ -99,7 +99,7 @@ impl Problem {
             }
             Problem::Absent(node) => (node, "is offline".into()),
             Problem::AbsentKey(node) => {
-                (node, "is offline, so it did not get the new key, and is now locked out".into())
+                (node, "is offline, and cannot join unless it has the new key".into())
             }
             Problem::Left(node) => (node, "left the cluster during the reload".into()),
             Problem::Unconfirmed(node) => {

@@ -48,7 +48,7 @@ fn a_certificate_request_enrolls_its_cluster_until_it_is_forgotten() {
     assert_fails(sign(), "already serves a cluster named classic");
     assert_eq!(status(&hosts)["clusters"][0], "classic");
     hosts.run(ARBITER, "arbiter forget classic").unwrap();
-    assert_fails(hosts.run(ARBITER, "arbiter forget classic"), "is not enrolled");
+    assert!(hosts.run(ARBITER, "arbiter forget classic").unwrap().contains("is not enrolled"));
     assert_eq!(status(&hosts)["clusters"], serde_json::json!([]));
 }
 

@@ -67,7 +67,11 @@ pub fn replace(
         }
         let changed =
             ring.change(&request, false, &mut |event| pipeline.note(event.to_string()))?;
-        changed.warnings.into_iter().for_each(|warning| pipeline.note(warning));
+        // That the old host misses the change is its purpose.
+        let warnings = changed.warnings.into_iter();
+        warnings
+            .filter(|it| !it.starts_with(&format!("node {name}:")))
+            .for_each(|warning| pipeline.note(warning));
 
         let lifetime = options.timeout.clamp(DEFAULT_LIFETIME, MAX_LIFETIME);
         let issued = Member::new(state)?.issue(1, lifetime, Scope::Replacement(name.clone()))?;
