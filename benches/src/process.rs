@@ -5,7 +5,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
 use std::os::fd::AsFd;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 use wait4::Wait4;
 
@@ -16,6 +16,8 @@ pub struct Usage {
     pub cpu: f64,
     /// Peak resident memory in MiB.
     pub peak_mib: f64,
+    /// How it exited.
+    pub status: ExitStatus,
 }
 
 /// Runs a command to its end; its output is thrown away.
@@ -25,6 +27,7 @@ pub fn usage(command: &mut Command) -> std::io::Result<Usage> {
     Ok(Usage {
         cpu: (done.rusage.utime + done.rusage.stime).as_secs_f64(),
         peak_mib: done.rusage.maxrss as f64 / (1024.0 * 1024.0),
+        status: done.status,
     })
 }
 
@@ -39,7 +42,7 @@ pub fn median(runs: usize, command: &mut dyn FnMut() -> Command) -> std::io::Res
         values.sort_by(f64::total_cmp);
         values[values.len() / 2]
     };
-    Ok(Usage { cpu: middle(|u| u.cpu), peak_mib: middle(|u| u.peak_mib) })
+    Ok(Usage { cpu: middle(|u| u.cpu), peak_mib: middle(|u| u.peak_mib), ..all[0] })
 }
 
 /// Median of the elapsed seconds of several runs.

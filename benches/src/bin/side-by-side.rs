@@ -143,7 +143,7 @@ impl Run {
         input: &Path,
         runs: usize,
     ) -> std::io::Result<()> {
-        let Usage { cpu, peak_mib } =
+        let Usage { cpu, peak_mib, .. } =
             median(runs.max(3), &mut || self.command(&self.ours, does, input))?;
         match median(runs, &mut || self.command(Path::new("crm_simulate"), does, input)) {
             Ok(peer) => println!(

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// Without the prefix `cluster-`. Any crate may also use [`SHARED`].
 const ALLOWED: &str = "
     admin: agent-process cib-model client configuration cpg fencing infrastructure ipc lrm policy policy-engine quorum
-    benches: cib-model cpg incident ipc lab lrm member node policy-engine
+    benches: cib-model client cpg fencing incident ipc lab lrm member node policy policy-engine quorum
     client: cib-model incident infrastructure ipc policy policy-engine quorum
     configuration: cib-model cpg ipc lrm messages quorum
     controller: cib-model incident infrastructure lrm messages policy-engine quorum tenure
