@@ -10,7 +10,7 @@ use super::message::{CibChanged, CibError, CibUpdate, Interest, UpdateOrigin};
 use super::quorate_version::QuorateVersion;
 use super::shared::SharedPatch;
 use super::state::{Manager, QUIET};
-use super::status::StatusMerges;
+use super::status::{StatusMerges, StatusRemoval};
 use super::update::{self, Versioning};
 use crate::CibVersion;
 use crate::operation::{Rights, Signature};
@@ -31,11 +31,15 @@ impl<H: Host> Manager<H> {
         dry_run: bool,
     ) -> Result<(), CibError> {
         let rights = origin.rights(&self.document);
-        if !dry_run
-            && rights.are_unlimited()
-            && let Some(merges) =
-                StatusMerges::of(&self.document, updates, self.settings.pack_above)
-        {
+        let (is_direct, pack_above) =
+            (!dry_run && rights.are_unlimited(), self.settings.pack_above);
+        if is_direct && let Some(removal) = StatusRemoval::of(&self.document, updates, pack_above) {
+            if let Some(patch) = removal.make(&mut self.document) {
+                self.changed(now, patch, origin.clone());
+            }
+            return Ok(());
+        }
+        if is_direct && let Some(merges) = StatusMerges::of(&self.document, updates, pack_above) {
             let is_watched = self.is_watched();
             let document = Arc::make_mut(&mut self.document);
             if is_watched {

@@ -1,13 +1,15 @@
-//! Fast path for recording operation results and node attributes, which are most of a cluster's CIB changes.
+//! Fast paths for recording and erasing operation results and node attributes, which are most of a cluster's CIB changes.
 //!
-//! These updates are merged into an existing `node_state` element. The merge cannot fail, so no copy of the CIB is
-//! needed for rollback.
+//! These updates are merged into an existing `node_state` element, or remove one element. That cannot fail, so no copy of
+//! the CIB is needed for rollback.
+
+use std::sync::Arc;
 
 use super::history;
 use super::message::{CibUpdate, Scope};
-use crate::document::{Document, Element, ElementId};
-use crate::operation::Merge;
-use crate::patch::{Growth, Patch, bump};
+use crate::document::{Document, Element, ElementId, Node};
+use crate::operation::{Merge, matches};
+use crate::patch::{Change, Growth, Patch, bump, complete, path_of};
 
 pub(super) struct StatusMerges<'u> {
     /// What is merged, how, and into which `node_state`.
@@ -93,6 +95,46 @@ impl<'u> StatusMerges<'u> {
                 cib.pack(list.id());
             }
         }
+    }
+}
+
+/// The removal of one element of the status, or of none.
+pub(super) struct StatusRemoval(Option<ElementId>);
+
+impl StatusRemoval {
+    /// Returns `None` for other updates, and if histories are packed.
+    pub fn of(cib: &Document, updates: &[CibUpdate], pack_above: usize) -> Option<StatusRemoval> {
+        let [CibUpdate::Delete { scope: Scope::XPath { expression, multiple: true }, .. }] =
+            updates
+        else {
+            return None;
+        };
+        if cib.has_packed() || history::has_more_nodes(cib, pack_above) {
+            return None;
+        }
+        let element = match matches(cib, expression, true).ok()?[..] {
+            [] => return Some(StatusRemoval(None)),
+            [id] => cib.element(id),
+            _ => return None,
+        };
+        let (status, parent) = (cib.root().child("status")?, element.parent()?);
+        // A patch cannot name one of two twins, and lists the comments whose position changes.
+        let is_special = |node: &Node<'_>| {
+            node.as_element()
+                .is_none_or(|it| it.tag() == element.tag() && it.xml_id() == element.xml_id())
+        };
+        let is_plain = parent.child_nodes().filter(is_special).count() == 1;
+        (is_plain && parent.ancestors().any(|it| it == status))
+            .then_some(StatusRemoval(Some(element.id())))
+    }
+
+    /// Removes the element, increments the version and returns the patch; `None` if there is no element.
+    pub fn make(self, cib: &mut Arc<Document>) -> Option<Patch> {
+        let (element, cib) = (self.0?, Arc::make_mut(cib));
+        let change = Change::Delete { path: path_of(cib.element(element)), position: None };
+        cib.remove(element);
+        let patch = Patch { changes: vec![change], ..Patch::default() };
+        complete(patch, &Document::without_children(cib.root()), cib)
     }
 }
 

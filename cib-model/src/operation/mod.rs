@@ -47,6 +47,7 @@ pub use options::CallOptions;
 pub use process::{Context, Outcome, empty_cib, process};
 pub(crate) use query::part_at;
 pub use request::{Operation, Request};
+pub(crate) use section::matches;
 pub use section::{SECTIONS, section_element};
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ pub(super) fn section_or_create(
 ///
 /// # Errors
 /// When the search is given up, since that is no answer.
-pub(super) fn matches(
+pub(crate) fn matches(
     document: &Document,
     expression: &str,
     all: bool,

@@ -41,9 +41,10 @@ pub(super) fn is_regular(list: Element<'_>) -> bool {
     })
 }
 
-/// Whether the status has more than so many nodes.
+/// Whether the status has more than so many nodes. It also has records, such as one for each failed resource.
 pub(super) fn has_more_nodes(cib: &Document, than: usize) -> bool {
-    cib.root().child("status").is_some_and(|status| status.children().nth(than).is_some())
+    let status = cib.root().child("status");
+    status.is_some_and(|status| status.children_named("node_state").nth(than).is_some())
 }
 
 /// Whether a history is one that can be packed.

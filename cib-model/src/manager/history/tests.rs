@@ -188,3 +188,27 @@ fn an_expression_unpacks_only_where_it_searches() {
         assert_eq!(searched_by_scope(&cib, &path(expression)).len(), count, "{expression}");
     }
 }
+
+#[test]
+fn records_in_the_status_do_not_count_as_nodes() {
+    let mut manager = three_nodes(3, Interest::Nothing);
+    let record = modify(status(), "<status><understudy_retry id='a'/></status>");
+    ask(&mut manager, change(&[&record]), None);
+    assert_eq!(manager.document.root().child("status").unwrap().children().count(), 4);
+    assert!(!manager.document.has_packed());
+}
+
+/// Only a manager that packs nothing removes in place.
+#[test]
+fn a_removal_in_place_is_reported_like_one_from_a_copy() {
+    let (scope, content) = (path("//node_state[@id='3']"), data(&state(1, "")));
+    let twin = CibUpdate::Replace { scope, content, keep_version: false };
+    let second = "/cib/status/node_state[@id='1'][2]";
+    for expression in
+        PATHS.map(|(text, _)| text).into_iter().chain([second, "//status", "//nodes", "["])
+    {
+        let removal = change(&[&CibUpdate::Delete { scope: path(expression), content: None }]);
+        assert_same(&[(removal.clone(), None), (removal.clone(), None)]);
+        assert_same(&[(change(&[&twin]), None), (removal, None)]);
+    }
+}
