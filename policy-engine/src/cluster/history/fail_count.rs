@@ -114,11 +114,14 @@ fn attributes<'c>(
     let r = cluster.resource(resource);
     let unique = r.flags.unique;
     let name = if unique { r.history_name() } else { without_number(r.history_name()) };
-    cluster
-        .node(node)
-        .attributes
-        .range::<str, _>((Bound::Included(prefix), Bound::Unbounded))
+    let all = &cluster.node(node).attributes;
+    let from = |start: &str| all.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+    // Most nodes have no failures, which saves building the key.
+    let has_any = from(prefix).next().is_some_and(|(key, _)| key.starts_with(prefix));
+    let literal = has_any.then(|| name.split('.').next().unwrap_or(name));
+    (literal.map(|literal| from(&[prefix, literal].concat())).into_iter().flatten())
         .map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, &**value)))
+        .take_while(move |(key, _)| key.starts_with(literal.unwrap_or_default()))
         .filter(move |(key, _)| names(key, name, unique))
 }
 
