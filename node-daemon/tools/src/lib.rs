@@ -29,6 +29,7 @@ mod fencing_events;
 mod host;
 mod join_channel;
 mod local_node;
+mod parallel;
 mod peers;
 mod setup;
 mod shell;

@@ -33,15 +33,19 @@ fn cluster() -> Cluster {
         <rsc_location id='l3' rsc='d' node='node3' score='10'/>";
     let mut bed = Bed::three().token(3000);
     bed.resources = Some((Bed::service("d", &parameters, 60), locations.to_owned()));
+    let mut cluster = with_faults(bed);
+    cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
+    cluster.mark();
+    cluster
+}
+
+fn with_faults(bed: Bed) -> Cluster {
     let cluster = bed.dark();
     for (file, line) in FAULTS {
         let text = cluster.run(&format!("cat {file}")).replacen('\n', &format!("\n{line}\n"), 1);
         cluster.nodes().iter().for_each(|node| node.write(file, &text));
     }
-    let mut cluster = cluster.started_up();
-    cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
-    cluster.mark();
-    cluster
+    cluster.started_up()
 }
 
 #[test]
@@ -87,6 +91,28 @@ fn a_drill_finds_faults_on_other_nodes_and_moves_nothing() {
     assert!(has_mode("644"));
     cluster.run("crm_attribute --name enable-acl --update true");
     cluster.wait("ACLs make the stored result private", || has_mode("600"));
+    cluster.finish();
+}
+
+#[test]
+#[ignore = "needs root"]
+fn resources_that_share_an_agent_are_each_validated() {
+    let ids = ["a", "b", "d"];
+    let location = |id| format!("<rsc_location id='l{id}' rsc='{id}' node='node2' score='20'/>");
+    let mut bed = Bed::three().token(3000);
+    bed.resources =
+        Some((ids.map(|id| Bed::service(id, "", 60)).concat(), ids.map(location).concat()));
+    let cluster = with_faults(bed);
+    cluster.settled_with("all run on node2", |status| {
+        ids.iter().all(|id| status.places(id) == ["node2"])
+    });
+    for node in ["node1", "node3"] {
+        cluster.machine(node).write("/run/validate", "[ $OCF_RESOURCE_INSTANCE != b ] || exit 5");
+    }
+    let report: Value = serde_json::from_str(&drill(&cluster, "node1", &["--json"]).1).unwrap();
+    let takeovers = report["failures"][1]["takeovers"].as_array().unwrap().iter();
+    let verdicts: Value = takeovers.map(|takeover| takeover["verdict"].clone()).collect();
+    assert_eq!(verdicts, json!(["ok", "would-fail", "ok"]), "{report}");
     cluster.finish();
 }
 

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 use cluster_admin::calls::agents::Terms;
@@ -13,9 +11,11 @@ use cluster_policy::drill::question::ResourceQuestion;
 use cluster_policy::drill::{Answers, Drill, Hosts, Report};
 
 use super::inspect::{InspectDevice, InspectHost, InspectResources};
+use crate::parallel::in_parallel;
 
-/// Calls in flight. A node serves 8, and other commands need some too.
-const WORKERS: usize = 6;
+/// Calls in flight to different nodes, and to any. A node makes 16 and serves 8, and other commands need some too.
+const NODES: usize = 12;
+const CALLS: usize = 6;
 /// The bounds of one request, with which its answer fits into a call too.
 const BATCH: usize = 8;
 const BATCH_BYTES: usize = 96 << 10;
@@ -48,21 +48,19 @@ impl Asker<'_> {
 
     pub fn hosts(&self, members: &[&str]) -> Hosts {
         let call = InspectHost { terms: self.terms.clone() };
-        in_parallel(members, |node| {
-            vec![((*node).to_owned(), self.ask(node, &call, Duration::ZERO))]
-        })
+        let ask = |node: &&str| ((*node).to_owned(), self.ask(node, &call, Duration::ZERO));
+        in_parallel(NODES, members, ask).collect()
     }
 
     /// Each node inspects one resource at a time, and each device is queried by one node at a time: many allow only
     /// one session.
     pub fn answers(&self, drill: &Drill) -> Answers {
         let inspect = |questions: BTreeMap<&str, Vec<ResourceQuestion>>| {
-            in_parallel(questions, |(node, questions)| {
-                batches(questions)
-                    .into_iter()
-                    .flat_map(|batch| self.resources(node, batch))
-                    .collect()
-            })
+            let answers = in_parallel(NODES, questions, |(node, questions)| {
+                let batches = batches(questions).into_iter();
+                Vec::from_iter(batches.flat_map(|batch| self.resources(node, batch)))
+            });
+            answers.flatten().collect()
         };
         let mut answers =
             Answers { resources: inspect(drill.resource_questions()), ..Answers::default() };
@@ -71,14 +69,14 @@ impl Asker<'_> {
         for (node, question) in drill.device_questions() {
             by_device.entry(question.id.clone()).or_default().push((node, question));
         }
-        let devices = in_parallel(by_device, |(id, questions)| {
+        let devices = in_parallel(CALLS, by_device, |(id, questions)| {
             let answers = questions.into_iter().map(|(node, question)| {
                 let call = InspectDevice { terms: self.terms.clone(), question };
                 ((node.to_owned(), id.clone()), self.ask(node, &call, LONGEST_CALL))
             });
-            answers.collect()
+            Vec::from_iter(answers)
         });
-        Answers { devices, ..answers }
+        Answers { devices: devices.flatten().collect(), ..answers }
     }
 
     fn resources(&self, node: &str, questions: Vec<ResourceQuestion>) -> Vec<ResourceEntry> {
@@ -102,18 +100,19 @@ impl Asker<'_> {
     ) -> serde_json::Result<Vec<(String, String)>> {
         let json = serde_json::to_string(report)?;
         let pieces = drill_result::pieces(&json, is_private);
-        Ok(in_parallel(members, |node| {
-            match pieces.iter().try_for_each(|piece| self.ask(node, piece, Duration::ZERO)) {
-                Ok(()) => Vec::new(),
-                Err(cause) => vec![((*node).to_owned(), cause.0)],
-            }
-        }))
+        let failures = in_parallel(CALLS, members, |node| {
+            let stored = pieces.iter().try_for_each(|piece| self.ask(node, piece, Duration::ZERO));
+            stored.err().map(|cause| ((*node).to_owned(), cause.0))
+        });
+        Ok(failures.flatten().collect())
     }
 }
 
 type ResourceEntry = ((String, String), Result<ResourceAnswer, NoAnswer>);
 
-fn batches(questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
+/// Similar questions stay together, because those of one batch share an agent's metadata and the list of sockets.
+fn batches(mut questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
+    questions.sort_by(|a, b| (&a.agent, a.role).cmp(&(&b.agent, b.role)));
     let (mut batches, mut bytes) = (Vec::<Vec<_>>::new(), 0);
     for question in questions {
         let size = serde_json::to_vec(&question).map_or(0, |json| json.len());
@@ -127,23 +126,6 @@ fn batches(questions: Vec<ResourceQuestion>) -> Vec<Vec<ResourceQuestion>> {
         }
     }
     batches
-}
-
-/// Calls mostly wait, so the number of cores, by which rayon's pool goes, is no measure for them.
-fn in_parallel<J, R: Send, C: FromIterator<R>>(
-    jobs: impl IntoIterator<Item = J, IntoIter: Send>,
-    work: impl Fn(J) -> Vec<R> + Sync,
-) -> C {
-    let jobs = Mutex::new(jobs.into_iter());
-    let next = || jobs.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let worker = || std::iter::from_fn(next).flat_map(&work).collect::<Vec<R>>();
-    thread::scope(|scope| {
-        let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(worker)).collect();
-        let results = workers.into_iter().map(|worker| worker.join());
-        results
-            .flat_map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    })
 }
 
 #[cfg(test)]

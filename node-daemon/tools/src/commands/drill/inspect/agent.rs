@@ -20,6 +20,7 @@ use lrm::invocation::CommandLine;
 use lrm::metadata::AgentMetadata;
 use lrm::operation::{Action, Interval, OpKey, Parameters, ResourceId};
 
+use super::known::{Declared, Known};
 use super::needs::{Needs, own_addresses};
 use super::program::{self, Censor, Ran};
 use super::sandbox::{NotRun, Sandboxed};
@@ -55,9 +56,14 @@ struct Agent<'a> {
     question: &'a ResourceQuestion,
 }
 
-pub(super) fn inspect(here: &Here, terms: &Terms, question: &ResourceQuestion) -> ResourceAnswer {
+pub(super) fn inspect(
+    here: &Here,
+    terms: &Terms,
+    question: &ResourceQuestion,
+    known: &mut Known,
+) -> ResourceAnswer {
     let inspector = Inspector { here, terms, paths: AgentPaths::below(here.ocf_root.clone()) };
-    let answer = inspector.try_inspect(question);
+    let answer = inspector.try_inspect(question, known);
     answer.unwrap_or_else(|fault| ResourceAnswer {
         unusable: Some(fault),
         ..ResourceAnswer::default()
@@ -65,12 +71,16 @@ pub(super) fn inspect(here: &Here, terms: &Terms, question: &ResourceQuestion) -
 }
 
 impl Inspector<'_> {
-    fn try_inspect(&self, question: &ResourceQuestion) -> Result<ResourceAnswer, String> {
+    fn try_inspect(
+        &self,
+        question: &ResourceQuestion,
+        known: &mut Known,
+    ) -> Result<ResourceAnswer, String> {
         let name = &question.agent;
         let spec: AgentSpec = name.parse().map_err(|error| format!("{name}: {error}"))?;
         let (standard, path) = match (spec.standard(), self.paths.find(&spec)) {
             (Standard::Systemd, _) | (Standard::Service, None) => {
-                return unit::inspect(self.here, self.terms, spec.kind(), question.role);
+                return unit::inspect(self.here, self.terms, spec.kind(), question.role, known);
             }
             (Standard::Ocf, Some(path)) => (Standard::Ocf, path),
             (Standard::Lsb | Standard::Service, Some(path)) => (Standard::Lsb, path),
@@ -81,23 +91,32 @@ impl Inspector<'_> {
         let agent = Agent { spec: Arc::new(spec), standard, path: &path, question };
         match agent.standard {
             Standard::Ocf if question.role == Role::Bystander => {}
-            Standard::Ocf => match self.ocf(&agent, &mut answer) {
+            Standard::Ocf => match self.ocf(&agent, &mut answer, known) {
                 Ok(()) => {}
                 Err(NotRun::Program(fault)) => return Err(fault),
                 Err(NotRun::Sandbox(reason)) => answer.validation = unknown(&reason).validation,
             },
-            _ => self.init_script(&agent, &text, &mut answer),
+            _ => self.init_script(&agent, &text, &mut answer, known),
         }
         Ok(answer)
     }
 
-    fn ocf(&self, agent: &Agent<'_>, answer: &mut ResourceAnswer) -> Result<(), NotRun> {
-        let ran = self.run(agent, &Task::Metadata { agent: Arc::clone(&agent.spec) })?;
-        let (question, metadata) = (agent.question, AgentMetadata::from_xml(&ran.stdout).ok());
-        let declared = || metadata.iter().flat_map(|metadata| &metadata.parameters);
+    fn ocf(
+        &self,
+        agent: &Agent<'_>,
+        answer: &mut ResourceAnswer,
+        known: &mut Known,
+    ) -> Result<(), NotRun> {
+        let question = agent.question;
+        if !known.agents.contains_key(&question.agent) {
+            let ran = self.run(agent, &Task::Metadata { agent: Arc::clone(&agent.spec) })?;
+            let metadata = AgentMetadata::from_xml(&ran.stdout);
+            known.agents.extend(metadata.map(|it| (question.agent.clone(), Declared::of(it))));
+        }
+        let declared = known.agents.get(&question.agent).cloned().unwrap_or_default();
         let parameters = self.reveal(question, answer);
         let is_secret = |name: &str| {
-            let is_private = declared().any(|it| it.name == name && it.private);
+            let is_private = declared.private.iter().any(|it| it == name);
             is_private || is_secret_name(name) || answer.secrets.contains_key(name)
         };
         let censor = Censor::new(parameters.iter().map(|(n, v)| (&**n, &**v)), is_secret);
@@ -110,26 +129,29 @@ impl Inspector<'_> {
         configured
             .iter()
             .for_each(|(name, value)| needs.parameter(name, value, Origin::Configured));
-        for unset in declared().filter(|it| !parameters.contains_key(&it.name)) {
-            needs.parameter(
-                &unset.name,
-                unset.default.as_deref().unwrap_or_default(),
-                Origin::Default,
-            );
+        for (name, default) in
+            declared.parameters.iter().filter(|(name, _)| !parameters.contains_key(name))
+        {
+            needs.parameter(name, default, Origin::Default);
         }
         answer.needs = needs.finish();
         answer.started_at_boot = self.starter(agent);
         if question.role == Role::Active {
-            answer.listeners =
-                sockets::of_agent(&question.id, agent.spec.kind(), &configured, &answer.needs);
+            answer.listeners = sockets::of_agent(
+                known,
+                &question.id,
+                agent.spec.kind(),
+                &configured,
+                &answer.needs,
+            );
         } else if answer.secrets.values().all(Result::is_ok) {
             let ran = self.validate(agent, &parameters)?;
-            let is_unlisted = metadata
-                .as_ref()
-                .is_some_and(|it| it.actions.iter().all(|it| it.name != "validate-all"));
             let subject = format!("{} validate-all", agent.spec.kind());
             answer.validation = Some(match ran.exit {
-                Some(code) if code == UNIMPLEMENTED || code == BAD_ARGUMENTS && is_unlisted => {
+                Some(code)
+                    if code == UNIMPLEMENTED
+                        || code == BAD_ARGUMENTS && declared.lacks_validation =>
+                {
                     Validation::Inconclusive(format!("{subject} is not implemented"))
                 }
                 Some(NOT_RUNNING) => {
@@ -181,7 +203,13 @@ impl Inspector<'_> {
         others.chain([kind]).find_map(|name| unit::dormant(self.terms, name))
     }
 
-    fn init_script(&self, agent: &Agent<'_>, text: &str, answer: &mut ResourceAnswer) {
+    fn init_script(
+        &self,
+        agent: &Agent<'_>,
+        text: &str,
+        answer: &mut ResourceAnswer,
+        known: &mut Known,
+    ) {
         let is_start_link = |link: &fs::DirEntry| {
             let name = link.file_name().to_string_lossy().into_owned();
             name.starts_with('S') && name.get(3..) == Some(agent.spec.kind())
@@ -208,7 +236,7 @@ impl Inspector<'_> {
         answer.needs = needs.finish();
         if agent.question.role == Role::Active {
             answer.listeners =
-                sockets::of_agent(&agent.question.id, agent.spec.kind(), &[], &answer.needs);
+                sockets::of_agent(known, &agent.question.id, agent.spec.kind(), &[], &answer.needs);
         }
     }
 

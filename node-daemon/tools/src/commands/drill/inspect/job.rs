@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use signal_hook::iterator::Signals;
 
+use super::known::WithKnown;
 use super::sandbox::Sandboxed;
 use super::{agent, device, program, read_text};
 
@@ -27,7 +28,7 @@ static IS_CANCELLED: AtomicBool = AtomicBool::new(false);
 /// Messaging and the executor may be of different releases, so it may only gain fields that have defaults.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Job {
-    Resource(Here, Terms, ResourceQuestion),
+    Resource(Here, Terms, WithKnown<ResourceQuestion>),
     Device(Here, Terms, DeviceQuestion),
     Sandbox(Sandboxed),
     Switch(Here, super::Switch),
@@ -81,9 +82,10 @@ pub(super) fn in_child<A: DeserializeOwned>(job: &Job, timeout: Duration) -> io:
 pub fn serve(job: impl io::Read) -> io::Result<Vec<u8>> {
     let answer = match serde_json::from_reader(job)? {
         Job::Sandbox(program) => serde_json::to_vec(&program.serve()),
-        Job::Resource(here, terms, question) => {
+        Job::Resource(here, terms, WithKnown { content: question, mut known }) => {
             kill_children_on_sigterm()?;
-            serde_json::to_vec(&agent::inspect(&here, &terms, &question))
+            let answer = agent::inspect(&here, &terms, &question, &mut known);
+            serde_json::to_vec(&WithKnown::new(answer, known))
         }
         Job::Device(here, terms, question) => {
             kill_children_on_sigterm()?;

@@ -4,6 +4,7 @@ mod agent;
 mod device;
 mod host;
 mod job;
+mod known;
 mod needs;
 mod program;
 mod sandbox;
@@ -22,6 +23,7 @@ use cluster_policy::drill::question::{DeviceQuestion, ResourceQuestion, Role};
 use serde::{Deserialize, Serialize};
 
 use self::job::Job;
+use self::known::{Known, WithKnown};
 
 pub use self::job::serve;
 use cluster_admin::calls::agents::{INSPECT, Terms, read, unknown};
@@ -62,18 +64,32 @@ impl InspectResources {
         3 * (self.terms.timeout_for(question.timeout) + sandbox::SETUP)
     }
 
-    fn inspect(&self, here: &Here, question: &ResourceQuestion) -> ResourceAnswer {
+    fn inspect(
+        &self,
+        here: &Here,
+        question: &ResourceQuestion,
+        known: &mut Known,
+    ) -> ResourceAnswer {
         let terms =
             Terms { timeout: self.terms.timeout_for(question.timeout), ..self.terms.clone() };
         let queue = match question.role {
-            Role::Bystander => return agent::inspect(here, &terms, question),
+            Role::Bystander => return agent::inspect(here, &terms, question, known),
             // The executor's own `meta-data` does not wait for other actions either.
             Role::Active => "",
             _ => &question.id,
         };
-        let job = Job::Resource(here.clone(), terms, question.clone());
-        job::in_executor(queue, &job, self.timeout_of(question))
-            .unwrap_or_else(|it| unknown(&it.to_string()))
+        let job = Job::Resource(
+            here.clone(),
+            terms,
+            WithKnown::new(question.clone(), std::mem::take(known)),
+        );
+        match job::in_executor(queue, &job, self.timeout_of(question)) {
+            Ok(WithKnown { content, known: found }) => {
+                *known = found;
+                content
+            }
+            Err(error) => unknown(&error.to_string()),
+        }
     }
 }
 
@@ -83,7 +99,8 @@ impl Call for InspectResources {
     type Error = Infallible;
 
     fn answer(self, here: &Here) -> Result<Self::Answer, Infallible> {
-        Ok(self.questions.iter().map(|it| (it.id.clone(), self.inspect(here, it))).collect())
+        let known = &mut Known::default();
+        Ok(self.questions.iter().map(|it| (it.id.clone(), self.inspect(here, it, known))).collect())
     }
 }
 

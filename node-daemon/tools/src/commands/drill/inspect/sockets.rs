@@ -6,6 +6,7 @@ use std::fs;
 use cluster_admin::preflight;
 use cluster_policy::drill::answer::{Listener, Need};
 
+use super::known::Known;
 use super::read_text;
 
 /// For the whole node, and for one resource.
@@ -16,7 +17,10 @@ const TABLES: [(&str, &str, &str); 4] =
     [("tcp", "TCP", "0A"), ("tcp6", "TCP", "0A"), ("udp", "UDP", "07"), ("udp6", "UDP", "07")];
 
 /// Each listening socket, with the processes that have it open.
-fn listening() -> Vec<(Listener, Vec<u32>)> {
+pub(super) type Sockets = Vec<(Listener, Vec<u32>)>;
+
+/// This walks through all connections and all open files of the host.
+fn listening() -> Sockets {
     let mut sockets = BTreeMap::new();
     for (table, protocol, state) in TABLES {
         // Listening TCP sockets come first, so the bound on the size of a file loses none.
@@ -66,8 +70,8 @@ pub(super) fn of_node() -> Vec<Listener> {
     all
 }
 
-pub(super) fn of_control_group(group: &str) -> Vec<Listener> {
-    held_by(&listening(), |_, pid| {
+pub(super) fn of_control_group(known: &mut Known, group: &str) -> Vec<Listener> {
+    held_by(known.sockets.get_or_insert_with(listening), |_, pid| {
         let groups = of_process(pid, "cgroup");
         !group.is_empty()
             && groups
@@ -79,6 +83,7 @@ pub(super) fn of_control_group(group: &str) -> Vec<Listener> {
 /// A process belongs to the resource if the agent's environment, a pid file or its command line shows so. Its name counts
 /// only if there is no such process, since the host may run another instance of the same server.
 pub(super) fn of_agent(
+    known: &mut Known,
     id: &str,
     kind: &str,
     parameters: &[(&str, &str)],
@@ -89,8 +94,8 @@ pub(super) fn of_agent(
         .filter_map(|need| read_text(&need.value).lines().next()?.trim().parse().ok())
         .collect();
     let variable = format!("OCF_RESOURCE_INSTANCE={id}");
-    let sockets = listening();
-    let own = held_by(&sockets, |_, pid| {
+    let sockets = known.sockets.get_or_insert_with(listening);
+    let own = held_by(sockets, |_, pid| {
         let command = of_process(pid, "cmdline").replace('\0', " ");
         let arguments = command.split_once(' ').map_or("", |(_, arguments)| arguments);
         let is_given = |(name, value): &(&str, &str)| {
@@ -101,5 +106,5 @@ pub(super) fn of_agent(
             || parameters.iter().any(is_given)
             || of_process(pid, "environ").split('\0').any(|it| it == variable)
     });
-    if own.is_empty() { held_by(&sockets, |listener, _| listener.process == kind) } else { own }
+    if own.is_empty() { held_by(sockets, |listener, _| listener.process == kind) } else { own }
 }

@@ -11,6 +11,7 @@ use cluster_policy::drill::answer::{Origin, ResourceAnswer, Validation};
 use cluster_policy::drill::question::Role;
 use lrm::systemd::UnitName;
 
+use super::known::Known;
 use super::needs::Needs;
 use super::program::{self, Censor};
 use super::{read_text, server, sockets};
@@ -131,6 +132,7 @@ pub(super) fn inspect(
     terms: &Terms,
     kind: &str,
     role: Role,
+    known: &mut Known,
 ) -> Result<ResourceAnswer, String> {
     let name = UnitName::for_action(kind);
     let Some(unit) = Unit::show(terms, &[name.as_str()]).and_then(|mut units| units.pop()) else {
@@ -159,7 +161,7 @@ pub(super) fn inspect(
         answer.needs = needs.finish();
     }
     if role == Role::Active {
-        answer.listeners = sockets::of_control_group(unit.get("ControlGroup"));
+        answer.listeners = sockets::of_control_group(known, unit.get("ControlGroup"));
     } else if role > Role::Active {
         answer.unusable = start_fault(terms, &unit);
         answer.configuration_test = test_configuration(terms, &unit);
