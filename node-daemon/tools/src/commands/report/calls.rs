@@ -1,7 +1,7 @@
 //! Fetches a node's part of a report over the ring.
 //!
 //! The process that answers [`Collect`] holds the part in memory, and hands it through a socket to those that answer
-//! [`NextPiece`], so an interrupted transfer leaves no file. Only one piece is in flight, which leaves the ring to other
+//! [`NextPiece`], so an interrupted transfer leaves no file. Only one piece of a node is in flight, which leaves the ring to other
 //! messages in between.
 
 use std::io::{self, ErrorKind, Read, Write};
@@ -31,7 +31,7 @@ const PIECE_BYTES: usize = 96 << 10;
 const MAX_BYTES: usize = 128 << 20;
 /// Seconds for one piece, after which either side aborts.
 const PIECE_TIMEOUT: u8 = 60;
-const POLL: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(100);
 
 /// Collects the part, and completes when all its pieces have been fetched.
 #[derive(Serialize, Deserialize)]

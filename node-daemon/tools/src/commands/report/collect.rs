@@ -10,15 +10,20 @@ use std::process::{Command, Stdio};
 
 use cib_model::Document;
 use cib_model::settings::Settings;
-use cib_text::secret::mask_with;
+use cib_text::secret::{MASK, mask_with};
 pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
+
+use crate::parallel::in_parallel;
 
 /// The directory of scheduler inputs.
 pub(super) const INPUTS: &str = "pengine";
 /// Bytes that are taken from the end of a log.
 const MAX_LOG: u64 = 64 << 20;
+/// The most threads that mask scheduler inputs, and how many inputs are held in memory, compressed.
+const THREADS: usize = 4;
+const BATCH: usize = 64;
 /// Always masked: the ring's key in `corosync.conf`.
 const MASKED: &str = "key";
 /// A file, and the CLI tool of this binary whose output it has.
@@ -67,19 +72,23 @@ pub(super) fn node(
         .unwrap_or_default();
     let names = selection.secret_names().map_err(io::Error::other)?;
     let is_secret = |name: &str| private.names.contains(name) || names.is_match(name.as_bytes());
-    // This shadows the caller's function, so that no file can skip the mask.
-    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret)?);
 
+    let inputs = Vec::from_iter(files(state, INPUTS).filter(|(name, path)| {
+        name.extension().is_some_and(|extension| extension == "bz2")
+            && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
+    }));
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS);
+    for batch in inputs.chunks(BATCH) {
+        let contents = in_parallel(threads, batch, |(name, path)| {
+            Some((name, masked(name, &cluster_policy::input::read(path).ok()?, &is_secret)))
+        });
+        contents.flatten().try_for_each(|(name, content)| add(name, &content?))?;
+    }
+
+    // This shadows the caller's function, so that no other file can skip the mask.
+    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret)?);
     for (name, path) in files(state, EVENTS) {
         add(&name, &tail(&path).unwrap_or_else(|error| format!("{error}\n").into()))?;
-    }
-    for (name, path) in files(state, INPUTS) {
-        if name.extension().is_some_and(|extension| extension == "bz2")
-            && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
-            && let Ok(text) = cluster_policy::input::read(&path)
-        {
-            add(&name, &text)?;
-        }
     }
 
     let mut add = |name: &str, text: &[u8]| add(name.as_ref(), text);
@@ -129,22 +138,24 @@ fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::
         };
         return Ok(cluster_incident::format::masked(&text, &mask).into_bytes());
     }
-    let mut text = mask_with(&text, is_secret);
-    if name.starts_with(INPUTS) || name.ends_with("cib.xml") {
-        text = without_revealing_digests(text);
-    }
-    let text = text.into_bytes();
+    let text = mask_with(&text, is_secret);
+    let text = match name.starts_with(INPUTS) || name.ends_with("cib.xml") {
+        true => without_revealing_digests(text),
+        false => text.into_bytes(),
+    };
     if !name.starts_with(INPUTS) {
         return Ok(text);
     }
-    let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
+    let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
     encoder.write_all(&text)?;
     encoder.finish()
 }
 
 /// Replaces the digests that cover a masked parameter, because a weak password can be guessed from them.
-fn without_revealing_digests(masked: String) -> String {
-    let Ok(cib) = Document::parse(&masked) else { return masked };
+fn without_revealing_digests(masked: String) -> Vec<u8> {
+    let Some(Ok(cib)) = masked.contains(MASK).then(|| Document::parse(&masked)) else {
+        return masked.into();
+    };
     let (settings, mut digests) = (Settings::unconditional(&cib), BTreeSet::new());
     let mut secrets = BTreeMap::new();
     for history in cib.elements().filter(|element| element.name() == "lrm_resource") {
@@ -153,7 +164,7 @@ fn without_revealing_digests(masked: String) -> String {
             let parameters = settings.parameters(id, None);
             parameters
                 .iter()
-                .filter(|(_, value)| value.contains("****"))
+                .filter(|(_, value)| value.contains(MASK))
                 .map(|(name, _)| name)
                 .collect()
         });
@@ -167,10 +178,13 @@ fn without_revealing_digests(masked: String) -> String {
                 .extend(names.filter_map(|name| entry.attribute(name)).filter(|it| !it.is_empty()));
         }
     }
-    // The node attributes for unfencing repeat them.
-    digests
-        .into_iter()
-        .fold(masked.clone(), |text, digest| text.replace(digest, &"0".repeat(digest.len())))
+    // The node attributes for unfencing repeat them, between other words.
+    let digests = BTreeSet::from_iter(digests.into_iter().map(str::as_bytes));
+    let shortest = digests.iter().map(|it| it.len()).min().unwrap_or(usize::MAX);
+    let mut text = masked.into_bytes();
+    let words = text.split_mut(|byte| !byte.is_ascii_alphanumeric());
+    words.filter(|it| it.len() >= shortest && digests.contains(&**it)).for_each(|it| it.fill(b'0'));
+    text
 }
 
 /// The regular files of a subdirectory, each by its path below `state` and its full path.
@@ -212,7 +226,8 @@ fn no_digest_covers_a_masked_password() {
         <primitive id='db'><instance_attributes><nvpair name='password' value='hush'/></instance_attributes></primitive>\
         <primitive id='web'/></resources></configuration><status>\
         <lrm_resource id='db'><lrm_rsc_op op-digest='a1a1' op-secure-params=' password ' op-secure-digest='b2b2'/></lrm_resource>\
-        <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource></status></cib>";
+        <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource>\
+        <nvpair name='#digests-all' value='db:fence_x:a1a1,'/></status></cib>";
     let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false).unwrap();
     let kept =
         ["hush", "a1a1", "b2b2", "c3c3"].map(|it| str::from_utf8(&file).unwrap().contains(it));

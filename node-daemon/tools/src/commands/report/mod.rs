@@ -7,6 +7,7 @@ pub mod calls;
 pub mod cli;
 mod collect;
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read};
 use std::os::unix::fs::DirBuilderExt;
@@ -24,6 +25,7 @@ use cluster_types::files::{AtomicFile, FileError};
 pub use self::collect::Selection;
 use cluster_admin::files::is_file_name;
 
+use crate::parallel::in_parallel;
 use crate::peers;
 use crate::peers::Unreachable;
 use crate::shell::{self, quoted};
@@ -31,6 +33,8 @@ use crate::shell::{self, quoted};
 /// The limits of another node's part, unpacked.
 const MAX_PART_BYTES: u64 = 1 << 30;
 const MAX_PART_FILES: usize = 50_000;
+/// Nodes that collect at the same time. Each takes two of this node's 16 calls.
+const NODES: usize = 4;
 
 #[derive(Debug)]
 pub struct Options<'o> {
@@ -89,8 +93,19 @@ pub fn create(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Path
     {
         on_event(Event::RecordUnreadable(error));
     }
-    for node in options.nodes.clone().unwrap_or(known).into_iter().filter(|node| *node != own) {
-        if let Err(error) = fetch(options, &state, &node, root) {
+    let others = options.nodes.clone().unwrap_or(known).into_iter().filter(|node| *node != own);
+    let fetched = in_parallel(NODES, BTreeSet::from_iter(others), |node| {
+        let part = calls::fetch(&state, &node, &options.selection);
+        (part.map(|part| store(root, &node, BzDecoder::new(&part[..]))), node)
+    });
+    for (stored, node) in fetched {
+        // One after the other, because the shell may ask for a password.
+        let with_shell = |call| {
+            let part =
+                fetch_with_shell(options, &node).map_err(|shell| Unreachable { call, shell })?;
+            store(root, &node, &part[..])
+        };
+        if let Err(error) = stored.unwrap_or_else(with_shell) {
             on_event(Event::NotCollected { node, error });
         }
     }
@@ -99,7 +114,7 @@ pub fn create(options: &Options, on_event: &mut dyn FnMut(Event)) -> Result<Path
     }
     let path = PathBuf::from(format!("{}.tar.bz2", options.destination.trim_end_matches('/')));
     let packed = AtomicFile::new(&path).no_replace().write_with(|file| {
-        let mut archive = tar::Builder::new(BzEncoder::new(file, Compression::best()));
+        let mut archive = tar::Builder::new(BzEncoder::new(file, Compression::fast()));
         archive.sparse(false);
         archive.append_dir_all(root.file_name().unwrap_or_default(), root)?;
         archive.into_inner()?.try_finish()
@@ -123,14 +138,7 @@ fn create_part(root: &Path, node: &str) -> Result<PathBuf, Error> {
     Ok(root.join(node))
 }
 
-fn fetch(options: &Options, state: &Path, node: &str, root: &Path) -> Result<(), Error> {
-    let part: Box<dyn Read> = match calls::fetch(state, node, &options.selection) {
-        Ok(compressed) => Box::new(BzDecoder::new(io::Cursor::new(compressed))),
-        Err(call) => {
-            let part = fetch_with_shell(options, node).map_err(|shell| Unreachable { call, shell });
-            Box::new(io::Cursor::new(part?))
-        }
-    };
+fn store(root: &Path, node: &str, part: impl Read) -> Result<(), Error> {
     let directory = create_part(root, node)?;
     Ok(unpack(part, &directory).map_err(FileError::at(&directory))?)
 }
