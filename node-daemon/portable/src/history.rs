@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -13,11 +14,17 @@ use cluster_policy::post_mortem::{Gaps, Head, Item, State, Transition, order};
 use cluster_policy::target::Target;
 use cluster_policy::time::local_time;
 use cluster_types::files::FileError;
+use rayon::prelude::*;
 use serde::Serialize;
 
 use crate::host::Host;
 use crate::simulate::Voice;
 use crate::simulate::input::{InputError, prepare};
+
+/// The consecutive inputs that one thread explains. It also has to load their two neighbours.
+const RUN: usize = 16;
+/// Each thread has three inputs in memory.
+const THREADS: usize = 4;
 
 /// Options of `history`.
 #[derive(Debug, Clone, Args)]
@@ -97,59 +104,92 @@ fn print(host: &dyn Host, arguments: &Arguments) -> Result<(), Error> {
     let mut gaps = Gaps::default();
     let gaps = Vec::from_iter(inputs.iter().map(|input| gaps.before(&input.name)));
 
+    let history = History { host, arguments, inputs, newest, gaps };
+    let runs = Vec::from_iter((start..end).step_by(RUN).map(|first| first..end.min(first + RUN)));
     let mut output = Output::new(arguments.json)?;
-    let mut previous = inputs[..start].iter().rev().find_map(|it| load(host, it).ok());
-    let mut loaded = inputs[start..].iter().map(|input| load(host, input)).peekable();
-    for (index, input) in inputs.iter().enumerate().take(end).skip(start) {
-        let notes = Vec::from_iter(gaps[index].clone());
-        let mut entry = Entry { input: &input.name, notes, ..Entry::default() };
-        let current = match loaded.next() {
-            Some(Ok(current)) => current,
-            failed => {
-                entry.notes.extend(failed.and_then(Result::err).map(|it| format!("skipped: {it}")));
-                output.entry(&entry)?;
-                continue;
+    for runs in runs.chunks(rayon::current_num_threads().min(THREADS)) {
+        let entries: Vec<_> =
+            runs.par_iter().flat_map_iter(|run| history.entries(run.clone())).collect();
+        for entry in entries {
+            match entry {
+                Some(entry) => output.entry(&entry)?,
+                None => output.quiet += 1,
             }
-        };
-        let Loaded { state, target, time } = &current;
-        let back = previous.as_ref().map(|it| it.time - time).filter(|back| *back > 0);
-        entry.notes.extend(back.map(|back| {
-            format!("the time goes back by {back} s: clocks differed, or the cluster was split")
-        }));
-        let before = previous.as_ref().map(|it| &it.state);
-        let mut transition = Transition::new(before, state, target.pacemaker().is_none());
-        if let (Some(Ok(next)), Some(None)) = (loaded.peek(), gaps.get(index + 1)) {
-            transition.compare(state, &next.state);
-        } else if index + 1 == inputs.len()
-            && newest.version > input.version
-            && let Ok(end) = load(host, newest)
-        {
-            // Any number of transitions may lie before this CIB, so it can only confirm.
-            transition.compare(state, &end.state);
-            transition.deviations.take_if(|found| !found.is_empty());
         }
-        if target.pacemaker().is_none() {
-            transition.add_possible_delays(state);
-        }
-        let is_selected = transition.select(state, &arguments.resource, &arguments.node);
-        if is_selected && (arguments.all || !transition.is_quiet()) || !entry.notes.is_empty() {
-            let (time, timestamp) = (local_time(*time).map(|it| it.to_string()), Some(*time));
-            output.scheduler(target)?;
-            let scheduler = Some(target.to_string());
-            output.entry(&Entry {
-                time,
-                timestamp,
-                dc: state.dc(),
-                scheduler,
-                transition,
-                ..entry
-            })?;
-        } else if is_selected {
-            output.quiet += 1;
-        }
-        previous = Some(current);
     }
     Ok(output.finish(inputs)?)
+}
+
+struct History<'a> {
+    host: &'a dyn Host,
+    arguments: &'a Arguments,
+    inputs: &'a [Input],
+    newest: &'a Input,
+    /// Before each input.
+    gaps: Vec<Option<String>>,
+}
+
+impl History<'_> {
+    /// The selected transitions of these inputs; `None` for a quiet one.
+    fn entries(&self, run: Range<usize>) -> Vec<Option<Entry<'_>>> {
+        let History { host, arguments, inputs, newest, ref gaps } = *self;
+        let mut entries = Vec::new();
+        let mut previous = inputs[..run.start].iter().rev().find_map(|it| load(host, it).ok());
+        let mut loaded = inputs[run.start..].iter().map(|input| load(host, input)).peekable();
+        for (index, input) in run.clone().zip(&inputs[run]) {
+            let notes = Vec::from_iter(gaps[index].clone());
+            let mut entry = Entry { input: &input.name, notes, ..Entry::default() };
+            let current = match loaded.next() {
+                Some(Ok(current)) => current,
+                failed => {
+                    entry
+                        .notes
+                        .extend(failed.and_then(Result::err).map(|it| format!("skipped: {it}")));
+                    entries.push(Some(entry));
+                    continue;
+                }
+            };
+            let Loaded { state, target, time } = &current;
+            let back = previous.as_ref().map(|it| it.time - time).filter(|back| *back > 0);
+            entry.notes.extend(back.map(|back| {
+                format!("the time goes back by {back} s: clocks differed, or the cluster was split")
+            }));
+            let before = previous.as_ref().map(|it| &it.state);
+            let mut transition = Transition::new(before, state, target.pacemaker().is_none());
+            if let (Some(Ok(next)), Some(None)) = (loaded.peek(), gaps.get(index + 1)) {
+                transition.compare(state, &next.state);
+            } else if index + 1 == inputs.len()
+                && newest.version > input.version
+                && let Ok(end) = load(host, newest)
+            {
+                // Any number of transitions may lie before this CIB, so it can only confirm.
+                transition.compare(state, &end.state);
+                transition.deviations.take_if(|found| !found.is_empty());
+            }
+            if target.pacemaker().is_none() {
+                transition.add_possible_delays(state);
+            }
+            let is_selected = transition.select(state, &arguments.resource, &arguments.node);
+            if is_selected && (arguments.all || !transition.is_quiet()) || !entry.notes.is_empty() {
+                let (time, timestamp) = (local_time(*time).map(|it| it.to_string()), Some(*time));
+                let (dc, scheduler) = (state.dc().map(str::to_owned), Some(target.to_string()));
+                let is_foreign = target.pacemaker().is_some();
+                entries.push(Some(Entry {
+                    time,
+                    timestamp,
+                    dc,
+                    scheduler,
+                    is_foreign,
+                    transition,
+                    ..entry
+                }));
+            } else if is_selected {
+                entries.push(None);
+            }
+            previous = Some(current);
+        }
+        entries
+    }
 }
 
 /// The inputs in order, and the report's newest CIB.
@@ -241,8 +281,11 @@ struct Entry<'a> {
     input: &'a str,
     time: Option<String>,
     timestamp: Option<i64>,
-    dc: Option<&'a str>,
+    dc: Option<String>,
     scheduler: Option<String>,
+    /// Whether Pacemaker wrote the input.
+    #[serde(skip)]
+    is_foreign: bool,
     notes: Vec<String>,
     #[serde(flatten)]
     transition: Transition,
@@ -274,10 +317,12 @@ impl Output {
         Ok(Output { json, ..Output::default() })
     }
 
-    fn scheduler(&mut self, target: &Target) -> io::Result<()> {
-        if self.json || self.has_caveat || target.pacemaker().is_none() {
+    fn caveat(&mut self, entry: &Entry<'_>) -> io::Result<()> {
+        let Some(target) =
+            entry.scheduler.as_ref().filter(|_| entry.is_foreign && !self.has_caveat)
+        else {
             return Ok(());
-        }
+        };
         self.has_caveat = true;
         line(&format!(
             "The inputs are from {target}. Understudy's scheduler recomputed the decisions, and may differ."
@@ -300,9 +345,12 @@ impl Output {
             let comma = if self.shown > 1 { "," } else { "" };
             return line(&format!("{comma}{}", serde_json::to_string(entry)?));
         }
+        self.caveat(entry)?;
         self.fold()?;
         let Entry { input, time, dc, notes, transition, .. } = entry;
-        let head = time.as_ref().map(|time| format!("{time}  DC {}  ", dc.unwrap_or("unknown")));
+        let head = time
+            .as_ref()
+            .map(|time| format!("{time}  DC {}  ", dc.as_deref().unwrap_or("unknown")));
         line(&(head.unwrap_or_default() + input))?;
         section("note", notes.iter().cloned())?;
         let text = |item: &Item| item.text.clone();

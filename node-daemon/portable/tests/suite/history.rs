@@ -211,6 +211,22 @@ fn the_next_input_shows_what_really_ran() {
 }
 
 #[test]
+fn each_input_of_a_long_history_is_compared_with_both_neighbours() {
+    let mut cluster = Cluster::new();
+    cluster.save("pe-input-0");
+    for number in 1..=40 {
+        let [old, new] = [49 + number, 50 + number].map(|it| format!(r#"score="{it}""#));
+        cluster.edit(&old, &new).save(&format!("pe-input-{number}"));
+    }
+    let json: serde_json::Value =
+        serde_json::from_str(&cluster.history(&["--json", "--all"])).unwrap();
+    let all = json["transitions"].as_array().unwrap();
+    assert_eq!(cluster.order(), Vec::from_iter((0..=40).map(|it| format!("pe-input-{it}"))));
+    assert!(all[1..].iter().all(|it| it["changes"].to_string().contains("site-home")), "{json}");
+    assert!(all[..40].iter().all(|it| it["deviations"].is_array()), "{json}");
+}
+
+#[test]
 fn gaps_and_damage_are_reported_and_not_compared_across() {
     let cluster = Cluster::after(|it| it.ban("site"));
     let path = cluster.folder.path().join("pe-input-2");
