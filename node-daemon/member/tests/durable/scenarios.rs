@@ -224,3 +224,15 @@ fn state_that_a_snapshot_misses_is_caught() {
     cluster.crash(2);
     drop(cluster.settle());
 }
+
+#[test]
+fn followers_apply_the_last_write_without_waiting_for_a_heartbeat() {
+    let mut cluster = three();
+    drop(cluster.settle());
+    for value in 1..=12 {
+        swap(&mut cluster, 1 + value as u32 % 3, value).unwrap();
+        // A tenth of the time between heartbeats.
+        cluster.run_for(SECOND / 100);
+        assert_eq!([1, 2, 3].map(|node| cluster.state(node).unwrap().get(0)), [value; 3]);
+    }
+}

@@ -265,7 +265,8 @@ impl<S: StateMachine> Core<S> {
         if self.compaction.is_copying() {
             return self.now;
         }
-        let timers = [self.election_deadline(), self.next_peer_timeout()];
+        let timers =
+            [self.election_deadline(), self.next_peer_timeout(), self.proposals.announce_at];
         timers.into_iter().flatten().fold(self.next_heartbeat, Duration::min)
     }
 
@@ -289,6 +290,7 @@ impl<S: StateMachine> Core<S> {
             self.track_leadership();
             self.reconcile();
             self.send_requests(network, std::mem::take(&mut repeat_reads));
+            self.announce_commit();
             for (to, body) in std::mem::take(&mut self.outbox) {
                 self.send(network, to, body);
             }

@@ -1,4 +1,4 @@
-//! Gets requests into the leader's log, once each.
+//! Gets requests into the leader's log, once each, and announces their commit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,10 @@ use crate::durable::StateMachine;
 use crate::durable::message::{Batch, Body, to_bytes};
 use crate::durable::roster::Instance;
 
+/// How long a new commit index waits for the leader's next entry to carry it. That halves the messages of a client
+/// that writes in sequence.
+const COMMIT_DELAY: Duration = Duration::from_millis(1);
+
 #[derive(Default)]
 pub(super) struct Proposals {
     /// Term and leader to which requests were last sent.
@@ -19,6 +23,11 @@ pub(super) struct Proposals {
     oldest: (u64, Duration),
     /// On the leader, for each member: the term, its start counter, and its next request that the log lacks.
     expected: BTreeMap<Instance, (u64, u64, u64)>,
+    /// On the leader: the last entry for which another node may be waiting, and the last commit index that was sent.
+    forwarded: u64,
+    announced: u64,
+    /// When to send a newer one.
+    pub announce_at: Option<Duration>,
 }
 
 impl<S: StateMachine> Core<S> {
@@ -29,6 +38,7 @@ impl<S: StateMachine> Core<S> {
             && self.is_leader()
         {
             self.append(&batch, || bytes.into());
+            self.proposals.forwarded = self.raft.raft.raft_log.last_index();
         }
     }
 
@@ -43,12 +53,30 @@ impl<S: StateMachine> Core<S> {
             return;
         }
         match self.raft.propose(Vec::new(), bytes()) {
-            Ok(()) => _ = expected.insert(batch.from, (term, boot, end)),
+            Ok(()) => {
+                expected.insert(batch.from, (term, boot, end));
+                self.proposals.announced = self.raft.raft.raft_log.committed;
+            }
             Err(error) => {
                 log::debug!("member: dropped a proposal, which its sender repeats: {error}")
             }
         }
         expected.retain(|member, _| self.replicated.roster.members.contains_key(member));
+    }
+
+    pub(super) fn announce_commit(&mut self) {
+        let (committed, is_leader) = (self.raft.raft.raft_log.committed, self.is_leader());
+        let own = &mut self.proposals;
+        let due = own.announce_at.take().unwrap_or(self.now + COMMIT_DELAY);
+        if !is_leader || committed <= own.announced {
+            return;
+        }
+        if self.now < due && own.forwarded <= own.announced {
+            own.announce_at = Some(due);
+        } else {
+            own.announced = committed;
+            self.raft.raft.bcast_append();
+        }
     }
 
     /// Sends new requests to the leader, and those in flight again if the leader changed or they seem lost.

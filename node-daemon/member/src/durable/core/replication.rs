@@ -39,6 +39,8 @@ pub(super) fn start_raft(log: Log) -> Result<RawNode<Log>, Error> {
         id: log.instance().0,
         applied: log.applied,
         pre_vote: true,
+        // `announce_commit` does that.
+        skip_bcast_commit: true,
         max_size_per_msg: 512 << 10,
         max_inflight_msgs: APPENDS_IN_FLIGHT,
         max_uncommitted_size: 64 << 20,
