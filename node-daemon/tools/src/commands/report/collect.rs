@@ -8,10 +8,14 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use bzip2::Compression;
+use bzip2::bufread::MultiBzDecoder;
+use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cib_model::settings::Settings;
 use cib_text::secret::{MASK, mask_with};
 pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
+use cluster_policy::input::LARGEST;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 
@@ -80,13 +84,13 @@ pub(super) fn node(
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS);
     for batch in inputs.chunks(BATCH) {
         let contents = in_parallel(threads, batch, |(name, path)| {
-            Some((name, masked(name, &cluster_policy::input::read(path).ok()?, &is_secret)))
+            Some((name, masked_input(name, fs::read(path).ok()?, &is_secret)?))
         });
         contents.flatten().try_for_each(|(name, content)| add(name, &content?))?;
     }
 
     // This shadows the caller's function, so that no other file can skip the mask.
-    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret)?);
+    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret));
     for (name, path) in files(state, EVENTS) {
         add(&name, &tail(&path).unwrap_or_else(|error| format!("{error}\n").into()))?;
     }
@@ -124,8 +128,26 @@ pub(super) fn node(
     Ok(())
 }
 
-/// The content of a file without its secrets, in the form that its directory has.
-fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::Result<Vec<u8>> {
+/// A compressed scheduler input without its secrets; `None` if it is unreadable.
+fn masked_input(
+    name: &Path,
+    file: Vec<u8>,
+    is_secret: &dyn Fn(&str) -> bool,
+) -> Option<io::Result<Vec<u8>>> {
+    let mut text = Vec::new();
+    let read = MultiBzDecoder::new(&file[..]).take(LARGEST as u64).read_to_end(&mut text);
+    read.ok().filter(|length| *length < LARGEST)?;
+    let masked = masked(name, &text, is_secret);
+    // Compressing takes several times as long as all the rest.
+    if masked == text {
+        return Some(Ok(file));
+    }
+    let mut encoder = BzEncoder::new(Vec::new(), Compression::fast());
+    Some(encoder.write_all(&masked).and_then(|()| encoder.finish()))
+}
+
+/// The content of a file without its secrets.
+fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> Vec<u8> {
     let text = String::from_utf8_lossy(content);
     if name.starts_with(EVENTS) {
         // A single word is a name, such as `secret-store:0`.
@@ -136,19 +158,14 @@ fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::
                 text.to_owned()
             }
         };
-        return Ok(cluster_incident::format::masked(&text, &mask).into_bytes());
+        return cluster_incident::format::masked(&text, &mask).into_bytes();
     }
     let text = mask_with(&text, is_secret);
-    let text = match name.starts_with(INPUTS) || name.ends_with("cib.xml") {
-        true => without_revealing_digests(text),
-        false => text.into_bytes(),
-    };
-    if !name.starts_with(INPUTS) {
-        return Ok(text);
+    if name.starts_with(INPUTS) || name.ends_with("cib.xml") {
+        without_revealing_digests(text)
+    } else {
+        text.into()
     }
-    let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
-    encoder.write_all(&text)?;
-    encoder.finish()
 }
 
 /// Replaces the digests that cover a masked parameter, because a weak password can be guessed from them.
@@ -212,8 +229,7 @@ fn output(command: &mut Command) -> Vec<u8> {
 fn a_masked_event_keeps_a_valid_checksum() {
     let json = r#"{"reason":"refused licence=hush","resource":"secret-store:0"}"#;
     let line = format!("ed1fb9e5 {json}\n");
-    let file =
-        masked("events/incidents".as_ref(), line.as_bytes(), &|name| name == "licence").unwrap();
+    let file = masked("events/incidents".as_ref(), line.as_bytes(), &|name| name == "licence");
     assert_eq!(
         cluster_incident::format::verify(str::from_utf8(&file).unwrap()),
         Some(&*json.replace("hush", "****"))
@@ -228,8 +244,24 @@ fn no_digest_covers_a_masked_password() {
         <lrm_resource id='db'><lrm_rsc_op op-digest='a1a1' op-secure-params=' password ' op-secure-digest='b2b2'/></lrm_resource>\
         <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource>\
         <nvpair name='#digests-all' value='db:fence_x:a1a1,'/></status></cib>";
-    let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false).unwrap();
+    let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false);
     let kept =
         ["hush", "a1a1", "b2b2", "c3c3"].map(|it| str::from_utf8(&file).unwrap().contains(it));
     assert_eq!(kept, [false, false, true, true]);
+}
+
+#[test]
+fn only_an_input_without_secrets_is_copied() {
+    let packed = |text: &str, level| {
+        let mut encoder = BzEncoder::new(Vec::new(), level);
+        encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish()).unwrap()
+    };
+    let mask = |file| masked_input("pengine/a.bz2".as_ref(), file, &|_| false).map(Result::unwrap);
+    let [plain, secret] = ["<cib/>", " passwd=hush"].map(|it| packed(it, Compression::best()));
+    assert_eq!(mask(plain.clone()), Some(plain.clone()));
+    assert_eq!(
+        mask([&plain[..], &secret].concat()),
+        Some(packed("<cib/> passwd=****", Compression::fast()))
+    );
+    assert_eq!(mask([&plain[..], b"passwd=hush"].concat()), None);
 }
