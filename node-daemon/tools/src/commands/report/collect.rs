@@ -8,17 +8,26 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use bzip2::Compression;
+use bzip2::bufread::MultiBzDecoder;
+use bzip2::write::BzEncoder;
 use cib_model::Document;
 use cib_model::settings::Settings;
-use cib_text::secret::mask_with;
+use cib_text::secret::{MASK, mask_with};
 pub(super) use cluster_incident::files::DIRECTORY as EVENTS;
+use cluster_policy::input::LARGEST;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
+
+use crate::parallel::in_parallel;
 
 /// The directory of scheduler inputs.
 pub(super) const INPUTS: &str = "pengine";
 /// Bytes that are taken from the end of a log.
 const MAX_LOG: u64 = 64 << 20;
+/// The most threads that mask scheduler inputs, and how many inputs are held in memory, compressed.
+const THREADS: usize = 4;
+const BATCH: usize = 64;
 /// Always masked: the ring's key in `corosync.conf`.
 const MASKED: &str = "key";
 /// A file, and the CLI tool of this binary whose output it has.
@@ -67,19 +76,23 @@ pub(super) fn node(
         .unwrap_or_default();
     let names = selection.secret_names().map_err(io::Error::other)?;
     let is_secret = |name: &str| private.names.contains(name) || names.is_match(name.as_bytes());
-    // This shadows the caller's function, so that no file can skip the mask.
-    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret)?);
 
+    let inputs = Vec::from_iter(files(state, INPUTS).filter(|(name, path)| {
+        name.extension().is_some_and(|extension| extension == "bz2")
+            && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
+    }));
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS);
+    for batch in inputs.chunks(BATCH) {
+        let contents = in_parallel(threads, batch, |(name, path)| {
+            Some((name, masked_input(name, fs::read(path).ok()?, &is_secret)?))
+        });
+        contents.flatten().try_for_each(|(name, content)| add(name, &content?))?;
+    }
+
+    // This shadows the caller's function, so that no other file can skip the mask.
+    let mut add = |name: &Path, content: &[u8]| add(name, &masked(name, content, &is_secret));
     for (name, path) in files(state, EVENTS) {
         add(&name, &tail(&path).unwrap_or_else(|error| format!("{error}\n").into()))?;
-    }
-    for (name, path) in files(state, INPUTS) {
-        if name.extension().is_some_and(|extension| extension == "bz2")
-            && path.metadata().is_ok_and(|file| (from..=to).contains(&file.mtime()))
-            && let Ok(text) = cluster_policy::input::read(&path)
-        {
-            add(&name, &text)?;
-        }
     }
 
     let mut add = |name: &str, text: &[u8]| add(name.as_ref(), text);
@@ -115,8 +128,26 @@ pub(super) fn node(
     Ok(())
 }
 
-/// The content of a file without its secrets, in the form that its directory has.
-fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::Result<Vec<u8>> {
+/// A compressed scheduler input without its secrets; `None` if it is unreadable.
+fn masked_input(
+    name: &Path,
+    file: Vec<u8>,
+    is_secret: &dyn Fn(&str) -> bool,
+) -> Option<io::Result<Vec<u8>>> {
+    let mut text = Vec::new();
+    let read = MultiBzDecoder::new(&file[..]).take(LARGEST as u64).read_to_end(&mut text);
+    read.ok().filter(|length| *length < LARGEST)?;
+    let masked = masked(name, &text, is_secret);
+    // Compressing takes several times as long as all the rest.
+    if masked == text {
+        return Some(Ok(file));
+    }
+    let mut encoder = BzEncoder::new(Vec::new(), Compression::fast());
+    Some(encoder.write_all(&masked).and_then(|()| encoder.finish()))
+}
+
+/// The content of a file without its secrets.
+fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> Vec<u8> {
     let text = String::from_utf8_lossy(content);
     if name.starts_with(EVENTS) {
         // A single word is a name, such as `secret-store:0`.
@@ -127,24 +158,21 @@ fn masked(name: &Path, content: &[u8], is_secret: &dyn Fn(&str) -> bool) -> io::
                 text.to_owned()
             }
         };
-        return Ok(cluster_incident::format::masked(&text, &mask).into_bytes());
+        return cluster_incident::format::masked(&text, &mask).into_bytes();
     }
-    let mut text = mask_with(&text, is_secret);
+    let text = mask_with(&text, is_secret);
     if name.starts_with(INPUTS) || name.ends_with("cib.xml") {
-        text = without_revealing_digests(text);
+        without_revealing_digests(text)
+    } else {
+        text.into()
     }
-    let text = text.into_bytes();
-    if !name.starts_with(INPUTS) {
-        return Ok(text);
-    }
-    let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-    encoder.write_all(&text)?;
-    encoder.finish()
 }
 
 /// Replaces the digests that cover a masked parameter, because a weak password can be guessed from them.
-fn without_revealing_digests(masked: String) -> String {
-    let Ok(cib) = Document::parse(&masked) else { return masked };
+fn without_revealing_digests(masked: String) -> Vec<u8> {
+    let Some(Ok(cib)) = masked.contains(MASK).then(|| Document::parse(&masked)) else {
+        return masked.into();
+    };
     let (settings, mut digests) = (Settings::unconditional(&cib), BTreeSet::new());
     let mut secrets = BTreeMap::new();
     for history in cib.elements().filter(|element| element.name() == "lrm_resource") {
@@ -153,7 +181,7 @@ fn without_revealing_digests(masked: String) -> String {
             let parameters = settings.parameters(id, None);
             parameters
                 .iter()
-                .filter(|(_, value)| value.contains("****"))
+                .filter(|(_, value)| value.contains(MASK))
                 .map(|(name, _)| name)
                 .collect()
         });
@@ -167,10 +195,13 @@ fn without_revealing_digests(masked: String) -> String {
                 .extend(names.filter_map(|name| entry.attribute(name)).filter(|it| !it.is_empty()));
         }
     }
-    // The node attributes for unfencing repeat them.
-    digests
-        .into_iter()
-        .fold(masked.clone(), |text, digest| text.replace(digest, &"0".repeat(digest.len())))
+    // The node attributes for unfencing repeat them, between other words.
+    let digests = BTreeSet::from_iter(digests.into_iter().map(str::as_bytes));
+    let shortest = digests.iter().map(|it| it.len()).min().unwrap_or(usize::MAX);
+    let mut text = masked.into_bytes();
+    let words = text.split_mut(|byte| !byte.is_ascii_alphanumeric());
+    words.filter(|it| it.len() >= shortest && digests.contains(&**it)).for_each(|it| it.fill(b'0'));
+    text
 }
 
 /// The regular files of a subdirectory, each by its path below `state` and its full path.
@@ -198,8 +229,7 @@ fn output(command: &mut Command) -> Vec<u8> {
 fn a_masked_event_keeps_a_valid_checksum() {
     let json = r#"{"reason":"refused licence=hush","resource":"secret-store:0"}"#;
     let line = format!("ed1fb9e5 {json}\n");
-    let file =
-        masked("events/incidents".as_ref(), line.as_bytes(), &|name| name == "licence").unwrap();
+    let file = masked("events/incidents".as_ref(), line.as_bytes(), &|name| name == "licence");
     assert_eq!(
         cluster_incident::format::verify(str::from_utf8(&file).unwrap()),
         Some(&*json.replace("hush", "****"))
@@ -212,9 +242,26 @@ fn no_digest_covers_a_masked_password() {
         <primitive id='db'><instance_attributes><nvpair name='password' value='hush'/></instance_attributes></primitive>\
         <primitive id='web'/></resources></configuration><status>\
         <lrm_resource id='db'><lrm_rsc_op op-digest='a1a1' op-secure-params=' password ' op-secure-digest='b2b2'/></lrm_resource>\
-        <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource></status></cib>";
-    let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false).unwrap();
+        <lrm_resource id='web'><lrm_rsc_op op-digest='c3c3'/></lrm_resource>\
+        <nvpair name='#digests-all' value='db:fence_x:a1a1,'/></status></cib>";
+    let file = masked("cib.xml".as_ref(), cib.as_bytes(), &|_| false);
     let kept =
         ["hush", "a1a1", "b2b2", "c3c3"].map(|it| str::from_utf8(&file).unwrap().contains(it));
     assert_eq!(kept, [false, false, true, true]);
+}
+
+#[test]
+fn only_an_input_without_secrets_is_copied() {
+    let packed = |text: &str, level| {
+        let mut encoder = BzEncoder::new(Vec::new(), level);
+        encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish()).unwrap()
+    };
+    let mask = |file| masked_input("pengine/a.bz2".as_ref(), file, &|_| false).map(Result::unwrap);
+    let [plain, secret] = ["<cib/>", " passwd=hush"].map(|it| packed(it, Compression::best()));
+    assert_eq!(mask(plain.clone()), Some(plain.clone()));
+    assert_eq!(
+        mask([&plain[..], &secret].concat()),
+        Some(packed("<cib/> passwd=****", Compression::fast()))
+    );
+    assert_eq!(mask([&plain[..], b"passwd=hush"].concat()), None);
 }
