@@ -1,5 +1,6 @@
+# shellcheck shell=bash
 # The words of rows.txt that are no programs.
-cd /root/timed
+cd /root/timed || exit
 page=http://127.0.0.1:7680
 
 GET() {
