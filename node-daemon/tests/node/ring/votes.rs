@@ -61,8 +61,9 @@ fn expected_votes_and_the_votes_of_a_node_change_where_quorum_allows_it() {
     );
     for nobody in ["9", "nobody"] {
         let said = refused(&bed, &["votes", nobody, "1"]);
-        let expected =
-            format!("Unable to set votes 1 for nodeid: {nobody}: CS_ERR_NAME_NOT_FOUND\n");
+        let expected = format!(
+            "node-daemon ring: Unable to set votes 1 for nodeid: {nobody}: CS_ERR_NAME_NOT_FOUND\n"
+        );
         assert!(said.starts_with(&expected), "{said}");
     }
     for (words, expected) in [

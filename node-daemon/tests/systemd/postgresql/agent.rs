@@ -208,7 +208,9 @@ fn the_archive_outlasts_a_rewind_and_spares_a_clone() {
         .iter()
         .for_each(|node| node.write("/etc/postgresql/15/main/conf.d/wal.conf", settings));
     anna.run("db demote");
-    run_on_all(&site.nodes, "db stop");
+    // The last copy to stop keeps its heartbeat, which would admit cleo to the next quorum.
+    cleo.run("db stop");
+    run_on_all(&site.nodes[..2], "db stop");
     elect(anna, bert);
     until_streaming(anna, &[bert]);
     anna.run(&psql("select pg_switch_wal(); create table replicated ()"));
