@@ -6,18 +6,17 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use agent_process::secrets;
-use cib_text::secret::{MASK, find, mask};
+use cib_text::secret::mask;
 
 use crate::agent::{AgentSpec, AgentSpecError};
 use crate::driver::{Driver, DriverConfig};
 use crate::executor::EventKind;
 use crate::operation::{Action, ClientId, Parameters, Request, RequestError, Resource, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
+use crate::redaction::redact;
 
 /// Bytes of an agent's output that an error keeps.
 const MAX_OUTPUT: usize = 16 * 1024;
-/// A shorter secret would also match unrelated text.
-const SHORTEST_SECRET: usize = 3;
 
 /// A resource on this host: an OCF agent, a systemd unit or an init script.
 ///
@@ -254,10 +253,8 @@ impl LocalResource {
     }
 
     fn failure(&self, action: Action, mut outcome: Outcome, output: &str) -> ResourceError {
-        let secrets = self.secrets();
-        let redact = |text: &str| {
-            mask(&secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, MASK)))
-        };
+        let stored = self.stored_secrets();
+        let redact = |text: &str| mask(&redact(text, &self.parameters, &stored));
         outcome.reason = outcome.reason.as_deref().map(redact);
         let is_reason = |line: &str| {
             let text = line.strip_prefix("ocf-exit-reason:");
@@ -271,20 +268,12 @@ impl LocalResource {
         ResourceError::Failed { resource: self.resource.id.clone(), action, outcome, output }
     }
 
-    /// Each line of each secret, longest first, since one may contain another.
-    fn secrets(&self) -> Vec<String> {
-        let mut values = Vec::new();
-        for (name, value) in self.parameters.iter() {
-            if let (Some(directory), secrets::PLACEHOLDER) = (&self.config.secrets, value) {
-                values.extend(secrets::read(directory, self.resource.id.as_str(), name));
-            }
-            values.extend(find(name, value, &|_| false).into_iter().map(|at| value[at].to_owned()));
-        }
-        let lines = values.iter().flat_map(|value| value.lines()).map(str::trim);
-        let mut lines =
-            Vec::from_iter(lines.filter(|line| line.len() >= SHORTEST_SECRET).map(str::to_owned));
-        lines.sort_by_key(|line| std::cmp::Reverse(line.len()));
-        lines
+    fn stored_secrets(&self) -> Vec<String> {
+        let names = self.parameters.iter().filter(|(_, value)| *value == secrets::PLACEHOLDER);
+        let id = self.resource.id.as_str();
+        names
+            .filter_map(|(name, _)| secrets::read(self.config.secrets.as_ref()?, id, name).ok())
+            .collect()
     }
 }
 

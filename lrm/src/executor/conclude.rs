@@ -11,6 +11,7 @@ use super::timers::Owner;
 use super::{Executor, fence_outcome};
 use crate::agent::Standard;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, ProcessKind, duration_text};
+use crate::redaction::redact;
 
 /// A result before it is reported.
 #[derive(Debug)]
@@ -159,7 +160,13 @@ impl Executor {
         let registration = &self.registrations[operation.registration];
         let request = &operation.request;
         let clock = &operation.clock;
-        let exec_time = clock.started.map_or(Duration::ZERO, |at| now.monotonic.saturating_sub(at));
+        let started = match &operation.phase {
+            Phase::Running(running) if !ending.outcome.is_ok() => {
+                clock.started.or(Some(running.since))
+            }
+            _ => clock.started,
+        };
+        let exec_time = started.map_or(Duration::ZERO, |at| now.monotonic.saturating_sub(at));
         let queue_time = match (clock.queued, clock.started) {
             (Some(queued), Some(started)) => started.saturating_sub(queued),
             _ => Duration::ZERO,
@@ -221,7 +228,11 @@ fn settle_process(
         }
     }
     let outcome = match fate_of(running.fate, end) {
-        Fate::Own => Outcome::of_process(standard, request.action.as_str(), end, &stderr),
+        Fate::Own => {
+            let mut outcome = Outcome::of_process(standard, request.action.as_str(), end, &stderr);
+            outcome.reason = outcome.reason.map(|text| redact(&text, &request.parameters, &[]));
+            outcome
+        }
         Fate::Cancelled => Outcome::cancelled(OcfExit::Ok),
         Fate::Expired(_) => {
             let timeout = operation.time_left.unwrap_or(request.timeout);

@@ -303,7 +303,7 @@ pub struct OperationResult {
     pub last_run: i64,
     /// When the exit status last changed, seconds since 1970; 0 if it never did.
     pub last_change: i64,
-    /// The execution time; zero for a repeat of a recurring operation.
+    /// The execution time; zero for a successful repeat of a recurring operation.
     pub exec_time: Duration,
     /// The time spent in the queue; zero for a repeat of a recurring operation.
     pub queue_time: Duration,

@@ -127,6 +127,14 @@ fn a_secret_that_is_given_away_is_seen() {
 }
 
 #[test]
+fn an_exit_reason_does_not_repeat_a_secret_parameter() {
+    let mut rig = Rig::new();
+    rig.register("r", "ocf:test:Misbehave");
+    rig.run("r_start_0", &[("how", "loud"), ("password", "xyzzy-44")]);
+    assert_eq!(rig.result("r_start_0").outcome.reason.as_deref(), Some("rejected ****"));
+}
+
+#[test]
 fn values_that_cannot_be_passed_on_are_not_shown() {
     let error = Parameters::from_pairs([("passwd", "abc\0def")]).unwrap_err();
     assert_eq!(error.to_string(), "parameter `passwd` contains a NUL byte");
