@@ -13,6 +13,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// An older message is dropped at its next failure.
 const MAX_AGE: Duration = Duration::from_secs(3600);
 const MAX_MESSAGES: usize = 200;
+/// The variable with a summary's sentence.
+const TEXT: &str = "CRM_alert_desc";
 
 /// An alert's id, and one of its recipients.
 pub(crate) type Receiver = (String, String);
@@ -55,7 +57,12 @@ impl Deliveries {
             let mut variables = run.environment.iter();
             due.is_none()
                 && run.id == result.alert
-                && variables.all(|(name, value)| result.variables.get(name) == Some(value))
+                && variables.all(|(name, value)| {
+                    let sent = result.variables.get(name);
+                    sent.is_some_and(|sent| {
+                        sent == value || name == TEXT && sent.starts_with(value)
+                    })
+                })
         });
         match (position, &result.error) {
             (_, None) => {
@@ -79,13 +86,29 @@ impl Deliveries {
         self.0.retain(|message| message.receiver != *receiver);
     }
 
-    /// The agents to run now.
+    /// Drops the summaries that were added at or after `time`.
+    pub fn forget_summaries_since(&mut self, time: Duration) {
+        self.0.retain(|message| message.subject.is_none() || message.created < time);
+    }
+
+    /// Whether a summary about this subject is not delivered yet.
+    pub fn has_pending(&self, subject: &str) -> bool {
+        self.0.iter().any(|message| message.subject.as_deref() == Some(subject))
+    }
+
+    /// The agents to run now. A late summary says so, because another DC may have sent newer ones.
     pub fn due(&mut self, now: Duration) -> Vec<AlertRun> {
         let due = self.waiting().filter(|(_, due)| *due <= now).map(|(position, _)| position);
         let due = Vec::from_iter(due);
         let start = |position: usize| {
-            self.0[position].due = None;
-            self.0[position].run.clone()
+            let message = &mut self.0[position];
+            message.due = None;
+            let (mut run, minutes) = (message.run.clone(), (now - message.created).as_secs() / 60);
+            let text = run.environment.iter_mut().find(|(name, _)| name == TEXT);
+            if let Some((_, text)) = text.filter(|_| minutes > 0 && message.subject.is_some()) {
+                *text += &format!(" (delayed by {minutes} min)");
+            }
+            run
         };
         due.into_iter().map(start).collect()
     }
@@ -124,7 +147,7 @@ mod tests {
     }
 
     fn add(all: &mut Deliveries, now: u64, subject: Option<&str>, text: &str) {
-        let environment = vec![("text".to_owned(), text.to_owned())];
+        let environment = vec![(TEXT.to_owned(), text.to_owned())];
         let run = AlertRun { id: chat().0, path: String::new(), timeout_ms: 0, environment };
         all.add(at(now), chat(), subject, run);
     }
@@ -164,10 +187,28 @@ mod tests {
         assert!(attempts(all, at(0), |text| text == "down").contains(&"down".to_owned()));
         let mut times = Vec::new();
         while let Some(due) = all.poll_timeout() {
-            assert_eq!(attempts(all, due, |_| false), ["rejected"]);
+            let delay = format!("rejected (delayed by {} min)", due.as_secs() / 60);
+            assert_eq!(
+                attempts(all, due, |_| false),
+                [if due < at(60) { "rejected" } else { &delay }]
+            );
             times.push(due.as_secs());
         }
         assert_eq!((times.len(), times.last()), (16, Some(&3610)));
+    }
+
+    #[test]
+    fn only_the_later_summaries_are_forgotten() {
+        let all = &mut Deliveries::default();
+        for (now, subject, text) in
+            [(0, Some("db"), "moved"), (1, Some("web"), "down"), (1, None, "lost")]
+        {
+            add(all, now, subject, text);
+            attempts(all, at(now), |_| false);
+        }
+        all.forget_summaries_since(at(1));
+        assert!(all.has_pending("db") && !all.has_pending("web"));
+        assert_eq!(attempts(all, at(10), |_| true), ["moved", "lost"]);
     }
 
     #[test]

@@ -64,6 +64,7 @@ pub(crate) struct Context {
     pub first_quorum: Option<Duration>,
     /// Since when it has had quorum without a known loss.
     pub quorate_since: Option<Duration>,
+    pub inquorate_since: Option<Duration>,
     /// The nodes that were members at `quorate_since`, and have run no controller since.
     pub booting: BTreeSet<NodeId>,
     /// Whether `watchdog on` is in effect.
@@ -131,6 +132,7 @@ impl Context {
             membership: None,
             first_quorum: None,
             quorate_since: None,
+            inquorate_since: None,
             booting: BTreeSet::new(),
             arms_watchdogs: false,
             last_transition: 0,

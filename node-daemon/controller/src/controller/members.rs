@@ -40,8 +40,15 @@ impl Controller {
             }
             let since = self.cx.quorate_since.unwrap_or(self.cx.now.elapsed);
             self.cx.quorate_since = self.cx.is_quorate().then_some(since);
+            if !self.cx.is_quorate() {
+                self.cx.inquorate_since.get_or_insert(self.cx.now.elapsed);
+            }
             if self.cx.is_quorate() {
                 self.cx.first_quorum.get_or_insert(self.cx.now.elapsed);
+                // What a node has seen while it was cut off is not true of the cluster.
+                if let Some(since) = self.cx.inquorate_since.take() {
+                    self.cx.deliveries.forget_summaries_since(since);
+                }
             } else if self.cx.first_quorum.is_some() && self.panics_without_quorum {
                 log::error!(
                     "controller: quorum lost with no-quorum-policy=fence and a watchdog; self-fencing this node"

@@ -221,7 +221,10 @@ impl Watched {
             if is_new {
                 view.review_in(SOON);
             }
+            // A node that boots without quorum does not know what runs elsewhere.
+            let is_unknown = last.is_empty() && !view.status.has_quorum();
             if last == DOWN
+                || is_unknown
                 || is_planned
                 || is_new
                 || !is_looping && !view.is_past(self.since + DOWN_AFTER)
@@ -341,7 +344,7 @@ fn node_cause(cx: &Context, view: &View<'_>, id: &str, last: &str) -> Option<Str
             NodeState::Offline if cx.recorder.fenced.contains(name) => {
                 format!("node {name} was fenced")
             }
-            NodeState::Offline => format!("node {name} left the cluster"),
+            NodeState::Offline if !node.standby => format!("node {name} left the cluster"),
             _ if view.settings.node(name).get("shutdown").is_some_and(|time| time != "0") => {
                 Cause::Shutdown { node: name.to_owned() }.to_string()
             }

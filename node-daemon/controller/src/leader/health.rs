@@ -72,6 +72,10 @@ impl Leader {
             let records = AnnouncedFinding::read(cib);
             records.map(|it| (it.key, (severity_of(&it.severity), it.title))).collect()
         });
+        // The next DC must repeat a message that this one could not deliver.
+        if cx.deliveries.has_pending("") {
+            return self.review_in(cx, SHORT_INTERVAL);
+        }
         let records = announced.iter().map(|(key, (severity, title))| AnnouncedFinding {
             key: key.clone(),
             title: title.clone(),
