@@ -417,6 +417,9 @@ fn resources_and_settings() {
         ("not probed", |c| c.unprobed = &["bert"], &[(Critical, ResourceStopped)],
             &["web is not known to be running. It has not been probed on bert yet"]),
         ("about to start", |c| c.stop("web"), &[(Critical, ResourceStopped)], &["is pending. $ crm_resource --wait"]),
+        ("starting", |c| c.history[1].3 = PENDING, &[(Warning, ResourceStopped)], &["web is starting"]),
+        ("starting after a failure", |c| { c.history[1].3 = PENDING; c.history.extend([("cleo", "web", "start", 1), ("cleo", "web", "stop", 0)]) },
+            &[(Critical, ResourceStopped), (Warning, OperationFailed)], &["web is starting"]),
         ("failed everywhere", |c| {
             c.stop("web");
             c.history.extend(NODES.iter().flat_map(|n| [(*n, "web", "start", 1), (*n, "web", "stop", 0)]));

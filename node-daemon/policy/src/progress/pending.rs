@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cib_model::records::{Record, StartupWait};
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{DateTime, Document, Element};
 use policy_engine::transition::ActionKind;
 use policy_engine::unmanaged::awaits_probes;
@@ -60,6 +62,14 @@ impl Pending {
 pub fn scheduled(cib: &Document, now: DateTime) -> Vec<Pending> {
     let planned = plan(cib, now, &Options::live());
     let mut steps = Vec::from_iter(planned.transition.synapses());
+    // While all resources are stopped, the DC fences no node that it has not seen.
+    if Settings::at(cib, now).options().flag(ClusterOption::StopAllResources) {
+        for wait in StartupWait::read(cib) {
+            steps.retain(|step| {
+                step.action.head.node.as_deref().is_none_or(|(name, _)| *name != wait.node)
+            });
+        }
+    }
     // As in Pacemaker, an action may wait for one that is blocked, and so is not in the transition.
     loop {
         let (present, count) =

@@ -94,7 +94,9 @@ fn unclean(cluster: &Cluster<'_>, name: &str) -> Finding {
              joins, is fenced with `{program} node fence {name}`, or is confirmed down."
         );
         let advice = format!("After you have verified that {name} is powered off");
-        return finding(&reason).fix(advice, &[program, "node", "confirm-down", name]);
+        let severity = if wait.reason == StartupReason::AllStopped { Warning } else { Critical };
+        return Finding { severity, ..finding(&reason) }
+            .fix(advice, &[program, "node", "confirm-down", name]);
     }
     let history = cluster.facts.fencing.known().into_iter().flatten();
     let own = history.filter(|op| op.target.eq_ignore_ascii_case(name) && op.action != "on");

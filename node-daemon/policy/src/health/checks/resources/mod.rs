@@ -150,6 +150,11 @@ impl Checker<'_> {
             return None;
         }
         let Shortfall { severity, code, state, stopped } = shortfall(resource)?;
+        // A start is harmless unless it follows a failure.
+        let has_failed =
+            |one: &Instance| one.managed && failures(self.cluster, &one.primitive).next().is_some();
+        let is_outage = code == Code::ResourceStopped && stopped.is_some_and(has_failed);
+        let severity = if is_outage { Critical } else { severity };
         // A device whose resource is stopped can still fence, but is not monitored.
         let (severity, code, noun) = match wanted(resource).all(Instance::is_fence_device) {
             true => (severity.min(Warning), Code::FenceDevice, "Fence device"),
