@@ -46,6 +46,9 @@ fn nobody_is_fenced_however_late_a_host_boots() {
         node.wait_for_boot();
     }
     n1.exits(1, "understudy cluster start --timeout 10s", "timed out waiting for n3 to join");
+    n1.until("understudy status | grep 'is not fenced while stop-all-resources is set'");
+    n1.exits(1, "understudy status", "WARNING");
+    n1.run("crm_resource --wait --timeout 60s");
     n1.run(
         "systemd-run -u starting -p StandardOutput=truncate:/start.log understudy cluster start",
     );
@@ -67,6 +70,8 @@ fn a_start_uses_calls_or_ssh_and_goes_on_without_a_host_that_is_confirmed_down()
     load(n1, &format!("{FENCE_DEVICE}\n{RESOURCES}"));
     n3.run("systemctl stop understudy");
     n3.exits(1, "understudy cluster stop --yes", "runs only messaging; run this on n1");
+    run_on_all(&nodes, "systemctl stop understudy");
+    n3.exits(1, "understudy cluster stop --yes", "only messaging runs");
     n1.exits(0, "understudy cluster start", "running on all nodes");
     n3.run("systemctl stop understudy-messaging");
     n3.exits(1, "understudy cluster stop --yes", r"this node is stopped, but 10\.78\.0\.[12] runs");

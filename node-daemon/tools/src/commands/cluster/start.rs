@@ -43,7 +43,7 @@ pub(super) fn start(
     if options.dry_run {
         let status = cluster.status().ok();
         let missing = if is_stopped {
-            vec!["all nodes".to_owned()]
+            vec!["this node, and any other that is stopped".to_owned()]
         } else {
             offline(&control.status()?, status.as_ref())
         };

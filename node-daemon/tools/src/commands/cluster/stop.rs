@@ -48,21 +48,18 @@ pub(super) fn stop(
         }
         others.extend((name != local).then_some(name));
     }
-    if managers.contains(&local) {
-        if pipeline::run(options, events, stop_resources)? == Outcome::DryRun {
-            return Ok(Outcome::DryRun);
-        }
-    } else if let Some(other) = managers.first() {
-        return Err(refusal(
-            STOPPED,
-            format!("this node runs only messaging; run this on {other}"),
-        ));
-    } else if options.dry_run || (options.confirm)() {
-        events(Event::Changing);
-    } else {
-        return Err(Error::NotConfirmed);
+    if !managers.contains(&local) {
+        let advice = match managers.first() {
+            Some(other) => format!("this node runs only messaging; run this on {other}"),
+            None => format!(
+                "only messaging runs, so the resources cannot be kept stopped. Run `{} cluster start` first. \
+                 If an earlier `cluster stop` was interrupted, run `systemctl stop {MESSAGING_UNIT}` on each node",
+                program::name()
+            ),
+        };
+        return Err(refusal(STOPPED, advice));
     }
-    if options.dry_run {
+    if pipeline::run(options, events, stop_resources)? == Outcome::DryRun || options.dry_run {
         return Ok(Outcome::DryRun);
     }
     let local = std::slice::from_ref(&local);
