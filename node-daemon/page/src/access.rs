@@ -192,6 +192,9 @@ impl Access {
         } else if self.is_metrics_only && !is_metrics {
             return Err(Refusal::MetricsOnly);
         }
+        if self.is_metrics_only && !is_loopback(here.ip()) {
+            return Err(Refusal::Stranger);
+        }
         let host = request.header("host").ok_or(Refusal::Host)?;
         if !self.is_called(name_of(host), here.ip()) {
             return Err(Refusal::Host);

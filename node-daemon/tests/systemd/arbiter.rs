@@ -44,6 +44,8 @@ fn two_nodes_survive_the_loss_of_any_one_host() {
 
     n3.run(&format!("{join}; understudy arbiter status"));
     n3.run("test $(ps -o uid= -p $(systemctl show -p MainPID --value understudy-arbiter)) -ne 0");
+    n3.run("systemctl start understudy-metrics");
+    n3.until("curl -sf 127.0.0.1:7682/health | grep -x ok");
     n1.run(&format!(
         r#"crm_attribute --type rsc_defaults --name resource-stickiness --update 100
            cibadmin -C -o resources -X '{}'

@@ -28,6 +28,7 @@ use self::files::Found;
 use crate::commands::roll::Refusal;
 use crate::commands::roll::plan::check_quorum;
 
+const METRICS_UNIT: &str = "understudy-metrics.service";
 /// Only the .deb and the RPM have these.
 const PACKAGE_FILES: [&str; 2] =
     ["/var/lib/dpkg/info/understudy.prerm", "/usr/share/licenses/understudy"];
@@ -146,6 +147,10 @@ pub fn install(
     }
     if changes_units && !options.dry_run && systemd::is_booted() {
         systemd::run(&["daemon-reload"])?;
+        // It runs this binary, and no `roll` restarts it.
+        if stays_installed && systemd::runs(METRICS_UNIT) {
+            systemd::run(&["try-restart", "--no-block", METRICS_UNIT])?;
+        }
         if stays_installed && Path::new(COEXISTENCE).exists() {
             systemd::run(&["start", COEXISTENCE_UNIT])
                 .unwrap_or_else(|error| on_event(Event::MessagingNotStarted(error)));

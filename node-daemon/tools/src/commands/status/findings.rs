@@ -23,6 +23,7 @@ impl Call for Findings {
 
     fn answer(self, here: &Here) -> Result<Vec<Value>, Infallible> {
         let mut facts = collect(&Options::new(&here.state, &here.configuration), None);
+        facts.program = "understudy";
         if let Probe::Known(cib) = &mut facts.cib {
             *cib = with_masked_reasons(cib);
         }
