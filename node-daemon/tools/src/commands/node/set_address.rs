@@ -69,7 +69,8 @@ pub fn set_address(
         // While a membership forms, nobody is known to be absent.
         ring.skipped = if ring.report.ring.is_some() { ids } else { Vec::new() };
         if plan.old != address {
-            ring.change(&Request::Edit(plan.edit(plan.link, address)), options.dry_run, &mut drop)?;
+            let request = Request::Edit(plan.edit(plan.link, address));
+            note(ring.change(&request, options.dry_run, &mut drop)?.warnings, events);
         }
         if !names.is_empty() {
             events(Event::Note(format!(
@@ -97,6 +98,10 @@ pub fn set_address(
     } else {
         Outcome::Reached(format!("The members have the address {address} for {name}"))
     })
+}
+
+fn note(warnings: Vec<String>, events: Events<'_>) {
+    warnings.into_iter().map(Event::Note).for_each(events);
 }
 
 /// An address that a resource moves would take the node out of the ring. With only messaging running, none is known.
@@ -195,7 +200,7 @@ impl<'a> Plan<'a> {
     ) -> Result<(), Error> {
         let (address, link) = (self.new.address, self.link);
         let has_leftover = self.is_only_link && self.node.addresses.contains_key(&TEMPORARY_LINK);
-        let remove_temporary = || self.finish(Edit::RemoveLink(TEMPORARY_LINK));
+        let remove_temporary = || self.finish(Edit::RemoveLink(TEMPORARY_LINK)).map(drop);
         if self.old == address {
             return if has_leftover && !options.dry_run { remove_temporary() } else { Ok(()) };
         }
@@ -216,13 +221,14 @@ impl<'a> Plan<'a> {
         } else {
             self.edit(link, address)
         };
-        ring.change(&Request::Edit(first), options.dry_run, &mut drop)?;
+        note(ring.change(&Request::Edit(first), options.dry_run, &mut drop)?.warnings, events);
         if options.dry_run {
             return Ok(());
         }
         if self.is_only_link {
             self.await_link(TEMPORARY_LINK, spare_port, options, events)
                 .and_then(|()| self.finish(self.edit(link, address)))
+                .map(|warnings| note(warnings, events))
                 .or_else(|error| remove_temporary().and(Err(error)))?;
         }
         let result = self.await_link(link, port, options, events);
@@ -257,7 +263,8 @@ impl<'a> Plan<'a> {
     }
 
     /// Makes a further step, even after an interrupt. Each node rejects it until its own end of the other link is up.
-    fn finish(&self, edit: Edit) -> Result<(), Error> {
+    /// Returns the nodes' warnings.
+    fn finish(&self, edit: Edit) -> Result<Vec<String>, Error> {
         let (start, change) = (Instant::now(), edit.into());
         loop {
             match ring::apply(self.new.state, &change) {
@@ -267,7 +274,7 @@ impl<'a> Plan<'a> {
                 Err(ring::Error::Refused(cause)) => {
                     return Err(ring::Error::Unfinished(cause).into());
                 }
-                result => return Ok(result.map(drop)?),
+                result => return Ok(result?.warnings),
             }
         }
     }
