@@ -46,9 +46,9 @@ fn nobody_is_fenced_however_late_a_host_boots() {
         node.wait_for_boot();
     }
     n1.exits(1, "understudy cluster start --timeout 10s", "timed out waiting for n3 to join");
-    n1.until("understudy status | grep 'is not fenced while stop-all-resources is set'");
+    n1.until("understudy status --json | grep 'is not fenced while stop-all-resources is set'");
     n1.exits(1, "understudy status", "WARNING");
-    n1.run("crm_resource --wait --timeout 60s");
+    n1.run("ln -s $(command -v understudy) /crm_resource; /crm_resource --wait --timeout 60s");
     n1.run(
         "systemd-run -u starting -p StandardOutput=truncate:/start.log understudy cluster start",
     );
