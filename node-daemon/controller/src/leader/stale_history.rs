@@ -179,7 +179,14 @@ fn is_finished(cib: &Document, migration: Element<'_>) -> Option<bool> {
     let is_newer = |entry: &Element<'_>| {
         number(*entry, "last-rc-change") > number(migration, "last-rc-change")
     };
-    if found_stopped(later) && (done.is_empty() || done.iter().any(is_newer)) {
+    let is_arrival = |entry: &Element<'_>| {
+        has_succeeded(*entry, "migrate_from")
+            && key(*entry)
+                .is_some_and(|key| key.uuid == began.uuid && key.transition == began.transition)
+    };
+    if found_stopped(later)
+        && (done.is_empty() || done.iter().any(|entry| is_newer(entry) || is_arrival(entry)))
+    {
         return Some(true);
     }
     Some(done.into_iter().filter_map(key).any(|key| {
