@@ -116,7 +116,8 @@ fn a_standby_that_never_accepts_queries_is_promoted() {
         node.until(&psql("table later"));
         node.run(&psql("checkpoint"));
     }
-    for node in [bert, cleo, anna] {
+    // In this order, cleo cannot get later WAL than bert.
+    for node in [cleo, bert, anna] {
         node.run("pg_ctlcluster --skip-systemctl-redirect -m immediate 15 main stop; db stop");
     }
     run_on_all(&site.nodes[1..], "db start");
