@@ -77,7 +77,7 @@ fn an_outage_of_its_database_passes_and_is_reported() {
     anna.until("grep 'is back' /share/alerts");
     anna.exits(
         0,
-        "cat /share/alerts",
+        "grep -v ' Cluster shop: ' /share/alerts",
         &format!(r"\A\S+ shop is down: .*{error}\n\S+ shop is back on \w+\n\z"),
     );
 

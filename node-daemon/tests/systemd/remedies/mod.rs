@@ -11,7 +11,9 @@ use regex::Regex;
 use self::case::{Case, case, check_all, perform};
 use crate::setup;
 
+/// Its monitor is too rare to react to what the cases do.
 const WEB: &str = r#"add <primitive id="web" class="ocf" provider="lab" type="App"><operations>
+    <op id="web-monitor" name="monitor" interval="1h"/>
     <op id="web-stop" name="stop" interval="0" timeout="120s" on-fail="block"/></operations></primitive>"#;
 const DB: &str = r#"add <clone id="dbs"><primitive id="db" class="ocf" provider="lab" type="App"><operations>
     <op id="db-monitor" name="monitor" interval="2s" on-fail="standby"/></operations></primitive></clone>"#;
