@@ -37,22 +37,24 @@ fn rows_that_were_served_by_hand_are_kept() {
     until_streaming(bert, &[anna, cleo]);
     cleo.until(&psql("table first"));
 
-    // A replica is promoted by hand.
-    run_on_all(&site.nodes, "db demote; db stop");
-    serve_by_hand(cleo, "second");
-    run_on_all(&site.nodes, "db start");
-    bert.exits(1, "db promote", "cleo has been a primary outside the cluster");
-
-    // It returns too late for the election.
-    cleo.run("db stop");
-    elect(bert, anna);
-    until_streaming(bert, &[anna]);
-    cleo.run("db start");
-    cleo.until(
-        "db monitor || true; grep 'may have commits that bert lacks' /share/db-waiting@cleo",
-    );
-    cleo.run(&format!("test ! -e {DATA}/standby.signal; mv {DATA} {DATA}.kept"));
-    until_streaming(bert, &[anna, cleo]);
+    // A replica is promoted by hand, and returns too late for the election. Without a refused one, bert keeps its timeline.
+    for (table, is_refused_first) in [("refused", true), ("unseen", false)] {
+        run_on_all(&site.nodes, "db demote; db stop");
+        serve_by_hand(cleo, table);
+        if is_refused_first {
+            run_on_all(&site.nodes, "db start");
+            bert.exits(1, "db promote", "cleo has been a primary outside the cluster");
+            cleo.run("db stop");
+        }
+        elect(bert, anna);
+        until_streaming(bert, &[anna]);
+        cleo.run("db start");
+        cleo.until(
+            "db monitor || true; grep 'may have commits that bert lacks' /share/db-waiting@cleo",
+        );
+        cleo.run(&format!("test ! -e {DATA}/standby.signal; mv {DATA} {DATA}.{table}"));
+        until_streaming(bert, &[anna, cleo]);
+    }
 
     // The administrator chooses such a copy.
     run_on_all(&site.nodes, "db demote; db stop");

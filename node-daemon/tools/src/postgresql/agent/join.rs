@@ -66,7 +66,8 @@ impl Agent<'_> {
                 "this copy {problem} that {primary} lacks; to clone it, move {pgdata} away"
             ))
         };
-        if (has_diverged || integrity == Integrity::Foreign) && self.has_served_alone(&past) {
+        if (has_diverged || integrity == Integrity::Foreign) && self.has_served_alone(&found, &past)
+        {
             return ask("has been a primary outside the cluster, and may have commits");
         }
         match self.compare(&found, integrity, &source, &past) {
@@ -107,11 +108,11 @@ impl Agent<'_> {
 
     /// Whether the copy was run by hand, the cluster has had an outage since it last followed, and no administrator has
     /// chosen between the two histories.
-    fn has_served_alone(&self, past: &Past) -> bool {
+    fn has_served_alone(&self, found: &Found, past: &Past) -> bool {
         past.record().zip(self.state.load()).is_some_and(|(record, state)| {
             state.by_hand
                 && !record.has_given_up(&self.parameters.node)
-                && !state.history.includes(&record.history)
+                && record.has_had_outage(&state.history, &found.wal)
         })
     }
 

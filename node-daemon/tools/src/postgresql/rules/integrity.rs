@@ -128,7 +128,8 @@ pub fn served_by_hand(
         _ => false,
     };
     let is_superseded = past.record().zip(state).is_some_and(|(record, state)| {
-        state.history.includes(&record.history) && !record.is_continued_by(node, &found.wal)
+        !record.has_had_outage(&state.history, &found.wal)
+            && !record.is_continued_by(node, &found.wal)
     });
     has_served && !is_superseded && *past != Past::Nothing
 }

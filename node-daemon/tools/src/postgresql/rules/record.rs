@@ -46,6 +46,10 @@ impl Quorum {
         members.insert(self.primary.clone());
         members
     }
+
+    fn is_closed(&self) -> bool {
+        matches!(&self.standbys, Standbys::Named { of, .. } if of.is_empty())
+    }
 }
 
 /// Each acknowledged commit lies in `history`. It is below `floor`, or one of the quorums has acknowledged it.
@@ -108,7 +112,15 @@ impl Record {
 
     /// Whether the primary can acknowledge no commit, as after its stop.
     pub fn is_closed(&self) -> bool {
-        matches!(&self.quorum.standbys, Standbys::Named { of, .. } if of.is_empty())
+        self.quorum.is_closed()
+    }
+
+    /// Whether the cluster may have been down since a copy left its history. `followed` is the last history that the copy
+    /// has followed. A clean restart begins no timeline, but leaves a closed quorum or raises the floor.
+    pub fn has_had_outage(&self, followed: &History, wal: &Wal) -> bool {
+        let stops = self.earlier.iter().filter(|(quorum, _)| quorum.is_closed());
+        let last_stop = stops.map(|(_, end)| *end).fold(self.floor, Lsn::max);
+        !followed.includes(&self.history) || wal.shared_with(&self.history) <= Some(last_stop)
     }
 
     /// For how many standbys a commit waits, if this node can be one of them; otherwise 0.
@@ -266,6 +278,23 @@ impl Past {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clean_restart_is_an_outage_for_a_copy_that_has_left_before_it() {
+        let history = History::parse(2, "1 0/8");
+        let wal = |forks| Wal { history: History::parse(3, forks), end: 99 };
+        let (before, after) = (wal("1 0/8\n2 0/20"), wal("1 0/8\n2 0/30"));
+        let asynchronous = Standbys::Asynchronous { of: 2, streaming: Nodes::new() };
+        for standbys in [Standbys::Any { count: 1, of: 2 }, asynchronous] {
+            let quorum = Quorum { primary: "a".into(), standbys };
+            let mut record = Record::first(1, history.clone(), 8, quorum.clone());
+            assert!(!record.has_had_outage(&history, &before));
+            record.close(0x20, true);
+            record.change(quorum, 0x20);
+            assert!(record.has_had_outage(&history, &before));
+            assert!(!record.has_had_outage(&history, &after));
+        }
+    }
 
     #[test]
     fn format_1_is_read_unless_an_older_agent_has_promoted_since() {
