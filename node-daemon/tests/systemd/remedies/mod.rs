@@ -30,7 +30,7 @@ fn of_resources() -> Vec<Case> {
         case("fencing-failed n2", "--cleanup", "fencing fails; ! stonith_admin --reboot n2 --timeout 3").first("fencing works"),
         case("maintenance cluster", "maintenance off", "option maintenance-mode true"),
         case("maintenance n2", "maintenance off", "crm_attribute -N n2 -n maintenance -v true"),
-        case("stop-all-resources cluster", "crm_attribute", "option stop-all-resources true"),
+        case("stop-all-resources cluster", "cluster start", "option stop-all-resources true"),
         case("node-standby n2", "node online", "crm_standby -N n2 -v on"),
         case("node-standby n2", "node online", "crm_standby -N n2 -v on -l reboot").then("settle"),
         case("node-standby n2", "resource cleanup", "@n2 agent db stop").first("settle"),
