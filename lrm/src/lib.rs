@@ -20,7 +20,6 @@ pub mod operation;
 pub mod executor;
 pub mod invocation;
 pub mod outcome;
-mod redaction;
 pub mod systemd;
 pub mod watch;
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use agent_process::secrets;
 use cib_text::secret::mask;
 
 use crate::agent::{AgentSpec, AgentSpecError};
@@ -13,7 +12,6 @@ use crate::driver::{Driver, DriverConfig};
 use crate::executor::EventKind;
 use crate::operation::{Action, ClientId, Parameters, Request, RequestError, Resource, ResourceId};
 use crate::outcome::{ExecStatus, OcfExit, Outcome};
-use crate::redaction::redact;
 
 /// Bytes of an agent's output that an error keeps.
 const MAX_OUTPUT: usize = 16 * 1024;
@@ -253,27 +251,17 @@ impl LocalResource {
     }
 
     fn failure(&self, action: Action, mut outcome: Outcome, output: &str) -> ResourceError {
-        let stored = self.stored_secrets();
-        let redact = |text: &str| mask(&redact(text, &self.parameters, &stored));
-        outcome.reason = outcome.reason.as_deref().map(redact);
+        outcome.reason = outcome.reason.as_deref().map(mask);
         let is_reason = |line: &str| {
             let text = line.strip_prefix("ocf-exit-reason:");
             text.is_some() && text == outcome.reason.as_deref()
         };
-        // Redacted first, so that the cut leaves no part of a secret.
-        let output = redact(output);
+        // Masked first, so that the cut leaves no part of a secret.
+        let output = mask(output);
         let output = Vec::from_iter(output.lines().filter(|line| !is_reason(line))).join("\n");
         let end = (0..=MAX_OUTPUT).rfind(|end| output.is_char_boundary(*end)).unwrap_or(0);
         let output = output[..end].trim().to_owned();
         ResourceError::Failed { resource: self.resource.id.clone(), action, outcome, output }
-    }
-
-    fn stored_secrets(&self) -> Vec<String> {
-        let names = self.parameters.iter().filter(|(_, value)| *value == secrets::PLACEHOLDER);
-        let id = self.resource.id.as_str();
-        names
-            .filter_map(|(name, _)| secrets::read(self.config.secrets.as_ref()?, id, name).ok())
-            .collect()
     }
 }
 

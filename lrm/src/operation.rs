@@ -173,6 +173,10 @@ impl fmt::Display for OpKey {
     }
 }
 
+/// The parameter that names an operation's private parameters, separated by spaces. The driver masks their values in
+/// the agent's output.
+pub const PRIVATE_PARAMETERS: &str = "CRM_meta_private_parameters";
+
 /// The parameters of an operation, by name. The first value given for a name wins.
 ///
 /// Debug output hides the values of parameters whose names suggest a secret.

@@ -2,6 +2,7 @@
 
 use cluster_types::log;
 
+use super::redaction::Redactor;
 use crate::invocation::CommandLine;
 
 /// Lines of one run that are logged. Further ones are counted.
@@ -21,10 +22,11 @@ pub(super) struct AgentLog {
     lines: usize,
     /// The last line, if it is an exit reason. Its level depends on the exit code.
     reason: Option<String>,
+    pub redactor: Redactor,
 }
 
 impl AgentLog {
-    pub fn new(command: &CommandLine, pid: u32) -> AgentLog {
+    pub fn new(command: &CommandLine, pid: u32, redactor: Redactor) -> AgentLog {
         let agent = command.path.file_name().unwrap_or_default().display();
         let mut variables = command.environment.iter();
         let resource = variables.find(|(name, _)| name == "OCF_RESOURCE_INSTANCE");
@@ -40,6 +42,7 @@ impl AgentLog {
             line_start: 0,
             lines: 0,
             reason: None,
+            redactor,
         }
     }
 
@@ -54,7 +57,7 @@ impl AgentLog {
     }
 
     /// Logs the part of the agent's standard error that has not been logged yet. Call it after the agent has exited.
-    pub fn finish(mut self, stream: &[u8], is_degraded: bool) {
+    pub fn finish(&mut self, stream: &[u8], is_degraded: bool) {
         self.update(stream);
         self.line(&stream[self.line_start..]);
         // A degraded resource repeats its reason at each monitor, and the result is logged when it changes.
@@ -70,9 +73,10 @@ impl AgentLog {
         if bytes.is_empty() || self.lines > MAX_LINES {
             return;
         }
-        let text = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_LENGTH)]);
-        let text = cib_text::secret::mask_sentence(&text);
-        let cut = if bytes.len() > MAX_LENGTH { " [truncated]" } else { "" };
+        // Redacted first, so that the cut leaves no part of a secret.
+        let text = self.redactor.redact(&String::from_utf8_lossy(bytes));
+        let cut = if text.len() > MAX_LENGTH { " [truncated]" } else { "" };
+        let text = cib_text::secret::mask_sentence(&text[..text.floor_char_boundary(MAX_LENGTH)]);
         self.log_reason(log::Level::Error);
         if text.starts_with("ocf-exit-reason:") {
             self.reason = Some(format!("{text}{cut}"));
@@ -108,7 +112,7 @@ mod tests {
         let resource = ("OCF_RESOURCE_INSTANCE".to_owned(), Some("web".into()));
         let (path, environment) = ("/usr/lib/ocf/heartbeat/nginx".into(), vec![resource]);
         let command = CommandLine { path, arguments: Vec::new(), environment, input: Vec::new() };
-        let mut log = AgentLog::new(&command, 7);
+        let mut log = AgentLog::new(&command, 7, Redactor::default());
         assert_eq!(log.tag, "nginx(web)[7]");
         let stream = b"one\n\ntwo\nthr";
         for end in 0..=stream.len() {

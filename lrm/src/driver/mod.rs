@@ -14,6 +14,7 @@ mod follow_up;
 mod health_check;
 mod journal;
 mod process;
+mod redaction;
 mod secrets;
 mod stat;
 mod survivors;
@@ -50,7 +51,8 @@ pub use units::gate as unit_gate;
 pub use watch::links::LinkMonitor;
 
 use self::journal::Journal;
-use self::process::{Processes, os_text};
+use self::process::{Launch, Processes, os_text};
+use self::redaction::Redactor;
 use self::watch::Sources;
 use crate::agent::{AgentSpec, Standard};
 use crate::executor::{
@@ -160,6 +162,7 @@ pub struct Driver {
     /// The OCF providers whose operations the caller runs, and those that it has not taken yet.
     own_providers: Vec<String>,
     own_runs: VecDeque<Invocation>,
+    own_secrets: BTreeMap<RunId, Redactor>,
     /// The fence agents that are no programs.
     own_fence_agents: Vec<String>,
     config: DriverConfig,
@@ -214,6 +217,7 @@ impl Driver {
             fencer: Box::new(NoFencer),
             own_providers: Vec::new(),
             own_runs: VecDeque::new(),
+            own_secrets: BTreeMap::new(),
             own_fence_agents: Vec::new(),
             config,
             waker,
@@ -451,7 +455,10 @@ impl Driver {
     }
 
     /// Reports the end of a run, such as one from [`Driver::poll_own_run`].
-    pub fn ended(&mut self, run: RunId, end: RunEnd) {
+    pub fn ended(&mut self, run: RunId, mut end: RunEnd) {
+        if let Some(redactor) = self.own_secrets.remove(&run) {
+            redactor.redact_end(&mut end);
+        }
         self.run_ended(run, end);
         self.drain();
     }
@@ -471,8 +478,9 @@ impl Driver {
             while let Some((run, mut line)) = self.executor.poll_check_command() {
                 line.environment.splice(0..0, self.config.environment.iter().cloned());
                 let now = self.began.elapsed();
-                if let Err(error) = self.processes.spawn(now, run, Standard::Ocf, &line, None, None)
-                {
+                let redactor = Redactor::default();
+                let launch = Launch { line: &line, user: None, timer_slack_ns: None, redactor };
+                if let Err(error) = self.processes.spawn(now, run, Standard::Ocf, launch) {
                     self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
                 }
             }
@@ -507,6 +515,7 @@ impl Driver {
             }
             Output::Abandon(run) => {
                 self.follow_ups.remove(&run);
+                self.own_secrets.remove(&run);
                 #[cfg(feature = "dbus")]
                 {
                     self.systemd.abandon(run);
@@ -555,11 +564,15 @@ impl Driver {
         if let Task::Resource { key, agent, parameters } = &mut invocation.task
             && is_own(agent)
         {
-            if let Some(directory) = &self.config.secrets
-                && let Err(error) = secrets::substitute_parameters(directory, key, parameters)
-            {
-                return self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
-            }
+            let stored = self.config.secrets.as_ref().map_or(Ok(Vec::new()), |directory| {
+                secrets::substitute_parameters(directory, key, parameters)
+            });
+            match stored {
+                Ok(stored) => self.own_secrets.insert(run, Redactor::new(&invocation.task, stored)),
+                Err(error) => {
+                    return self.tell_core(Input::Ended { run, end: RunEnd::NotStarted(error) });
+                }
+            };
             self.own_runs.push_back(invocation);
             return self.tell_core(Input::Started { run, what: Started::Caller });
         }
@@ -614,9 +627,11 @@ impl Driver {
         let root = &self.config.paths.ocf_root;
         let mut line = CommandLine::of_task(&invocation.task, &standard, &path, root);
         line.environment.splice(0..0, self.config.environment.iter().cloned());
-        if let Some(directory) = &self.config.secrets {
-            secrets::substitute(directory, &invocation.task, &mut line)?;
-        }
+        let stored = match &self.config.secrets {
+            Some(directory) => secrets::substitute(directory, &invocation.task, &mut line)?,
+            None => Vec::new(),
+        };
+        let redactor = Redactor::new(&invocation.task, stored);
         let user = match standard {
             Standard::Alert if rustix::process::geteuid().is_root() => self.config.alert_user,
             _ => None,
@@ -630,7 +645,8 @@ impl Driver {
         };
         line.environment.push((watch::TAG_VARIABLE.into(), tag.map(|tag| tag.to_string().into())));
         let now = self.began.elapsed();
-        self.processes.spawn(now, invocation.run, standard, &line, user, tag)
+        let launch = Launch { line: &line, user, timer_slack_ns: tag, redactor };
+        self.processes.spawn(now, invocation.run, standard, launch)
     }
 
     #[cfg(feature = "dbus")]

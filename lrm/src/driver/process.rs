@@ -11,6 +11,7 @@ use slab::Slab;
 
 use super::agent_log::AgentLog;
 use super::journal::Journal;
+use super::redaction::Redactor;
 use crate::agent::Standard;
 use crate::executor::{RunEnd, RunId, Scope, Signal};
 use crate::invocation::CommandLine;
@@ -27,6 +28,13 @@ const STDERR: usize = 2;
 /// How long an agent runs before its output is read. Most have ended by then, with all they wrote
 /// in their pipes, and their end is all there is to wake for; one that fills a pipe waits so long.
 const UNREAD_FOR: Duration = Duration::from_millis(100);
+
+pub(super) struct Launch<'a> {
+    pub line: &'a CommandLine,
+    pub user: Option<User>,
+    pub timer_slack_ns: Option<u32>,
+    pub redactor: Redactor,
+}
 
 #[derive(Debug)]
 struct Child {
@@ -78,9 +86,7 @@ impl Processes {
         now: Duration,
         run: RunId,
         standard: Standard,
-        line: &CommandLine,
-        user: Option<User>,
-        timer_slack_ns: Option<u32>,
+        Launch { line, user, timer_slack_ns, redactor }: Launch<'_>,
     ) -> Result<u32, StartError> {
         let path = line.path.to_string_lossy();
         let error = |error: &io::Error| {
@@ -118,7 +124,7 @@ impl Processes {
             }
             return Err(error(&failure));
         }
-        let log = AgentLog::new(line, pid);
+        let log = AgentLog::new(line, pid, redactor);
         self.children.insert(Child { run, standard, process, left: LeftBehind::RunsOn, log });
         self.by_run.insert(run, key);
         self.unwatched.push_back((now + UNREAD_FOR, run));
@@ -211,19 +217,20 @@ impl Processes {
             End::Exited(code) => ProcessEnd::Exited(code),
             End::Signaled(signal) => ProcessEnd::Signaled(signal),
         });
-        let child = self.children.remove(key);
+        let mut child = self.children.remove(key);
         self.by_run.remove(&child.run);
         if let Some(journal) = &mut self.journal {
             journal.clear(key);
         }
         let (stdout, stderr) = child.process.into_output(&mut self.scratch);
         child.log.finish(&stderr, matches!(end, Ok(ProcessEnd::Exited(190 | 191))));
-        let end = match end {
+        let mut end = match end {
             Ok(end) => RunEnd::Process { standard: child.standard, end, stdout, stderr },
             Err(error) => {
                 RunEnd::Answered(Outcome::new(OcfExit::Error, ExecStatus::Error, error.to_string()))
             }
         };
+        child.log.redactor.redact_end(&mut end);
         Some((child.run, end))
     }
 }

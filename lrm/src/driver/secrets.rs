@@ -12,23 +12,25 @@ use crate::operation::{OpKey, Parameters};
 use crate::outcome::{StartError, StartErrorKind};
 
 /// Replaces parameters that stand for secrets, on the command line only, so that no event, log or
-/// record ever holds one. A stop goes on without them; anything else does not start.
+/// record ever holds one. Returns the secrets. A stop goes on without them; anything else does not start.
 pub(super) fn substitute(
     directory: &Path,
     task: &Task,
     line: &mut CommandLine,
-) -> Result<(), StartError> {
-    let Task::Resource { key, .. } = task else { return Ok(()) };
+) -> Result<Vec<String>, StartError> {
+    let mut secrets = Vec::new();
+    let Task::Resource { key, .. } = task else { return Ok(secrets) };
     for (variable, value) in &mut line.environment {
         let Some(name) = variable.strip_prefix("OCF_RESKEY_") else { continue };
         if value.as_deref() != Some(PLACEHOLDER.as_ref()) {
             continue;
         }
         if let Some(secret) = resolve(directory, key, name)? {
-            *value = Some(secret.into());
+            *value = Some((&secret).into());
+            secrets.push(secret);
         }
     }
-    Ok(())
+    Ok(secrets)
 }
 
 /// As [`substitute`], for an operation that runs in this process. The executor's copy keeps the placeholders.
@@ -36,16 +38,18 @@ pub(super) fn substitute_parameters(
     directory: &Path,
     key: &OpKey,
     parameters: &mut Arc<Parameters>,
-) -> Result<(), StartError> {
+) -> Result<Vec<String>, StartError> {
+    let mut secrets = Vec::new();
     for (name, _) in Arc::clone(parameters).iter().filter(|(_, value)| *value == PLACEHOLDER) {
         if let Some(secret) = resolve(directory, key, name)? {
             // Of two values for one name, the first counts.
             let revealed =
                 Parameters::from_pairs([(name, &*secret)].into_iter().chain(parameters.iter()));
             *parameters = Arc::new(revealed.map_err(|_| unloadable())?);
+            secrets.push(secret);
         }
     }
-    Ok(())
+    Ok(secrets)
 }
 
 fn resolve(directory: &Path, key: &OpKey, name: &str) -> Result<Option<String>, StartError> {

@@ -11,7 +11,6 @@ use super::timers::Owner;
 use super::{Executor, fence_outcome};
 use crate::agent::Standard;
 use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, ProcessKind, duration_text};
-use crate::redaction::redact;
 
 /// A result before it is reported.
 #[derive(Debug)]
@@ -228,11 +227,7 @@ fn settle_process(
         }
     }
     let outcome = match fate_of(running.fate, end) {
-        Fate::Own => {
-            let mut outcome = Outcome::of_process(standard, request.action.as_str(), end, &stderr);
-            outcome.reason = outcome.reason.map(|text| redact(&text, &request.parameters, &[]));
-            outcome
-        }
+        Fate::Own => Outcome::of_process(standard, request.action.as_str(), end, &stderr),
         Fate::Cancelled => Outcome::cancelled(OcfExit::Ok),
         Fate::Expired(_) => {
             let timeout = operation.time_left.unwrap_or(request.timeout);

@@ -127,7 +127,7 @@ impl Executor {
         self.timers.set(Owner::Detached(key), None);
         let detached = self.detached.remove(key);
         let complaint = match (&detached.kind, &end) {
-            (Kind::Alert(alert), RunEnd::Process { stderr, .. }) => last_line(alert, stderr),
+            (Kind::Alert(_), RunEnd::Process { stderr, .. }) => last_line(stderr),
             _ => None,
         };
         let (mut outcome, stdout) = settle(&detached, end);
@@ -176,13 +176,8 @@ fn settle(detached: &Detached, end: RunEnd) -> (Outcome, String) {
     }
 }
 
-/// The last line of an alert agent's standard error, without a recipient's URL, which often contains a token.
-fn last_line(alert: &Alert, stderr: &[u8]) -> Option<String> {
+fn last_line(stderr: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(stderr);
-    let mut line = text.lines().rfind(|line| !line.trim().is_empty())?.to_owned();
-    let values = alert.environment.iter().filter_map(|(_, value)| value.as_ref());
-    for url in values.filter(|value| value.contains("://")) {
-        line = line.replace(url, "URL");
-    }
-    Some(cib_text::secret::mask(&line).chars().take(200).collect())
+    let line = text.lines().rfind(|line| !line.trim().is_empty())?;
+    Some(cib_text::secret::mask(line).chars().take(200).collect())
 }

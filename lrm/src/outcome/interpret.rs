@@ -212,11 +212,13 @@ pub fn ocf_exit_of(standard: &Standard, action: &str, code: i32) -> OcfExit {
     }
 }
 
+pub(crate) const EXIT_REASON_PREFIX: &str = "ocf-exit-reason:";
+
 /// Extracts the exit reason from an agent's standard error: the text after the last `ocf-exit-reason:`, up to the end
 /// of the line. Returns `None` if it is missing or empty.
 #[must_use]
 pub fn exit_reason(stderr: &[u8]) -> Option<String> {
-    const PREFIX: &[u8] = b"ocf-exit-reason:";
+    const PREFIX: &[u8] = EXIT_REASON_PREFIX.as_bytes();
     let start = stderr.windows(PREFIX.len()).rposition(|window| window == PREFIX)? + PREFIX.len();
     let line = stderr[start..].split(|byte| *byte == b'\n').next().unwrap_or_default();
     (!line.is_empty()).then(|| String::from_utf8_lossy(line).into_owned())

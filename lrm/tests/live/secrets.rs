@@ -7,7 +7,7 @@ use std::sync::{Mutex, Once};
 use std::time::{Duration, Instant};
 
 use lrm::executor::EventKind;
-use lrm::operation::Parameters;
+use lrm::operation::{PRIVATE_PARAMETERS, Parameters};
 
 use crate::rig::{Rig, ms, request};
 
@@ -36,6 +36,14 @@ fn record_the_log() {
     });
 }
 
+/// Stores a secret of the resource `r`, as `cibsecret` does.
+fn store(rig: &Rig, name: &str, secret: &str) {
+    let file = rig.scratch.path().join("secrets/r").join(name);
+    std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+    std::fs::write(file.with_extension("sign"), lrm::digest::md5_hex(secret.as_bytes())).unwrap();
+    std::fs::write(file, secret).unwrap();
+}
+
 /// Runs operations that work, fail, are repeated, cancelled and too late, with these parameters, and
 /// says where a text showed meanwhile.
 fn places(parameters: &[(&str, &str)], secret: &str) -> Vec<&'static str> {
@@ -44,11 +52,7 @@ fn places(parameters: &[(&str, &str)], secret: &str) -> Vec<&'static str> {
         config.journal = Some(scratch.join("runs"));
         config.secrets = Some(scratch.join("secrets"));
     });
-    // The secret in a file, signed, for the resource `r`.
-    let kept = rig.scratch.path().join("secrets/r");
-    std::fs::create_dir_all(&kept).unwrap();
-    std::fs::write(kept.join("token"), secret).unwrap();
-    std::fs::write(kept.join("token.sign"), lrm::digest::md5_hex(secret.as_bytes())).unwrap();
+    store(&rig, "token", secret);
     let dir = rig.dir();
     let with = |how: &'static str| {
         let mut all = vec![("how", how), ("dir", dir.as_str()), ("token", "lrm://")];
@@ -119,19 +123,26 @@ fn a_secret_shows_nowhere_but_to_its_agent() {
 fn a_secret_that_is_given_away_is_seen() {
     // As a parameter whose name does not say that it is one.
     assert_eq!(places(&[("colour", "planted-one")], "planted-one"), ["event", "request"]);
-    // By the agent, in its output and to a program that it calls.
-    let told = places(&[("tell", "1")], "planted-two");
-    for place in ["event", "log", "process list"] {
-        assert!(told.contains(&place), "{told:?}");
-    }
+    // By the agent, to a program that it calls. What the agent prints is masked.
+    assert_eq!(places(&[("tell", "1")], "planted-two"), ["process list"]);
 }
 
 #[test]
-fn an_exit_reason_does_not_repeat_a_secret_parameter() {
-    let mut rig = Rig::new();
-    rig.register("r", "ocf:test:Misbehave");
-    rig.run("r_start_0", &[("how", "loud"), ("password", "xyzzy-44")]);
-    assert_eq!(rig.result("r_start_0").outcome.reason.as_deref(), Some("rejected ****"));
+fn what_an_agent_prints_is_logged_and_reported_without_its_secrets() {
+    record_the_log();
+    let private = [("pin", "xyzzy-44"), (PRIVATE_PARAMETERS, "code pin")];
+    // This password is part of `ocf-exit-reason:`.
+    for (password, pin) in [("reason", &private[..]), ("xyzzy-45", &[("pin", "lrm://")])] {
+        let mut rig = Rig::with(|config, scratch| config.secrets = Some(scratch.join("secrets")));
+        store(&rig, "pin", "xyzzy-46");
+        rig.register("r", "ocf:test:Misbehave");
+        rig.run("r_start_0", &[&[("how", "loud"), ("password", password)], pin].concat());
+        let result = rig.result("r_start_0");
+        assert_eq!(result.outcome.reason.as_deref(), Some("rejected ****"));
+        assert!(result.output.as_ref().unwrap().contains("cannot log in with **** or ****\n"));
+    }
+    let log = LINES.lock().unwrap().join("\n");
+    assert!(log.contains("cannot log in with **** or ****") && !log.contains("xyzzy-4"), "{log}");
 }
 
 #[test]

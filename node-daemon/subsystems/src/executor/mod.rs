@@ -39,7 +39,7 @@ use lrm::agent::AgentSpec;
 use lrm::executor::{Alert, Event, EventKind, FenceAction, OperationResult, RunId};
 use lrm::history;
 use lrm::metadata::{AgentMetadata, Reload};
-use lrm::operation::{Action, ClientId, Interval, Resource, ResourceId};
+use lrm::operation::{Action, ClientId, Interval, PRIVATE_PARAMETERS, Resource, ResourceId};
 use lrm::outcome::{ExecStatus, OcfExit, Outcome};
 
 use self::checks::Checks;
@@ -347,6 +347,12 @@ impl<E: LocalExecutor> ExecutorSubsystem<E> {
             let legacy = self.agents.known(&spec).map(AgentMetadata::reload);
             let name = if legacy == Some(Reload::Legacy) { "reload" } else { "reload-agent" };
             name.clone_into(&mut operation.action);
+        }
+        let parameters = self.agents.known(&spec).into_iter().flat_map(|it| &it.parameters);
+        let private = Vec::from_iter(parameters.filter(|it| it.private).map(|it| &*it.name));
+        if !private.is_empty() {
+            let names = (PRIVATE_PARAMETERS.to_owned(), private.join(" "));
+            operation.parameters = operation.parameters.into_iter().chain([names]).collect();
         }
         let request = match lrm_request(&operation) {
             Ok(request) => request,

@@ -181,7 +181,8 @@ impl Asked {
 
     fn answer(&mut self, version: &str, action: &str) {
         let xml = format!(
-            "<resource-agent name='T'><version>{version}</version><parameters/><actions>\
+            "<resource-agent name='T'><version>{version}</version><parameters>\
+             <parameter name='user'/><parameter name='pin' private='1'/></parameters><actions>\
              <action name='{action}'/></actions></resource-agent>"
         );
         let agent = self.executor.local.asked.as_ref().unwrap()[self.answered].clone();
@@ -200,6 +201,17 @@ impl Asked {
     fn done(&self) -> Vec<String> {
         self.executor.local.done.clone()
     }
+}
+
+#[test]
+fn each_operation_names_the_private_parameters() {
+    let mut subsystem = Asked::new();
+    subsystem.order("r", "start");
+    subsystem.answer("1.1", "start");
+    subsystem.order("r", "stop");
+    let requests = subsystem.executor.local.requests.iter();
+    let names = Vec::from_iter(requests.map(|it| it.parameters.get(PRIVATE_PARAMETERS)));
+    assert_eq!(names, [Some("pin"); 2]);
 }
 
 #[test]
