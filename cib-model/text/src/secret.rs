@@ -19,8 +19,9 @@ pub const SECURE_DEFAULT: &str = "passwd password user";
 
 /// Whether a parameter of this name usually holds a password or a key.
 pub fn is_secret_name(name: &str) -> bool {
-    // These are followed by an id, such as `token-server`.
-    const PUBLIC_STARTS: [&str; 3] = ["understudy-", "fail-count-", "last-failure-"];
+    // The cluster sets these. The first three are followed by an id, such as `token-server`.
+    const PUBLIC_STARTS: [&str; 4] =
+        ["understudy-", "fail-count-", "last-failure-", "crm_meta_fencing_token"];
     const PUBLIC_ENDS: [&str; 7] = ["script", "file", "path", "dir", "url", "timeout", "empty"];
     const PARTS: [&str; 6] = ["passw", "passphrase", "secret", "token", "apikey", "community"];
     const ENDS: [&str; 6] = ["cookie", "pwd", "accesskey", "authkey", "privatekey", "sharedkey"];
@@ -300,6 +301,7 @@ mod tests {
             r#"<utilization id="u"><nvpair name="tokens" value="2"/></utilization>"#,
             r#"<nvpair name="master-token-server" value="5"/><lrm_resource id="secret-store:0"/>"#,
             r#"<nvpair name="fail-count-secrets#start_0" value="1"/>"#,
+            "CRM_meta_fencing_token=4294967297",
             r#"<nvpair name="pcmk_host_map" value="secret1=1"/><recipient value="me@example.org"/>"#,
             "secret=/etc/varnish/secret cookie_file=c use_cookies=1 private_ip_address=a key=1 bypass=1",
             "notice: lost the token: forming a new ring at https://example.org:443/\n",
