@@ -48,7 +48,8 @@ fn debians_nfs_server_runs_once() {
     anna.run("understudy watchdog off --yes; understudy ring remove-node cleo");
     cleo.cut_power();
     let nodes = [anna.clone(), bert.clone()];
-    run_on_all(&nodes, "apt install nfs-kernel-server");
+    // The check ends by removing our packages, on which DLM depends.
+    run_on_all(&nodes, "dpkg --purge dlm-controld; apt install nfs-kernel-server");
     let server =
         Service { unit: "nfs-server", package: "nfs-kernel-server", process: "rpc.mountd" };
     let device =
