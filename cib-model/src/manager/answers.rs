@@ -91,12 +91,10 @@ impl<H: Host> Manager<H> {
         updates: Vec<CibUpdate>,
     ) {
         let saves = if self.record_local_change() { self.saves } else { saves };
-        let awaited =
-            BTreeSet::from_iter(self.in_sync.in_sync().filter(|node| *node != self.settings.node));
+        let awaited = BTreeSet::from_iter(self.peers_in_sync());
         if !awaited.is_empty() {
             self.broadcast(CibPeer::Persist { number });
         }
-        let needed = awaited.len().min(self.in_sync.configured().saturating_sub(1) / 2);
         self.held.push_back(Held {
             saves,
             number,
@@ -104,8 +102,17 @@ impl<H: Host> Manager<H> {
             since: now.elapsed,
             awaited,
             copies: 0,
-            needed,
+            needed: self.needed_copies(),
         });
+    }
+
+    fn peers_in_sync(&self) -> impl Iterator<Item = NodeId> {
+        let is_peer = |node: &NodeId| *node != self.settings.node;
+        self.in_sync.in_sync().filter(is_peer).filter(|_| !H::planted(Mutation::AcknowledgeEarly))
+    }
+
+    fn needed_copies(&self) -> usize {
+        self.peers_in_sync().count().min(self.in_sync.configured().saturating_sub(1) / 2)
     }
 
     pub(super) fn persist_for(&mut self, now: Now, node: NodeId, number: u64) {
@@ -121,9 +128,13 @@ impl<H: Host> Manager<H> {
         self.answer_held(now);
     }
 
-    /// The answers that wait for nodes that have left start over, with the remaining nodes.
+    /// The answers start over if they wait for a node that has left, or need more copies because nodes have joined.
     pub(super) fn reopen_held(&mut self, left: &[NodeId]) {
-        if self.held.iter().any(|held| left.iter().any(|node| held.awaited.contains(node))) {
+        let is_outdated = |held: &Held| {
+            held.needed < self.needed_copies()
+                || left.iter().any(|node| held.awaited.contains(node))
+        };
+        if self.held.iter().any(is_outdated) {
             self.open.extend(self.held.drain(..).map(|held| (held.number, held.updates)));
         }
     }

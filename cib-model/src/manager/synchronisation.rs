@@ -245,6 +245,7 @@ impl<H: Host> Manager<H> {
         } else if self.in_sync.is_minority() {
             self.certified = false;
         }
+        self.reopen_held(&[]);
         if !self.awaits_join() {
             // The last quorate version that they rest on has to be durable, too.
             for (number, updates) in std::mem::take(&mut self.open) {

@@ -18,7 +18,7 @@ pub enum Mutation {
     ExpectLossOfAll,
     /// A CIB change that is delivered during a CIB sync is missing from the synced CIB.
     ForgetOvertaken,
-    /// A change of the CIB is acknowledged before the other nodes have it.
+    /// A change of the CIB is acknowledged before the other nodes have it, in memory or on disk.
     AcknowledgeEarly,
     /// A CIB change is acknowledged before a join has decided which node's CIB the cluster uses.
     AcknowledgeOpen,

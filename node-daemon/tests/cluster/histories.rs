@@ -172,6 +172,12 @@ fn random_histories_out_of_the_ordinary_end_in_order() {
     all_end_in_order(odd_history);
 }
 
+/// The node that has made the change alone has a slow disk, and joins a majority before that has answered.
+#[test]
+fn a_change_from_a_minority_is_acknowledged_by_a_majority_only_with_its_copies() {
+    check(&odd_history(1001));
+}
+
 /// Histories in which a resource once ran on two nodes: a start that waited in the executor was unknown to the next
 /// plan, and the cluster took over the CIB of a node that had forgotten what a third one runs.
 #[test]
