@@ -113,12 +113,13 @@ fn a_switch_outage_resets_only_the_node_that_is_still_active() {
     site.lab.switch().run("ip link set br0 down; sleep 60; ip link set br0 up");
     let off = site.nodes.iter().filter(|node| !node.is_on()).map(Machine::name);
     assert_eq!(Vec::from_iter(off), [active.name()]);
-    wait_until("the service runs again", || {
-        site.nodes
-            .iter()
-            .any(|node| node.is_on() && node.sh("systemctl is-active slow").succeeded())
-    });
+    let runs =
+        || site.nodes.iter().any(|it| it.is_on() && it.sh("systemctl is-active slow").succeeded());
+    // No node has kept a majority, so none can vouch for the reset.
+    site.any_node().until("journalctl --grep 'Cannot assume watchdog self-fencing' | grep fence");
+    assert!(!runs());
     bring_back(&site, &active);
+    wait_until("the service runs again", runs);
     site.any_node().exits(0, "understudy why --last 10", "watchdog.*no quorum");
 }
 
