@@ -160,7 +160,7 @@ fn each_fault_during_each_call() {
     summary.finish();
     match (variable("SWEEP"), only) {
         (None, None) => summary.assert_excused(DEFAULT_PART.2),
-        (Some(100), None) => summary.assert_excused(23),
+        (Some(100), None) => summary.assert_excused(22),
         _ => {}
     }
 }
