@@ -6,17 +6,35 @@ use std::time::Duration;
 use super::state::State;
 use super::{Event, LATENCY, Rule, Violation};
 
+/// The time within which a fencing is repeated if a partition has kept its result from the node that asked for it.
+const REPEAT: Duration = Duration::from_secs(5);
+
 #[derive(Default)]
 pub struct Fencing<'t> {
     /// When the nodes that are still off were fenced.
     fenced: BTreeMap<&'t str, Duration>,
     /// Those to which a migration has succeeded since. The cluster cannot rule out that they have rebooted and run it.
     migrated_to: BTreeSet<&'t str>,
+    /// When each node was last fenced.
+    latest: BTreeMap<&'t str, Duration>,
+    partitions: Vec<Duration>,
 }
 
 impl<'t> Fencing<'t> {
     pub fn check(&mut self, state: &State<'t>, event: &'t Event) -> Option<Violation> {
+        if let Event::Fenced(node) = event
+            && let Some(last) = self.latest.insert(node, state.now)
+            && state.now <= last + REPEAT
+            && self.partitions.iter().any(|time| time.abs_diff(last) <= LATENCY)
+        {
+            self.fenced.insert(node, state.now);
+            return None;
+        }
         let text = match event {
+            Event::Partitioned => {
+                self.partitions.push(state.now);
+                return None;
+            }
             Event::PoweredOn(node) => {
                 self.fenced.remove(node.as_str());
                 return None;

@@ -146,7 +146,7 @@ impl<'t> State<'t> {
                 let lost = self.instances.iter_mut().filter(|(place, _)| place.1 == node);
                 lost.for_each(|(_, one)| one.dead = true);
             }
-            Event::PoweredOn(_) => {}
+            Event::PoweredOn(_) | Event::Partitioned => {}
             Event::DcLost => self.dc_lost = Some(self.now),
         }
         if matches!(event, Event::Configured(_) | Event::Crashed { .. } | Event::Faulted(_)) {

@@ -12,6 +12,7 @@ fn trace(configuration: &str, steps: &str) -> Trace {
         match bare.split(' ').collect::<Vec<_>>()[..] {
             ["delete"] => events.push(Event::Configured("<configuration/>".into())),
             ["dc-lost"] => events.push(Event::DcLost),
+            ["partition"] => events.push(Event::Partitioned),
             ["off", node] => {
                 events.extend([Event::Faulted(node.into()), Event::PoweredOff(node.into())])
             }
@@ -144,6 +145,7 @@ fn notifications() {
 fn fencing() {
     let cases = "on 1, off 1, fence 1\n! fence 2\n! fence 1\n! on 1, fence 1";
     verify(Fencing, "", "off 1, fence 1, ", cases);
+    verify(Fencing, "", "off 1, partition, fence 1, ", "! fence 1\n! on 1, fence 1");
     let cases = "-migrate_to a 2 1, fence 1\n! fence 1";
     verify(Fencing, PRIMITIVES, "start a 2, +migrate_to a 2 1, off 1, fence 1, ", cases);
     let cases = "fence 1\n! on 1, fence 1";

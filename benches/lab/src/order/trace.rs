@@ -32,6 +32,8 @@ pub enum Event {
     Fenced(String),
     /// The DC loses power, its controller or its peers, and with that its transition.
     DcLost,
+    /// The network is cut between nodes.
+    Partitioned,
 }
 
 impl fmt::Display for Event {

@@ -51,7 +51,10 @@ fn inject(scene: &mut Scene, random: &mut Rng) {
             scene.world.fault(Fault::Fencing(false));
             scene.world.fault(Fault::Kill(id(node)));
         }
-        9 => scene.world.fault(Fault::Cut(vec![id(node)])),
+        9 => {
+            scene.world.trace(id(node), |_| cluster_lab::order::Event::Partitioned);
+            scene.world.fault(Fault::Cut(vec![id(node)]));
+        }
         10 => scene.unplug(nodes),
         11 => scene.world.fault(Fault::Crash(id(node), cluster_messages::SubsystemId::Controller)),
         _ => repair(scene),
@@ -123,6 +126,13 @@ fn play(seed: u64) -> u32 {
 #[test]
 fn a_retry_that_was_rejected_just_before_its_obstacle_ended_is_repeated_soon() {
     play(708);
+}
+
+/// In the second history, the node has booted before the repeat.
+#[test]
+fn a_fencing_whose_result_is_lost_in_a_partition_is_repeated() {
+    play(609);
+    play(692);
 }
 
 #[test]
