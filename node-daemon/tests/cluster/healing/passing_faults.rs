@@ -130,7 +130,7 @@ fn a_retry_that_was_rejected_just_before_its_obstacle_ended_is_repeated_soon() {
 
 /// In the second history, the node has booted before the repeat.
 #[test]
-fn a_fencing_whose_result_is_lost_in_a_partition_is_repeated() {
+fn everything_returns_after_a_partition_has_lost_a_fencing_result() {
     play(609);
     play(692);
 }
