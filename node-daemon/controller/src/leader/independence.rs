@@ -8,6 +8,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use cib_text::digest::is_digest_parameter;
 use cib_text::without_number;
 use cluster_messages::SharedDocument;
 use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionKey};
@@ -15,7 +16,10 @@ use policy_engine::transition::{ActionKind, GraphAction, Transition, TransitionK
 use super::passes::redefined::{self, Active, subject};
 use super::passes::without;
 use super::retries::Retries;
-use super::run::{base, connection, fence_target, is_probe, node, notified_of_stop, task};
+use super::run::{
+    base, connection, fence_target, is_probe, is_same_instance, node, notified_of_stop, repeats,
+    task,
+};
 use crate::task::Task;
 
 /// An action of an earlier transition that is in flight or will still start.
@@ -27,6 +31,19 @@ pub(super) struct Unfinished {
     /// Whether the resources and their relations are known to be the same as when it was scheduled.
     pub has_same_configuration: bool,
     pub is_retry: bool,
+}
+
+impl Unfinished {
+    /// Whether `other` is this action again, with the same agent and parameters. Those of an adopted action are unknown.
+    fn is_repeated_unchanged_by(&self, other: &GraphAction) -> bool {
+        let own = &self.action;
+        let [old, new] = [own, other]
+            .map(|action| action.attributes.iter().filter(|(name, _)| is_digest_parameter(name)));
+        self.adopted.is_none()
+            && repeats(other, own)
+            && (&other.resource, &other.params) == (&own.resource, &own.params)
+            && old.eq(new)
+    }
 }
 
 /// The unfinished actions at a scheduler run, with that run's input.
@@ -174,11 +191,24 @@ impl InFlight {
                 Vec::from_iter(others.map(|it| it.0))
             });
             // An edit may replace a resource by another, which must wait for its stop. Retries never end, so they hold up
-            // all resources only if they do delay a stop.
+            // all resources only if they do delay a stop. What starts again as it was has not been replaced.
             let is_stop = |other: &&GraphAction| matches!(task(other), Task::Stop | Task::Demote);
+            let is_kept = |stop: &GraphAction| {
+                is_same_instance(stop, action)
+                    && actions().any(|other| work.is_repeated_unchanged_by(other))
+            };
+            // The stop of a group or a clone is a pseudo-action, which counts only by the stops of its members.
+            let has_stop = |set| {
+                let mut stops = actions().filter(is_stop).filter(|stop| stop.resource.is_some());
+                stops.any(|stop| self.sets_of(stop).pop() == set && !is_kept(stop))
+            };
             let delays_stop = || match &in_conflict {
-                Some(others) => others.iter().any(is_stop),
-                None => actions().filter(is_stop).any(|other| self.sets_of(other).pop() == own),
+                Some(others) => others
+                    .iter()
+                    .copied()
+                    .filter(is_stop)
+                    .any(|it| has_stop(self.sets_of(it).pop())),
+                None => has_stop(own),
             };
             let is_harmless = *has_same_configuration
                 || work.is_retry && task(action) == Task::Start && !delays_stop();

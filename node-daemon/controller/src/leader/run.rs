@@ -248,6 +248,15 @@ pub(super) fn is_probe(action: &GraphAction) -> bool {
     action.head.kind == ActionKind::Resource && task(action) == Task::Monitor && interval == "0"
 }
 
+pub(super) fn is_same_instance(one: &GraphAction, other: &GraphAction) -> bool {
+    (base(one), node(&one.head)) == (base(other), node(&other.head))
+}
+
+/// The scheduler repeats a pending action that is still wanted.
+pub(super) fn repeats(action: &GraphAction, pending: &GraphAction) -> bool {
+    task(action) == task(pending) && is_same_instance(action, pending)
+}
+
 fn is_migration(action: &GraphAction) -> bool {
     matches!(task(action), Task::MigrateTo | Task::MigrateFrom)
 }

@@ -15,7 +15,7 @@ use super::healing::Healing;
 use super::independence::{InFlight, Unfinished};
 use super::passes::precautions::with_followers;
 use super::passes::without;
-use super::run::{Run, base, is_probe, node, task};
+use super::run::{Run, base, is_probe, is_same_instance, node, repeats, task};
 use crate::context::Context;
 use crate::task::Task;
 
@@ -38,15 +38,6 @@ pub(super) fn may_wait(action: &GraphAction) -> bool {
         && [HEALTH_CHECK, "CRM_meta_unit_timeout"]
             .iter()
             .any(|name| action.attributes.get(name).is_some())
-}
-
-fn is_same_instance(one: &GraphAction, other: &GraphAction) -> bool {
-    (base(one), node(&one.head)) == (base(other), node(&other.head))
-}
-
-/// The scheduler repeats a pending action that is still wanted.
-fn repeats(action: &GraphAction, pending: &GraphAction) -> bool {
-    task(action) == task(pending) && is_same_instance(action, pending)
 }
 
 /// The starts in flight that are no longer wanted, as in maintenance, or hold up an action that need not follow them.

@@ -76,6 +76,14 @@ fn self_healing_harms_nothing_in_random_histories() {
     assert_eq!(Vec::from_iter(harmful), [0; 0]);
 }
 
+/// A resource is added while the start of a retry holds up the restart of the retried resource.
+#[test]
+fn a_new_resource_does_not_wait_for_a_retry() {
+    for seed in [1014, 1220] {
+        assert_eq!(Feature::self_healing().harms(&history::draw(seed), seed), [""; 0]);
+    }
+}
+
 #[track_caller]
 fn assert_harmless_in(layout: Layout, episodes: &[&[(Event, u64)]]) {
     let history = History { layout, episodes: episodes.iter().map(|it| it.to_vec()).collect() };

@@ -18,6 +18,11 @@ impl Recovery {
     }
 
     fn beside(constraints: &str, is_retry: bool) -> Recovery {
+        Recovery::after("", constraints, is_retry)
+    }
+
+    /// `history` is that of n2.
+    fn after(history: &str, constraints: &str, is_retry: bool) -> Recovery {
         let primitive =
             |id| format!("<primitive id='{id}' class='ocf' provider='heartbeat' type='Dummy'/>");
         let mut cib = Document::parse(&format!(
@@ -29,7 +34,7 @@ impl Recovery {
                <lrm id='1'><lrm_resources><lrm_resource id='web' class='ocf' provider='heartbeat' type='Dummy'>
                <lrm_rsc_op id='web_last_0' operation='start' call-id='1' rc-code='0' op-status='0' interval='0'/>
                </lrm_resource></lrm_resources></lrm></node_state>
-             <node_state id='2' uname='n2' in_ccm='true' crmd='online' join='member' expected='member'/>
+             <node_state id='2' uname='n2' in_ccm='true' crmd='online' join='member' expected='member'>{history}</node_state>
              </status></cib>",
             ["web", "slow", "third"].map(primitive).concat()
         ))
@@ -110,6 +115,26 @@ fn a_retry_delays_nothing_else_even_after_an_edit() {
     let mut recovery = Recovery::beside("", true);
     recovery.unfinished().has_same_configuration = false;
     assert_eq!(recovery.waits(), (false, false));
+}
+
+#[test]
+fn a_retry_that_delays_its_own_restart_holds_up_an_edit_only_if_it_may_be_replaced() {
+    let failed = "<lrm id='2'><lrm_resources><lrm_resource id='slow' class='ocf' provider='heartbeat' type='Dummy'>
+        <lrm_rsc_op id='slow_last_0' operation='monitor' call-id='1' rc-code='1' op-status='0' interval='0'/>
+        </lrm_resource></lrm_resources></lrm>";
+    let edits: [fn(&mut GraphAction); 4] = [
+        |_| {},
+        |start| start.attributes.set("state", "/run/former"),
+        |start| Arc::make_mut(start.resource.as_mut().unwrap()).agent = "Former".into(),
+        |start| start.params.push(("1st".into(), "former".into())),
+    ];
+    for (number, edit) in edits.into_iter().enumerate() {
+        let mut recovery = Recovery::after(failed, "", true);
+        find(&recovery.transition, "slow_stop_0");
+        recovery.unfinished().has_same_configuration = false;
+        edit(&mut recovery.unfinished().action);
+        assert_eq!(recovery.waits(), (false, number > 0), "edit {number}");
+    }
 }
 
 #[test]
