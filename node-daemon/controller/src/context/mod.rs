@@ -7,7 +7,7 @@ mod peers;
 mod remotes;
 mod tenures;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cib_model::date::Zone;
@@ -65,8 +65,9 @@ pub(crate) struct Context {
     /// Since when it has had quorum without a known loss.
     pub quorate_since: Option<Duration>,
     pub inquorate_since: Option<Duration>,
-    /// The nodes that were members at `quorate_since`, and have run no controller since.
-    pub booting: BTreeSet<NodeId>,
+    /// The members that have run no controller since they joined the ring, each with the time of that join or of a
+    /// later failure to fence it.
+    pub booting: BTreeMap<NodeId, Duration>,
     /// Whether `watchdog on` is in effect.
     pub arms_watchdogs: bool,
     /// The number of the last transition that this controller has executed.
@@ -133,7 +134,7 @@ impl Context {
             first_quorum: None,
             quorate_since: None,
             inquorate_since: None,
-            booting: BTreeSet::new(),
+            booting: BTreeMap::new(),
             arms_watchdogs: false,
             last_transition: 0,
             peers,

@@ -27,6 +27,9 @@ impl Controller {
             alerts::node(&mut self.cx, node, member);
             self.await_controller(node);
             if member {
+                if !self.cx.peers.is_active(node) {
+                    self.cx.booting.insert(node, self.cx.now.elapsed);
+                }
                 self.as_leader(|_, cx| status::write_node_state(cx, node));
             } else {
                 self.node_lost(node);
@@ -34,10 +37,6 @@ impl Controller {
         }
         self.accept_offer();
         if self.cx.is_ring_settled() {
-            if self.cx.quorate_since.is_none() {
-                let booting = self.cx.peers.iter().filter(|(_, peer)| peer.member && !peer.online);
-                self.cx.booting = booting.map(|(node, _)| node).collect();
-            }
             let since = self.cx.quorate_since.unwrap_or(self.cx.now.elapsed);
             self.cx.quorate_since = self.cx.is_quorate().then_some(since);
             if !self.cx.is_quorate() {

@@ -10,7 +10,7 @@ use policy_engine::healing::backoff;
 use policy_engine::transition::GraphAction;
 
 use super::{Leader, Timer};
-use crate::context::{Call, Context, Peer, Phase};
+use crate::context::{Call, Context, Phase};
 use crate::status::{delete_all, modify_status};
 use crate::{attributes, remote};
 
@@ -94,11 +94,9 @@ impl Leader {
         lacks_device: bool,
     ) {
         self.confirm_action(number, true);
-        // The wait for a watchdog fails when the target's fencer is back, and its controller starts after that.
-        let peer = cx.peers.by_name(target).and_then(|node| cx.peers.get(node));
-        let may_be_back = |peer: &Peer| !peer.online && (peer.member || !cx.is_ring_settled());
-        if peer.is_some_and(may_be_back) && (cx.has_watchdog || cx.arms_watchdogs) {
-            self.pause_for_controller(cx);
+        // The wait for a watchdog fails when the target's fencer is back, which may be long after its messaging.
+        if let Some(since) = cx.peers.by_name(target).and_then(|node| cx.booting.get_mut(&node)) {
+            *since = cx.now.elapsed;
         }
         // During a pause, the actions that do not depend on it continue.
         match count_failure(cx, target, reason, lacks_device) {
@@ -106,6 +104,28 @@ impl Leader {
             Some(pause) => self.timers.arm(Timer::Fencing, cx.now.elapsed + pause),
             None => {}
         }
+    }
+
+    /// Returns the nodes that have come back after a failure to fence them, and whose controllers may still be starting.
+    /// With a watchdog, another attempt would tell such a node to reset itself and fail when it is back, at every boot.
+    pub(super) fn await_returning_nodes(&mut self, cx: &Context) -> Vec<String> {
+        let waits = cx
+            .booting
+            .iter()
+            .map(|(node, at)| (cx.peers.name(*node), *at + cx.options.dc_deadtime));
+        let (names, ends): (Vec<_>, Vec<_>) = waits
+            .filter(|_| cx.has_watchdog || cx.arms_watchdogs)
+            .filter(|(name, end)| cx.now.elapsed < *end && cx.fence_failures.contains_key(*name))
+            .map(|(name, end)| (name.to_owned(), end))
+            .unzip();
+        if let Some(end) = ends.into_iter().min() {
+            log::info!(
+                "controller: waiting up to dc-deadtime for the controller of {} before fencing again",
+                names.join(", ")
+            );
+            self.timers.arm(Timer::Boot, end);
+        }
+        names
     }
 
     /// Handles a notification of successful fencing. Unless this DC requested the fencing itself, it aborts the current

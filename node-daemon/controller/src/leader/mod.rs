@@ -107,6 +107,8 @@ enum Timer {
     Reviewing,
     /// Starts that hold up other work may still be in flight.
     CancelWaits,
+    /// A node that has come back after failed fencing has had its time to start a controller.
+    Boot,
     /// The pause after failed fencing.
     Fencing,
     /// The next assessment for the alerts is due.
@@ -271,7 +273,7 @@ impl Leader {
             Some(Timer::CancelWaits) => {
                 self.failover.start_waits.cancel(cx, &self.failover.overtaken, &mut self.timers)
             }
-            Some(Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
+            Some(Timer::Boot | Timer::Fencing) => self.restart_transition(cx, "Stonith failed"),
             Some(Timer::Trial) => self.poll_trial(cx),
             Some(
                 Timer::Pace

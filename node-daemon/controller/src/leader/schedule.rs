@@ -271,7 +271,8 @@ impl Leader {
             Vec::from_iter(absent.map(|(node, _)| cx.peers.name(node).to_owned()))
         };
         let transition = answer.transition.map(SharedTransition::into_transition);
-        match transition.map(|plan| super::startup_fencing::postpone(plan, &input.unfenced)) {
+        let postponed = [self.await_returning_nodes(cx), input.unfenced.clone()].concat();
+        match transition.map(|plan| super::startup_fencing::postpone(plan, &postponed)) {
             Ok(transition) if self.tasks.is_planning => {
                 self.run_tasks(cx, transition, answer.input, rules)
             }
@@ -405,7 +406,7 @@ fn booting_voters(cx: &Context) -> Vec<String> {
     if cx.booting.is_empty() || 2 * cx.peers.active().len() > configured {
         return Vec::new();
     }
-    cx.booting.iter().map(|node| cx.peers.name(*node).to_owned()).collect()
+    cx.booting.keys().map(|node| cx.peers.name(*node).to_owned()).collect()
 }
 
 fn fences_any(transition: &Transition, nodes: &[String]) -> bool {

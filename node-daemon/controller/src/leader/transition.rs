@@ -279,15 +279,11 @@ impl Leader {
     /// The scheduler would fence a member that has lost its controller, so scheduling waits for the restart.
     pub(super) fn await_controllers(&mut self, cx: &Context) {
         if lacks_controller(cx) {
-            self.pause_for_controller(cx);
+            let timeout = cx.tolerance.max(CONTROLLER_RETURNS);
+            self.timers.arm(Timer::ControllerReturn, cx.now.elapsed + timeout);
         } else {
             self.timers.cancel(&Timer::ControllerReturn);
         }
-    }
-
-    pub(super) fn pause_for_controller(&mut self, cx: &Context) {
-        let timeout = cx.tolerance.max(CONTROLLER_RETURNS);
-        self.timers.arm(Timer::ControllerReturn, cx.now.elapsed + timeout);
     }
 }
 

@@ -51,8 +51,8 @@ fn draw(seed: u64) -> History {
     history
 }
 
-fn settled(seed: u64, has_watchdog: bool) -> Scene {
-    let mut bed = Bed { watchdogs: has_watchdog, ..Bed::three() };
+fn settled(bed: Bed, seed: u64, has_watchdog: bool) -> Scene {
+    let mut bed = Bed { watchdogs: has_watchdog, ..bed };
     bed.options.extend(has_watchdog.then_some(("stonith-watchdog-timeout", "10s")));
     let mut scene = bed.dark(seed);
     scene.world.configure(&with_init_defaults(&bed.xml()));
@@ -64,7 +64,7 @@ fn settled(seed: u64, has_watchdog: bool) -> Scene {
 }
 
 fn play(history: &History, seed: u64, has_watchdog: bool) -> Scene {
-    let mut scene = settled(seed, has_watchdog);
+    let mut scene = settled(Bed::three(), seed, has_watchdog);
     for (fault, seconds) in history {
         scene.world.fault(fault.clone());
         scene.run(*seconds as f64);
@@ -115,21 +115,54 @@ fn a_node_that_was_stopped_in_maintenance_is_not_counted_as_reset() {
     assert_eq!((second_copies(&scene), scene.places("d")), (vec![], vec![id(2)]));
 }
 
+/// Node 2 has lost power, and its fence device does not work.
+fn lost_for(seconds: f64) -> Scene {
+    let mut scene = settled(Bed::three().service("p", id(1)), 1, true);
+    scene.world.fault(Fault::Fencing(false));
+    scene.world.kill(id(2));
+    scene.run(seconds);
+    assert!(attempts(&scene) > 0 && scene.places("d").is_empty());
+    scene
+}
+
+fn attempts(scene: &Scene) -> usize {
+    scene.reality().orders.len()
+}
+
+fn boot_messaging(scene: &mut Scene) {
+    scene.world.start(id(2));
+    scene.world.take_down(id(2), SubsystemId::Fencer);
+    scene.world.take_down(id(2), SubsystemId::Controller);
+    scene.until("it is back", |world| world.nodes[&id(2)].membership().members.len() == 3);
+}
+
 #[test]
 fn a_node_that_is_back_within_the_wait_is_not_fenced_while_its_controller_starts() {
-    for (delay, is_fenced_again) in [(0.5, false), (4.0, true)] {
-        let mut scene = settled(1, true);
-        scene.world.fault(Fault::Fencing(false));
-        scene.world.kill(id(2));
-        scene.run(6.0);
-        scene.world.start(id(2));
-        scene.world.take_down(id(2), SubsystemId::Controller);
-        let attempts = scene.reality().orders.len();
-        scene.until("it is back", |world| world.nodes[&id(2)].membership().members.len() == 3);
-        assert!(attempts > 0 && scene.places("d").is_empty());
-        scene.run(delay);
+    // The last needs more than `dc-deadtime` in all, but less since the wait has failed.
+    for (fencer, controller) in [(0.0, 0.5), (0.0, 15.0), (7.0, 3.0), (19.0, 3.0)] {
+        let mut scene = lost_for(6.0);
+        let before = attempts(&scene);
+        boot_messaging(&mut scene);
+        scene.run(fencer);
+        scene.world.respawn(id(2), SubsystemId::Fencer);
+        scene.run(controller);
         scene.world.respawn(id(2), SubsystemId::Controller);
         scene.run(3.0);
-        assert_eq!(scene.reality().orders.len() > attempts, is_fenced_again, "{delay}");
+        let result = (attempts(&scene), scene.places("d"));
+        assert_eq!(result, (before, vec![id(2)]), "after {fencer} s and {controller} s");
     }
+}
+
+#[test]
+fn a_returning_node_without_a_controller_holds_up_no_stop_and_is_fenced_later() {
+    let mut scene = lost_for(6.0);
+    let before = attempts(&scene);
+    boot_messaging(&mut scene);
+    scene.world.respawn(id(2), SubsystemId::Fencer);
+    scene.world.fault(Fault::Fencing(true));
+    scene.world.fault(Fault::Fail(id(1), "p".into()));
+    scene.run(18.0);
+    assert_eq!((attempts(&scene), scene.did("p", "stop")), (before, vec![id(1)]));
+    scene.run(6.0);
+    assert_eq!((attempts(&scene), scene.places("d").len()), (before + 1, 1));
 }
