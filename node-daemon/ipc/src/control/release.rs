@@ -3,7 +3,7 @@
 /// This release.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
 /// The release before this one. Other nodes must run it or a later one.
-pub const OLDEST_PEER: &str = "0.5.0";
+pub const OLDEST_PEER: &str = "0.6.0";
 
 /// The major and minor version.
 fn series(release: &str) -> Option<(u32, u32)> {

@@ -116,12 +116,9 @@ fn the_commands_work_with_nodes_of_the_previous_release() {
     let run = |line: &str| {
         cluster.run(&format!("{} {line} --timeout 2m", env!("CARGO_BIN_EXE_node-daemon")))
     };
-    for line in ["maintenance on", "resource cleanup d --refresh"] {
+    for line in ["maintenance on", "resource cleanup d --refresh", "maintenance off"] {
         run(line);
     }
-    let off = format!("{} maintenance off", env!("CARGO_BIN_EXE_node-daemon"));
-    cluster.nodes()[0].exits(1, &off, "the DC runs release 0.5.0");
-    cluster.run("node-daemon maintenance off");
     run("resource restart d");
     assert_eq!(cluster.did("d", "start").len(), 1);
     for line in ["node standby node2", "node online node2", "resource move shop node2"] {

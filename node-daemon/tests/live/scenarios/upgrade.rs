@@ -239,10 +239,13 @@ fn random_faults_during_an_upgrade_and_a_downgrade_run_nothing_twice() {
 #[ignore = "needs root and .ci/previous-release"]
 fn a_release_that_is_too_old_is_refused_in_both_directions() {
     let (last, directory) = (Release::previous().daemon(), tempfile::tempdir().unwrap());
-    // The last release, with another version in the binary.
+    // The last release, with the version of the one before it in the binary.
     let printed = std::process::Command::new(&last).arg("--version").output().unwrap().stdout;
     let version = String::from_utf8(printed).unwrap().split_whitespace().nth(1).unwrap().to_owned();
-    let replacement = format!("0.0{}", &version[3..]);
+    let minor: u32 = version.split('.').nth(1).unwrap().parse().unwrap();
+    let replacement = version.replacen(&format!(".{minor}."), &format!(".{}.", minor - 1), 1);
+    assert_eq!(replacement.len(), version.len());
+    let named = format!("runs release {replacement}");
     let pattern = regex::bytes::Regex::new(&regex::escape(&version)).unwrap();
     let too_old = directory.path().join("node-daemon");
     let content = fs::read(&last).unwrap();
@@ -260,7 +263,7 @@ fn a_release_that_is_too_old_is_refused_in_both_directions() {
         Stack::Understudy(joining.into()).install(&cluster.machine("node3"));
         cluster.start("node3");
         cluster.wait("the old node is named", || {
-            let names = |line: &str| line.contains(refused) && line.contains("runs release 0.0.");
+            let names = |line: &str| line.contains(refused) && line.contains(&named);
             loggers.iter().any(|logger| cluster.daemon(logger).log().lines().any(names))
         });
         cluster.wait("the new member has left", || {
