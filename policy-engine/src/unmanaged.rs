@@ -83,26 +83,8 @@ impl Unmanaged {
     }
 }
 
-/// Whether the DC runs release 0.5.0, which does not probe what becomes managed.
-fn has_former_dc(cib: &Document) -> bool {
-    let options = Settings::unconditional(cib).options();
-    let version = options.configured(ClusterOption::DcVersion.name());
-    version.is_some_and(|(_, version)| version.contains("-understudy-0.5."))
-}
-
 /// Whether the DC has yet to probe something that has become managed.
 pub fn awaits_probes(cib: &Document, now: DateTime) -> bool {
     let recorded = Unmanaged::recorded(cib);
-    !recorded.is_empty()
-        && !has_former_dc(cib)
-        && !recorded.without(&Unmanaged::at(cib, now)).is_empty()
-}
-
-/// The reason to refuse a change, if it makes something managed that the DC of `before` would not probe.
-pub fn refusal(before: &Document, after: &Document, now: DateTime) -> Option<&'static str> {
-    let ends = || !Unmanaged::at(before, now).without(&Unmanaged::at(after, now)).is_empty();
-    (has_former_dc(before) && ends()).then_some(
-        "the DC runs release 0.5.0, which does not probe when maintenance ends. Finish the upgrade, \
-         or run `understudy maintenance off` on a node that has that release",
-    )
+    !recorded.is_empty() && !recorded.without(&Unmanaged::at(cib, now)).is_empty()
 }

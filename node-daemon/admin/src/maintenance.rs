@@ -3,9 +3,8 @@
 use cib_model::settings::hold::Holder;
 use cib_model::settings::{ClusterOption, EditError, MetaAttribute, NodeAttribute, Scope};
 use cib_model::{Document, Element};
-use cluster_client::{edit, now};
+use cluster_client::edit;
 use policy_engine::status::Instance;
-use policy_engine::unmanaged;
 
 use crate::pipeline::goal::Goal;
 use crate::pipeline::settings::{Change, switch};
@@ -86,9 +85,6 @@ impl Request<'_> {
     fn end(&self, pipeline: &mut Pipeline<'_>) -> Result<Outcome, Error> {
         let (change, goal) = self.plan(pipeline.status.cib(), false)?;
         let after = change.applied_to(pipeline.status.cib())?;
-        if let Some(reason) = unmanaged::refusal(pipeline.status.cib(), &after, now()) {
-            return Err(harmful(reason.to_owned()));
-        }
         refuse_needless_fencing(pipeline, &after)?;
         if pipeline.options.dry_run {
             pipeline.note("a dry run does not probe, so it assumes that nothing was started or stopped by hand");

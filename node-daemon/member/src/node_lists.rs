@@ -19,7 +19,7 @@ pub(crate) struct Lists {
     /// The node lists that the member has stored on disk. Empty until it first has quorum, or meets a node that has had
     /// quorum.
     pub stored: BTreeSet<List>,
-    /// Whether the member waits for all listed nodes before it founds a cluster. Only one of 0.5.0 stops waiting.
+    /// Always true. A member of 0.6.0 otherwise founds a cluster without waiting for all listed nodes.
     pub is_starting: bool,
 }
 
@@ -50,8 +50,7 @@ impl Ring {
     pub fn voters(&self) -> BTreeSet<u32> {
         let mut voters: BTreeSet<u32> = self.0.keys().copied().collect();
         let is_complete = |own: &Lists| own.configured.iter().all(|n| self.0.contains_key(n));
-        if self.0.values().all(|own| own.stored.is_empty() && own.is_starting && !is_complete(own))
-        {
+        if self.0.values().all(|own| own.stored.is_empty() && !is_complete(own)) {
             voters.clear();
         }
         while let Some(outvoted) = voters.iter().copied().find(|node| {
@@ -117,7 +116,7 @@ mod tests {
 
     fn lists(size: u32, stored: &[u32]) -> Lists {
         let stored = stored.iter().map(|size| (1..=*size).collect()).collect();
-        Lists { configured: (1..=size).collect(), stored, is_starting: false }
+        Lists { configured: (1..=size).collect(), stored, is_starting: true }
     }
 
     #[test]
@@ -129,7 +128,7 @@ mod tests {
 
     #[test]
     fn new_nodes_that_are_a_majority_wait_for_all_others() {
-        let starting = Lists { is_starting: true, ..lists(3, &[]) };
+        let starting = lists(3, &[]);
         assert!(Ring([(2, starting.clone()), (3, starting.clone())].into()).voters().is_empty());
         assert_eq!(Ring((1..=3).map(|node| (node, starting.clone())).collect()).voters().len(), 3);
     }

@@ -6,7 +6,7 @@ use cib_model::Document;
 use cib_model::configuration::stage::Stage;
 use cib_model::configuration::{Configuration, OnConflict, Rendered, trial};
 use policy_engine::lint::Code;
-use policy_engine::unmanaged::{self, Unmanaged};
+use policy_engine::unmanaged::Unmanaged;
 
 use crate::assume::Assumed;
 use crate::effects::{Effects, departures};
@@ -143,14 +143,11 @@ impl Plan {
         applied.later_transitions = planned.transitions().saturating_sub(1);
         let [before, after] =
             [&self.current, self.cib()].map(|cib| Unmanaged::at(cib, self.proposal.now()));
-        if store.is_live() && !before.without(&after).is_empty() {
-            let objection = unmanaged::refusal(&store.query()?, self.cib(), self.proposal.now())
-                .map(str::to_owned);
-            if let Some(reason) =
-                objection.or_else(|| store.objection_to_managing(self.cib(), options.stop_timeout))
-            {
-                return Err(Error::Unsupported(reason));
-            }
+        if store.is_live()
+            && !before.without(&after).is_empty()
+            && let Some(reason) = store.objection_to_managing(self.cib(), options.stop_timeout)
+        {
+            return Err(Error::Unsupported(reason));
         }
         let current = store.query()?;
         applied.retried = self.retried(&current);

@@ -61,7 +61,6 @@ pub const fn entry<C: Call>() -> Entry {
 /// The calls that an embedded node answers too. They only use the node's files, or connect to a socket.
 pub const OF_ALL_NODES: &[Entry] = &[
     entry::<Version>(),
-    entry::<SelfHealing>(),
     entry::<arbiter::Probe>(),
     entry::<crate::calls::drill_result::StorePiece>(),
     entry::<crate::calls::ring_files::Discard>(),
@@ -110,18 +109,4 @@ pub fn ask_when_free<C: Call>(
     timeout: Duration,
 ) -> Result<C::Answer, CallError> {
     retry_while_busy(|| ask(state, node, call, timeout))
-}
-
-/// `self-healing on` of 0.5.0 refuses to act unless all nodes answer this call.
-#[derive(Serialize, Deserialize)]
-pub struct SelfHealing;
-
-impl Call for SelfHealing {
-    const NAME: &'static str = "self-healing";
-    type Answer = ();
-    type Error = Infallible;
-
-    fn answer(self, _: &Here) -> Result<(), Infallible> {
-        Ok(())
-    }
 }

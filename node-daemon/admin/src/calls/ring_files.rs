@@ -21,7 +21,8 @@ use crate::files::{at, unless_missing};
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Change {
     pub edit: Edit,
-    /// New content of the key file.
+    /// New content of the key file. It travels only as [`Stage::sealed_key`].
+    #[serde(skip)]
     pub key: Option<Vec<u8>>,
     /// Private files to write, relative to the directory of `corosync.conf`.
     pub files: Vec<(PathBuf, Vec<u8>)>,
@@ -94,10 +95,9 @@ impl Call for Read {
     }
 }
 
-/// Answers with the id of the node's key, and with `None` if encryption is off. Only for the local node. The command of
-/// 0.5.0 also asks for the id of a new key.
+/// Answers with the id of the node's key, and with `None` if encryption is off. Only for the local node.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct KeyId(pub Option<Vec<u8>>);
+pub struct KeyId;
 
 impl Call for KeyId {
     const NAME: &'static str = "ring-key-id";
@@ -105,13 +105,7 @@ impl Call for KeyId {
     type Error = Error;
 
     fn answer(self, here: &Here) -> Result<Option<u8>, Error> {
-        let node = settings(here)?;
-        match (&node.cluster().crypto, self.0) {
-            (Crypto::On { cipher, .. }, Some(key)) => {
-                Ok(Some(Key::new(&key, *cipher).map_err(io::Error::other)?.id()))
-            }
-            _ => Ok(node.key()?.as_ref().map(Key::id)),
-        }
+        Ok(settings(here)?.key()?.as_ref().map(Key::id))
     }
 }
 
@@ -121,8 +115,7 @@ pub struct Stage {
     pub id: u64,
     pub version: u64,
     pub change: Change,
-    /// In place of the change's key, which only a node of 0.5.0 sends or needs.
-    #[serde(default)]
+    /// The change's key, encrypted for the addressed node.
     pub sealed_key: Option<Vec<u8>>,
 }
 
@@ -132,7 +125,7 @@ impl Call for Stage {
     type Error = Error;
 
     fn answer(self, here: &Here) -> Result<String, Error> {
-        let Change { mut edit, key, mut files } = self.change;
+        let Change { mut edit, mut files, .. } = self.change;
         let configuration = std::path::absolute(&here.configuration)?;
         let directory = configuration.parent().unwrap_or(Path::new("/"));
         for (path, _) in &mut files {
@@ -144,7 +137,8 @@ impl Call for Stage {
         if let Edit::SetDevice(Device { tls_file: Some(path), .. }) = &mut edit {
             *path = directory.join(&*path);
         }
-        if let Some(key) = self.sealed_key.map(|it| sealing::open(&it, here)).transpose()?.or(key) {
+        if let Some(sealed) = self.sealed_key {
+            let key = sealing::open(&sealed, here)?;
             files.push((key_file(here)?, key));
         }
         let (base, old) = read(here)?;

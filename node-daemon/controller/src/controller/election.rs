@@ -1,7 +1,7 @@
 //! DC elections, and the handling of join offers.
 
 use cluster_messages::mutation::{Mutation, planted};
-use cluster_messages::{ControllerPeer, ElectionBallot, Ending, NodeId, Services};
+use cluster_messages::{ControllerPeer, ElectionBallot, Ending, NodeId};
 use cluster_types::log;
 use quorum::election::{Input, Output};
 
@@ -134,18 +134,7 @@ impl Controller {
     pub(super) fn greet(&mut self) {
         let dc = if self.leads() { Some(self.cx.me) } else { self.cx.dc };
         let pending = matches!(self.role, Role::Pending(_) | Role::Candidate);
-        let may_serve = self.resources.may_serve();
-        let is_open = if self.role.has_left() {
-            self.gives_up && may_serve
-        } else {
-            may_serve || self.cx.confirmed.is_some()
-        };
-        let services = match (is_open, may_serve) {
-            (true, _) => Services::Abandoned,
-            (false, true) => Services::Running,
-            (false, false) => Services::None,
-        };
-        self.cx.tell_all(ControllerPeer::Hello { dc, pending, services });
+        self.cx.tell_all(ControllerPeer::Hello { dc, pending, unused: 0 });
     }
 
     pub(super) fn greeted(&mut self, from: NodeId, dc: Option<NodeId>, pending: bool) {

@@ -170,7 +170,7 @@ impl Controller {
                 let confirmation = Confirmation { state, remote, connected };
                 self.as_leader(|leader, cx| leader.confirmed(cx, from, round, confirmation));
             }
-            ControllerPeer::Invoke(action) => self.invoked(from, action, Terms::STRICTEST),
+            ControllerPeer::Retired => {}
             ControllerPeer::Acknowledge(record) => {
                 self.as_leader(|leader, cx| leader.acknowledged(cx, &record))
             }

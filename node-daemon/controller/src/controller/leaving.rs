@@ -80,7 +80,6 @@ impl Controller {
         }
         self.take_role(Role::Stopping);
         self.resources.probe_abandoned_again(&mut self.cx);
-        // The others have only heard that this node wants to leave, and not how it does.
         self.greet();
         self.proceed();
     }

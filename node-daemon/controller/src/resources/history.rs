@@ -228,14 +228,6 @@ impl Places {
         self.0.values().any(Place::is_busy)
     }
 
-    /// Whether resources may be running on this node, not counting remote connections and fence devices.
-    pub fn may_serve(&self) -> bool {
-        let here = self.0.get(&ExecutorPlace::Here);
-        here.is_some_and(|here| {
-            here.0.values().any(|known| known.was_active() || known.is_changing())
-        })
-    }
-
     /// Whether a resource has a recurring operation on the local or remote node `place`.
     pub fn recurs(&self, place: &ExecutorPlace, resource: &str) -> bool {
         let known = self.0.get(place).and_then(|resources| resources.0.get(resource));

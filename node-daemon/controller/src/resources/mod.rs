@@ -50,11 +50,6 @@ impl Resources {
         self.places.is_busy() || !self.abandoned.pending.is_empty()
     }
 
-    /// Whether resources may be running on this node, not counting remote connections and fence devices.
-    pub fn may_serve(&self) -> bool {
-        self.places.may_serve()
-    }
-
     /// The resources that may be active on this node, without connections and fence devices.
     pub fn active(&self) -> Vec<&str> {
         self.places.active()

@@ -137,7 +137,8 @@ pub enum Failure {
 /// All tenures and claims, as one node has them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Claims {
-    /// The commands of release 0.5.0 require this field.
+    /// The commands of release 0.6.0 require this field.
+    #[serde(default)]
     pub not_upgraded: [String; 0],
     /// The configured nodes, and the remote nodes that hold a claim.
     pub holders: Vec<Holder>,

@@ -1,11 +1,10 @@
-//! The encoding of envelopes, which is that of release 0.5.0. Its nodes must understand it, and so must its `messaging`
+//! The encoding of envelopes, which is that of the last release. Its nodes must understand it, and so must its `messaging`
 //! process, which outlives an upgrade of the other subsystems.
 //!
 //! [`Positions`] numbers the kinds of message. The `To...` messages have no number: each travels inside that of
 //! `FencerPeer`, as a marker, a format version and a [`Wire`]. No message of a fencer begins with that marker.
 //!
-//! A CIB manager's `Persist` travels as a `Ping` with a flag in its number, and the reply as a `Pong`. A node of 0.5.0
-//! thereby confirms a change as soon as it has it in memory.
+//! A CIB manager's `Persist` travels as a `Ping` with a flag in its number, and the reply as a `Pong`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -146,7 +145,7 @@ enum Wire {
     DcTerminates,
     CancelWait(String),
     CancelLocalWait(String),
-    LastKnown(BTreeMap<NodeId, (u64, Option<WatchdogState>, bool)>),
+    Retired,
     Leaving,
     QuorumIsMajority(bool),
     StuckAgents(BTreeMap<String, String>),
@@ -349,7 +348,6 @@ impl Wire {
                 ToFencer::FeederStarted => Wire::FeederStarted,
                 ToFencer::Feeding(timeout) => Wire::Feeding(timeout),
                 ToFencer::Watchdogs(states) => Wire::Watchdogs(states),
-                ToFencer::LastKnown(reports) => Wire::LastKnown(reports),
                 ToFencer::Leaving => Wire::Leaving,
                 ToFencer::Tolerance(tolerance) => Wire::NodeTolerance(tolerance),
                 ToFencer::QuorumIsMajority(is_so) => Wire::QuorumIsMajority(is_so),
@@ -374,7 +372,7 @@ impl Wire {
 
     fn into_body(self, receiver: SubsystemId) -> Result<Body, FrameError> {
         Ok(match self {
-            Wire::Reserved => return Err(FrameError::UnknownFormat),
+            Wire::Reserved | Wire::Retired => return Err(FrameError::UnknownFormat),
             Wire::Invoke { action, terms } => ToController::Invoke { action, terms }.into(),
             Wire::Execute { place, operation, terms } => {
                 ToExecutor::Execute { place, operation, terms }.into()
@@ -424,7 +422,6 @@ impl Wire {
             Wire::FeederStarted => ToFencer::FeederStarted.into(),
             Wire::Feeding(timeout) => ToFencer::Feeding(timeout).into(),
             Wire::Watchdogs(states) => ToFencer::Watchdogs(states).into(),
-            Wire::LastKnown(reports) => ToFencer::LastKnown(reports).into(),
             Wire::Leaving => ToFencer::Leaving.into(),
             Wire::NodeTolerance(tolerance) => ToFencer::Tolerance(tolerance).into(),
             Wire::QuorumIsMajority(is_so) => ToFencer::QuorumIsMajority(is_so).into(),

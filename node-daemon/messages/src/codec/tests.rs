@@ -74,7 +74,7 @@ fn newer_and_truncated_messages_do_not_reach_the_fencer() {
 }
 
 #[test]
-fn the_last_release_can_confirm_a_change() {
+fn a_persist_travels_as_a_ping() {
     let bytes = |message: CibPeer| {
         encode(&Envelope {
             from: address(SubsystemId::Cib),

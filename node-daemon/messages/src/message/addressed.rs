@@ -212,8 +212,6 @@ pub enum ToFencer {
     Watchdogs(BTreeMap<NodeId, WatchdogState>),
     /// How long the sender's node may be silent. From messaging, and from a fencer to all before its watchdog's state.
     Tolerance(Duration),
-    /// Sent only by 0.5.0, during a rolling upgrade. Ignored.
-    LastKnown(BTreeMap<NodeId, (u64, Option<WatchdogState>, bool)>),
     /// From a fencer that shuts down, to all: it will count no node as reset.
     Leaving,
 }

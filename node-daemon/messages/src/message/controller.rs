@@ -125,19 +125,6 @@ impl HistoryRecord {
     }
 }
 
-/// Whether a node reports that it is running resources. Only release 0.5.0 reads this, while it has no tenure of the node.
-#[doc(alias = "resources")]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Services {
-    /// No resource is running on the node.
-    None,
-    /// Resources are running. If the node is lost, it must be fenced before they start elsewhere.
-    Running,
-    /// The node is running resources that it will not stop before it exits, or that the CIB does not show. It must be
-    /// fenced when it leaves, even after a shutdown request, unless it reports another state first.
-    Abandoned,
-}
-
 /// The connection state of a Pacemaker Remote node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteState {
@@ -163,8 +150,8 @@ pub enum ControllerPeer {
         dc: Option<NodeId>,
         /// Whether the sender is waiting for a DC.
         pending: bool,
-        /// Whether the sender is running resources.
-        services: Services,
+        /// Always 0. Release 0.6.0 decodes this field, but ignores its value.
+        unused: u8,
     },
     /// A vote, or the answer to one, in the election of the DC.
     Ballot(ElectionBallot),
@@ -211,8 +198,8 @@ pub enum ControllerPeer {
         /// there, but that is not in `remote`, was started by another node and its result will never arrive.
         connected: Vec<String>,
     },
-    /// From a DC of 0.5.0: [`ToController::Invoke`](super::ToController::Invoke) with the strictest terms.
-    Invoke(ActionRequest),
+    /// Never sent. It keeps the positions of the variants after it.
+    Retired,
     /// An action result that is sent directly to the requester instead of being recorded in the CIB.
     Acknowledge(HistoryRecord),
     /// A node requests a graceful shutdown.

@@ -26,8 +26,7 @@ pub use cib_model::manager::{
 };
 pub use controller::{
     ActionRequest, AgentName, ControllerAnswer, ControllerPeer, ControllerRequest, ElectionBallot,
-    HistoryRecord, JoinGeneration, PeerListing, RemoteState, Services, Strain, candidate,
-    is_connection,
+    HistoryRecord, JoinGeneration, PeerListing, RemoteState, Strain, candidate, is_connection,
 };
 pub use executor::{Acceptance, AlertRun, ExecutorEvent, ExecutorRequest, Operation, OperationEnd};
 pub use fencer::{

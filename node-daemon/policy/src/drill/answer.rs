@@ -43,8 +43,9 @@ pub struct Host {
     pub quorum_ms: Option<u64>,
 }
 
-/// The votes of a partition. Only `device` is read, but a node of 0.5.0 rejects an answer that lacks a field.
+/// The votes of a partition. Only `device` is read, but a node of 0.6.0 rejects an answer that lacks a field.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Votes {
     /// The votes of each member.
     pub members: BTreeMap<String, u32>,

@@ -199,7 +199,6 @@ impl Drill {
                     parameters,
                     role,
                     timeout,
-                    may_validate: true,
                 });
             }
         }

@@ -20,9 +20,6 @@ pub struct ResourceQuestion {
     /// The configured timeout of `validate-all`, or else of the start.
     #[serde(default)]
     pub timeout: Option<Duration>,
-    /// A node of 0.5.0 runs `validate-all` only if this is set.
-    #[serde(default)]
-    pub may_validate: bool,
 }
 
 /// What a node is to a resource. A node that has several roles is asked in the last.

@@ -12,7 +12,7 @@ pub(super) fn is_local_agent(author: &UpdateOrigin, me: NodeId) -> bool {
     author.node == me && author.groups.iter().any(|group| group == GROUP)
 }
 
-/// A change of its own, because the replicas of 0.5.0 would not derive it from the agent's.
+/// A change of its own, because the replicas of 0.6.0 would not derive it from the agent's.
 pub(super) fn record(before: &Document, after: &Document) -> Option<CibRequest> {
     let (scope, content) =
         (Scope::Section("crm_config".to_owned()), agents_entries(before, after)?.into());

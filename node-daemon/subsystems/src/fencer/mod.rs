@@ -513,7 +513,6 @@ impl<A: FenceAgents> Subsystem for FencerSubsystem<A> {
                         let last = self.lease.tolerances.insert(sender, tolerance);
                         self.watchdog.is_report_due |= sender == self.me && last != Some(tolerance);
                     }
-                    ToFencer::LastKnown(_) => {}
                 }
                 self.update_evidence(now);
                 return self.report_watchdog(out);

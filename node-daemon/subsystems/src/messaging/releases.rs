@@ -18,7 +18,7 @@ use cpg::protocol::Configuration;
 use super::Messaging;
 use super::calls::{Answer, Request};
 
-/// The first byte of an announcement; the release follows. It does not mark a first fragment, so 0.5.0 drops it.
+/// The first byte of an announcement; the release follows. It does not mark a first fragment, so a node that is too old drops it.
 pub(super) const MARK: u8 = 0xa0;
 /// Plus a node's id, the ticket of the call to that node. The control socket's tickets are lower.
 const FIRST_TICKET: u64 = u64::MAX - u32::MAX as u64;

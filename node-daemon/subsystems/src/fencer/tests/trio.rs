@@ -36,10 +36,9 @@ const STEPS: [Step; 26] = [
     Start(TARGET),
 ];
 
-const PLAIN: Setup = Setup { is_armed: true, has_arbiter: false, is_old: false, mutation: None };
+const PLAIN: Setup = Setup { is_armed: true, has_arbiter: false, mutation: None };
 const ARBITER: Setup = Setup { has_arbiter: true, ..PLAIN };
-const SETUPS: [Setup; 4] =
-    [PLAIN, ARBITER, Setup { is_armed: false, ..PLAIN }, Setup { is_old: true, ..PLAIN }];
+const SETUPS: [Setup; 3] = [PLAIN, ARBITER, Setup { is_armed: false, ..PLAIN }];
 
 /// Returns the number of histories that begin with this one. It leaves out steps that change nothing.
 fn search(setup: Setup, history: &mut Vec<Step>, depth: usize) -> usize {

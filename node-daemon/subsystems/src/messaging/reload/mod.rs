@@ -68,7 +68,7 @@ pub struct Message {
 enum Body {
     Propose {
         voters: BTreeSet<NodeId>,
-        /// Always empty; release 0.5.0 expects it.
+        /// Always empty; release 0.6.0 expects it.
         unused: BTreeSet<NodeId>,
     },
     Vote(Vote),

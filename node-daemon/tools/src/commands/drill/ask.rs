@@ -140,7 +140,6 @@ mod tests {
             parameters: [("text".to_owned(), "x".repeat(bytes))].into(),
             role: cluster_policy::drill::question::Role::Standby,
             timeout: None,
-            may_validate: true,
         };
         let sizes = [[1; 10].as_slice(), &[60_000, 60_000, 1]].concat();
         let batches = batches(sizes.into_iter().map(question).collect());

@@ -17,12 +17,11 @@ use cluster_configuration::edit::{Document, Edit, EditError, Node};
 
 pub use self::change::{Difference, Outcome, Request};
 use cluster_admin::calls;
-use cluster_admin::calls::ring_files::{Discard, KeyId, Read, Stage};
+use cluster_admin::calls::ring_files::{Change, Discard, KeyId, Read, Stage};
 pub(crate) use cluster_admin::calls::sealing::Recipient;
 use cluster_admin::calls::{Call, CallError};
 
 /// A call reads or writes a few small files.
-use cluster_admin::calls::ring_files::Change;
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A change that all nodes have applied, or have found valid.
@@ -209,7 +208,7 @@ impl Ring {
 
     /// The id of the local node's key; `None` if its file turns encryption off.
     pub fn key_id(&self) -> Result<Option<u8>, Cause> {
-        Ok(self.ask(&[self.report.node], &KeyId(None))?.pop().flatten())
+        Ok(self.ask(&[self.report.node], &KeyId)?.pop().flatten())
     }
 
     fn check_encrypted(&self) -> Result<(), Error> {
@@ -238,28 +237,15 @@ impl Ring {
         // Versions that differ beforehand become equal.
         let highest = self.read(&nodes)?.iter().map(Document::version).max().unwrap_or(0);
         let (id, version) = (fastrand::u64(..), highest.saturating_add(1));
-        let mut staged = Staged {
-            ring: self,
-            id,
-            nodes,
-            configuration: String::new(),
-            is_discardable: true,
-            warnings: Vec::new(),
-        };
+        let mut staged =
+            Staged { ring: self, id, nodes, configuration: String::new(), is_discardable: true };
         let texts = staged.ring.ask_each(&staged.nodes, |name| {
-            let mut call = Stage { id, version, change: change.clone(), sealed_key: None };
-            let Some(key) = &change.key else { return Ok(call) };
-            match calls::ask(&staged.ring.state, name, &Recipient, CALL_TIMEOUT) {
-                Ok(recipient) => {
-                    let sealed = sealing::seal(key, &recipient).map_err(|error| CallError::Failed(error.to_string()))?;
-                    (call.change.key, call.sealed_key) = (None, Some(sealed));
-                }
-                Err(CallError::OlderRelease) => staged.warnings.push(format!(
-                    "node {name} runs 0.5.0, so only the old key protects the new one; rotate it again after the upgrade"
-                )),
-                Err(error) => return Err(error),
-            }
-            Ok(call)
+            let seal = |key: &[u8]| {
+                let recipient = calls::ask(&staged.ring.state, name, &Recipient, CALL_TIMEOUT)?;
+                sealing::seal(key, &recipient).map_err(|error| CallError::Failed(error.to_string()))
+            };
+            let sealed_key = change.key.as_deref().map(seal).transpose()?;
+            Ok(Stage { id, version, change: change.clone(), sealed_key })
         })?;
         let mut texts = staged.nodes.iter().zip(texts);
         let own = texts.find(|(id, _)| **id == staged.ring.report.node);
@@ -275,7 +261,6 @@ pub(crate) struct Staged {
     nodes: Vec<u32>,
     configuration: String,
     is_discardable: bool,
-    warnings: Vec<String>,
 }
 
 impl Staged {
@@ -315,12 +300,7 @@ impl Staged {
             None if !answer.errors.is_empty() => Err(Error::Incomplete(answer.errors)),
             None => Ok(Applied {
                 configuration: self.configuration().to_owned(),
-                warnings: answer
-                    .notices
-                    .into_iter()
-                    .chain(self.warnings.clone())
-                    .chain(self.watchdog_warning())
-                    .collect(),
+                warnings: answer.notices.into_iter().chain(self.watchdog_warning()).collect(),
             }),
         }
     }

@@ -172,9 +172,6 @@ pub fn plan_fencing(options: &Options) -> Result<Plan, Error> {
     let (mut plan, view) = (plan_nodes(options)?, driver::view(options.state)?);
     for step in &mut plan.record.steps {
         let node = &step.node;
-        // A node of 0.5.0 does not know this call.
-        ask(options.state, node, &fencing::Boot)
-            .map_err(|error| Refusal::NoAnswer { node: node.clone(), reason: error.to_string() })?;
         let watchdog =
             ask(options.state, node, &cluster_admin::watchdog::inspect::Inspect { wanted: None })?;
         step.tests = Method::all(&view.cib, view.now, node);

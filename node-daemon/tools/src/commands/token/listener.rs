@@ -23,11 +23,6 @@ use crate::setup::POLL;
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
-    /// Sent by the command of 0.5.0.
-    Issue {
-        count: u16,
-        lifetime: Duration,
-    },
     IssueFor {
         count: u16,
         lifetime: Duration,
@@ -83,7 +78,6 @@ impl Server<'_> {
         stream.set_read_timeout(Some(Duration::from_secs(5)))?;
         stream.set_write_timeout(Some(Duration::from_secs(5)))?;
         let answer = match serde_json::from_reader(stream.take(MAX_MESSAGE))? {
-            Request::Issue { count, lifetime } => self.issue(count, lifetime, &Scope::Any),
             Request::IssueFor { count, lifetime, scope } => self.issue(count, lifetime, &scope),
             Request::Accept(tokens) => self.accept(&tokens),
             Request::Revoke => {

@@ -28,8 +28,6 @@ pub enum Attribute {
     Force,
     /// A [`Vote`] in JSON.
     Ballot,
-    /// The agent of 0.5.0 sets this beside its ballot, and counts it for a node that has none. It is only retracted.
-    Vote,
     /// A [`Heartbeat`].
     Standby,
 }
@@ -78,7 +76,7 @@ impl<'p> Cluster<'p> {
         let name = self.name(attribute);
         let mut arguments = vec!["-n", &name, if value.is_some() { "-U" } else { "-D" }];
         arguments.extend(value);
-        if matches!(attribute, Attribute::Ballot | Attribute::Vote | Attribute::Standby) {
+        if matches!(attribute, Attribute::Ballot | Attribute::Standby) {
             arguments.push("-p");
         }
         self.tool("attrd_updater", &arguments)
@@ -154,7 +152,6 @@ impl<'p> Cluster<'p> {
     }
 
     pub fn retract_vote(self) -> Result {
-        self.set(Attribute::Vote, None)?;
         self.set(Attribute::Ballot, None)
     }
 

@@ -73,8 +73,6 @@ pub struct Setup {
     pub is_armed: bool,
     /// Whether n2 is an arbiter, which runs no fencer and gives its vote to one partition.
     pub has_arbiter: bool,
-    /// Whether the target reports as 0.5.0 does: in every ring, and also about absent nodes.
-    pub is_old: bool,
     pub mutation: Option<Mutation>,
 }
 
@@ -315,14 +313,6 @@ impl Trio {
         }
         if self.is(Mutation::ForgetWitness) && self.is_cut {
             (0..TARGET).for_each(|at| self.tell(at, TARGET, ToFencer::Leaving));
-        }
-        if self.setup.is_old && self.is_running(TARGET) && self.relies_on_watchdog(TARGET) {
-            let known = (0..3).map(|at| (id(at), (self.last_ring, Some(ARMED), true)));
-            let known = ToFencer::LastKnown(known.collect());
-            for at in self.partition(TARGET) {
-                self.tell(TARGET, at, known.clone());
-                self.tell(TARGET, at, ToFencer::Watchdogs([(id(TARGET), ARMED)].into()));
-            }
         }
     }
 
