@@ -88,13 +88,6 @@ if [ "$1" = 0 ]; then
 fi
 
 %postun
-# Releases before 0.5.0 use aliases, and would leave these units in the way of Pacemaker's.
-if ! grep -qs /usr/local/lib /usr/lib/systemd/system-generators/understudy-unit-aliases; then
-    for name in corosync.service pacemaker.service pacemaker_remote.service; do
-        ! grep -qs Understudy /usr/local/lib/systemd/system/$name ||
-            rm -f /usr/local/lib/systemd/system/$name /etc/systemd/system/multi-user.target.wants/$name
-    done
-fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 
 %triggerin -- %{watched}

@@ -21,11 +21,6 @@ const HOST: &str = "dpkg-divert --list | sort; md5sum /usr/bin/deb-systemd-*
      find /var/lib/{pacemaker,systemd/deb-*,dpkg/info} /var/log -name '*understudy*'
      grep -l Understudy /var/lib/dpkg/info/{corosync,pacemaker}* || true";
 
-/// What the stored hooks of 0.2.0 and 0.3.0 change in other packages.
-const FORMER_EDITS: &str =
-    "dpkg-divert --list understudy; dpkg --verify init-system-helpers | sed /share/d
-     find /etc/dpkg /var/lib -maxdepth 2 -name understudy-dpkg -o -path '*/dpkg.cfg.d/understudy*'
-     grep -l Understudy /var/lib/dpkg/info/{corosync,pacemaker}* || true";
 const UNTIL_COPIED: &str =
     "sleep 1; while systemctl is-active -q understudy-coexistence.service; do sleep 0.2; done";
 
@@ -185,7 +180,6 @@ fn the_package_replaces_the_last_one_and_back() {
     node.run(&format!("{old}; understudy install --only names; systemctl start understudy"));
     let before = node.run(HOST);
     is_harmless(&node, INSTALL);
-    assert_eq!(node.run(FORMER_EDITS), "");
     node.run("systemctl is-active corosync; systemctl is-active pacemaker");
     is_harmless(&node, old);
     assert_eq!(node.run(HOST), before);
@@ -193,47 +187,15 @@ fn the_package_replaces_the_last_one_and_back() {
     node.until_online("n1");
 }
 
-/// Installs today's files under the version of a release, with the dpkg hook that it has stored, and starts the node.
-fn install_with_hook_of(node: &Machine, release: &str) {
-    node.run(&format!(
+#[test]
+#[ignore = "needs root and systemd"]
+fn the_package_refuses_to_replace_one_that_changed_other_packages() {
+    let (_lab, node) = host();
+    node.run(
         "dpkg-deb --raw-extract /share/debian/understudy_*.deb /root/old; cd /root/old
-         tar -xzf '{}/tests/stored/{release}/dpkg-hook.tar.gz'
-         rm DEBIAN/{{preinst,postinst,prerm,postrm,triggers}}
-         sed -i 's/^Version: .*/Version: {release}/' DEBIAN/control
-         echo /etc/dpkg/dpkg.cfg.d/understudy >>DEBIAN/conffiles
-         dpkg-deb -Znone --build . ../old.deb; dpkg -i ../old.deb
-         systemctl daemon-reload; systemctl start understudy",
-        env!("CARGO_MANIFEST_DIR")
-    ));
-}
-
-#[test]
-#[ignore = "needs root and systemd"]
-fn the_package_undoes_what_the_hook_of_0_2_has_left() {
-    let (_lab, node) = host();
-    install_with_hook_of(&node, "0.2.0");
-    // After a fatal error, the hook has left saved files and refuses stops.
-    node.exits(2, "dpkg --purge", "at least one package");
-    let can_stop = "systemctl show --value -p RefuseManualStop understudy understudy-messaging";
-    let saved = "find /etc /var/lib/pacemaker -name '*.understudy-saved'";
-    node.exits(0, can_stop, "yes");
-    node.exits(0, saved, "corosync.conf");
-    node.run(INSTALL);
-    node.exits(0, can_stop, r"^no\s+no\s*$");
-    assert_eq!(node.run(&format!("{saved}; {FORMER_EDITS}")), "");
-    node.until_online("n1");
-}
-
-#[test]
-#[ignore = "needs root and systemd"]
-fn the_package_undoes_what_the_hook_of_0_3_has_left() {
-    let (_lab, node) = host();
-    install_with_hook_of(&node, "0.3.0");
-    node.run("dpkg --configure -a");
-    node.exits(0, FORMER_EDITS, "(?s)diversion of.*deb-systemd-invoke.*corosync.postrm");
-    let files = node.run(FILES);
-    node.run(INSTALL);
-    node.until(&format!("test -z \"$({FORMER_EDITS})\""));
-    assert_eq!(node.run(FILES), files);
-    node.until_online("n1");
+         sed -i 's/^Version: .*/Version: 0.4.0/' DEBIAN/control
+         dpkg-deb -Znone --build . ../old.deb; dpkg -i ../old.deb",
+    );
+    node.exits(1, INSTALL, "understudy 0.4.0 is too old");
+    node.exits(0, "dpkg-query -W -f '${Version} ${Status}' understudy", "0.4.0 install ok installed");
 }

@@ -29,15 +29,6 @@ const QDEVICE_DROP_IN: &str = "corosync-qdevice.service.d/understudy.conf";
 pub const COEXISTENCE: &str = "/usr/libexec/understudy/coexistence";
 /// Runs [`COEXISTENCE`] when the configuration changes.
 pub const COEXISTENCE_UNIT: &str = "understudy-coexistence.path";
-/// The files of the dpkg hook that releases 0.2.0 and 0.3.0 installed.
-const FORMER_HOOK: [&str; 6] = [
-    "/etc/dpkg/dpkg.cfg.d/understudy",
-    "/usr/lib/systemd/system/understudy.service.d/renew-links.conf",
-    "/usr/lib/systemd/system/understudy-remote.service.d/renew-links.conf",
-    "/usr/libexec/understudy/deb-systemd-wrapper",
-    "/usr/libexec/understudy/dpkg-hook",
-    "/usr/libexec/understudy/postrm/rm",
-];
 /// Marker in every installed text file, which identifies the file as ours.
 pub const MARK: &str = "Understudy";
 
@@ -198,7 +189,6 @@ fn debian() -> Vec<Item> {
         [UNIT, MESSAGING_UNIT, REMOTE_UNIT]
             .map(|name| unit(&format!("{name}.d/coexistence.conf"), drop_in)),
     );
-    items.extend(FORMER_HOOK.map(|path| item(PROGRAM, path, Content::ObsoleteText)));
     items
 }
 
