@@ -9,6 +9,7 @@ pub mod crm_error;
 pub mod crm_failcount;
 pub mod crm_mon;
 pub mod crm_node;
+pub mod crm_report;
 pub mod crm_resource;
 pub mod crm_rule;
 pub mod crm_shadow;
@@ -36,7 +37,7 @@ use std::ffi::OsString;
 use cib_model::Document;
 use clap::Command;
 
-use crate::commands::{check, report};
+use crate::commands::check;
 use crate::source;
 
 /// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
@@ -71,7 +72,7 @@ pub const TOOLS: &[Tool] = &[
     tool("crm_master", crm_attribute::run_as_master, crm_attribute::master_command),
     tool("crm_mon", crm_mon::run, crm_mon::command),
     tool("crm_node", crm_node::run, crm_node::command),
-    tool("crm_report", report::cli::run, report::cli::command),
+    tool("crm_report", crm_report::run, crm_report::command),
     tool("crm_resource", crm_resource::run, crm_resource::command),
     tool("crm_rule", crm_rule::run, crm_rule::command),
     tool("crm_shadow", crm_shadow::run, crm_shadow::command),

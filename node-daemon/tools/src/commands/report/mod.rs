@@ -4,7 +4,6 @@
 //! the owner can read the result, and it does not cross an unencrypted ring.
 
 pub mod calls;
-pub mod cli;
 mod collect;
 
 use std::collections::BTreeSet;
