@@ -53,6 +53,8 @@ struct OfflineCli {
 const PROGRAM: Program<LoadError> = Program {
     command: Cli::command,
     links,
+    daemons: tools::daemons,
+    run_tool: cluster_tools::run,
     read_versions: CibFiles::versions,
     call: calls::SUBCOMMAND,
 };
@@ -115,6 +117,9 @@ fn main() -> ExitCode {
         Some(name) if remote::LINK_NAMES.contains(&name) => remote::main_as_daemon(&args),
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
+        }
+        _ if args.get(1).is_some_and(|word| word == tools::POSTGRESQL) => {
+            tools::postgresql(&args[2..])
         }
         _ => tools::run_hidden(&PROGRAM, &args).unwrap_or_else(|| match parse(&args).command {
             Command::Tool(command) => command.run(&PROGRAM),

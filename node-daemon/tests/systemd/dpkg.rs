@@ -197,5 +197,9 @@ fn the_package_refuses_to_replace_one_that_changed_other_packages() {
          dpkg-deb -Znone --build . ../old.deb; dpkg -i ../old.deb",
     );
     node.exits(1, INSTALL, "understudy 0.4.0 is too old");
-    node.exits(0, "dpkg-query -W -f '${Version} ${Status}' understudy", "0.4.0 install ok installed");
+    node.exits(
+        0,
+        "dpkg-query -W -f '${Version} ${Status}' understudy",
+        "0.4.0 install ok installed",
+    );
 }

@@ -53,10 +53,19 @@ pub mod internal {
     pub use crate::commands::install::cli::Link;
     pub use crate::commands::roll::Record as RollRecord;
     pub use crate::commands::status::cli::USAGE as STATUS_USAGE;
-    pub use crate::commands::{Command, Program, links, run_hidden};
+    pub use crate::commands::{Command, Program, run_hidden};
     pub use crate::join_channel::{Channel, Kind, connect};
     pub use crate::manual::{Sections, TASKS, named};
     pub use crate::pacemaker::crm_simulate::main_as_tool as crm_simulate;
+    pub use crate::pacemaker::options::daemons;
+    pub use crate::postgresql::{SUBCOMMAND as POSTGRESQL, main as postgresql};
+
+    /// The names of all tools with their options.
+    pub fn links() -> Vec<Link> {
+        let tools = crate::TOOLS.iter().map(|tool| (tool.name, Some((tool.command)())));
+        let simulate = ("crm_simulate", Some(crate::pacemaker::crm_simulate::command()));
+        tools.chain([simulate]).chain(crate::corosync::TOOLS.map(|name| (name, None))).collect()
+    }
 }
 
 /// Runs the named tool and returns its exit code, or `None` if the name is unknown. `arguments` starts with the program

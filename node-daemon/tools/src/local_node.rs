@@ -4,17 +4,6 @@ pub use cluster_admin::host_name;
 use cluster_client::controller::Controller;
 use cluster_client::{ClientError, Cluster, Place};
 
-use crate::pacemaker::exit;
-
-/// The exit code for a failed request to a daemon.
-pub fn exit_of(error: &ClientError) -> u8 {
-    match error {
-        ClientError::Timeout(_) => exit::TIMEOUT,
-        ClientError::Message(_) | ClientError::Handshake(_) => exit::PROTOCOL,
-        _ => exit::DISCONNECTED,
-    }
-}
-
 /// The node for which an agent acts, as its environment says.
 pub fn of_agent() -> Option<String> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());

@@ -11,6 +11,7 @@ use cluster_ipc::parts::MessageError;
 use cluster_policy::installed::{Answers, Questions};
 use cluster_policy::{Ring, Store, StoreError};
 use understudy_policy::cib_file::{FileCib, REMOTE_VARIABLES, plain_file, variable};
+use understudy_policy::exit;
 use understudy_policy::host::Connection;
 
 pub use cluster_client::cib::Call;
@@ -20,7 +21,6 @@ pub use understudy_policy::cib_file::{USER_VARIABLE, shadow, write};
 pub use understudy_policy::host::Failure;
 
 use super::host::Native;
-use crate::pacemaker::exit;
 
 /// Names the directory of `crm_shadow`'s copies.
 const SHADOW_DIRECTORY_VARIABLE: &str = "CIB_shadow_dir";

@@ -1,14 +1,13 @@
-//! `check` and `corosync -t`: test whether a node can start with the current configuration.
+//! `check`: tests whether a node can start with the current configuration.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstream::{print, println};
-use clap::{Args, CommandFactory, FromArgMatches, Parser};
+use clap::Args;
 use cluster_admin::preflight;
 use cluster_admin::preflight::{Environment, Findings};
-use cluster_configuration::settings::{LogSettings, Places, default_state};
+use cluster_configuration::settings::{LogSettings, Places};
 use cluster_configuration::{NodeSettings, SettingsError, advice};
 use cpg::configuration::Crypto;
 
@@ -38,57 +37,6 @@ pub struct Arguments {
     /// For `adopt`: on success, print a line for each warning and nothing else
     #[arg(long, hide = true)]
     only_warnings: bool,
-}
-
-/// Status with which the classic daemon ends when its configuration cannot be used.
-const CLASSIC_UNUSABLE: u8 = 8;
-
-/// Options of the `corosync` command.
-#[derive(Debug, Parser)]
-#[command(
-    name = "corosync",
-    about = "Test a corosync.conf; to start a node, use `node-daemon run`",
-    disable_version_flag = true
-)]
-struct Classic {
-    /// File to test
-    #[arg(short, value_name = "FILE", env = "COROSYNC_MAIN_CONFIG_FILE")]
-    #[arg(default_value = "/etc/corosync/corosync.conf")]
-    config: PathBuf,
-    /// Test the configuration and exit
-    #[arg(short)]
-    test: bool,
-    /// Stay in the foreground
-    #[arg(short)]
-    foreground: bool,
-    /// Print version
-    #[arg(short, action = clap::ArgAction::Version)]
-    version: Option<bool>,
-}
-
-/// The options of the `corosync` command, for its manual page.
-pub fn classic_command() -> clap::Command {
-    Classic::command().version(env!("CARGO_PKG_VERSION"))
-}
-
-/// Runs as `corosync`, which only supports testing the configuration.
-pub fn run_as_corosync(words: &[OsString]) -> u8 {
-    let matches = classic_command().get_matches_from(words);
-    let classic = match Classic::from_arg_matches(&matches) {
-        Ok(classic) => classic,
-        Err(error) => error.exit(),
-    };
-    if !classic.test {
-        eprintln!(
-            "corosync: here a node is run by understudy.service (systemctl start understudy); -t tests {}",
-            classic.config.display()
-        );
-        return 1;
-    }
-    match usable(&classic.config, None, default_state()) {
-        Some(_) => 0,
-        None => CLASSIC_UNUSABLE,
-    }
 }
 
 fn complain(error: &SettingsError) {
@@ -122,7 +70,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 }
 
 /// Runs the preflight checks. If a node could not start, prints all findings and returns nothing.
-fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettings, Findings)> {
+pub fn usable(config: &Path, name: Option<&str>, state: &Path) -> Option<(NodeSettings, Findings)> {
     let node = NodeSettings::read(&Places {
         config: config.to_owned(),
         name: name.map(str::to_owned),

@@ -39,8 +39,7 @@ use std::process::ExitCode;
 use self::install::cli::Link;
 use self::rollback::ReadVersions;
 use crate::host::Native;
-use crate::pacemaker::{TOOLS, crm_simulate};
-use crate::{calls, completion, corosync, postgresql};
+use crate::{calls, completion};
 
 /// What the commands need from the binary that contains them.
 pub struct Program<E> {
@@ -48,6 +47,10 @@ pub struct Program<E> {
     pub command: fn() -> clap::Command,
     /// All names under which it is a tool.
     pub links: fn() -> Vec<Link>,
+    /// The names of Pacemaker's daemons, under which it prints their metadata.
+    pub daemons: fn() -> Vec<&'static str>,
+    /// Runs the tool of this name, if there is one.
+    pub run_tool: fn(&str, &[OsString]) -> Option<ExitCode>,
     /// Reads the earlier CIBs that a node has stored.
     pub read_versions: ReadVersions<E>,
     /// The subcommand with which a node starts the process that answers a call.
@@ -143,7 +146,7 @@ impl Command {
             Command::Rollback(arguments) => rollback::rollback(&arguments, program.read_versions),
             Command::Page(arguments) => page::cli::run(&arguments),
             Command::Demo(arguments) => {
-                let links: Vec<&str> = links().iter().map(|(name, _)| *name).collect();
+                let links: Vec<&str> = (program.links)().iter().map(|(name, _)| *name).collect();
                 demo::cli::run(&arguments, &links)
             }
             Command::DemoAgent(arguments) => demo::cli::agent(&arguments),
@@ -154,11 +157,14 @@ impl Command {
             Command::Why(arguments) => why::run(&arguments),
             Command::Report { mut options } => {
                 options.insert(0, "crm_report".into());
-                crate::run("crm_report", &options).unwrap_or(ExitCode::FAILURE)
+                (program.run_tool)("crm_report", &options).unwrap_or(ExitCode::FAILURE)
             }
-            Command::Install(arguments) => {
-                install::cli::run(&arguments, (program.command)(), (program.links)())
-            }
+            Command::Install(arguments) => install::cli::run(
+                &arguments,
+                (program.command)(),
+                (program.links)(),
+                (program.daemons)(),
+            ),
             Command::Adopt(arguments) => adopt::cli::adopt(&arguments),
             Command::Release(arguments) => adopt::cli::release(&arguments),
             Command::Init(arguments) => init::cli::run(&arguments),
@@ -171,13 +177,6 @@ impl Command {
     }
 }
 
-/// The names of all tools with their options.
-pub fn links() -> Vec<Link> {
-    let tools = TOOLS.iter().map(|tool| (tool.name, Some((tool.command)())));
-    let of_ring = corosync::TOOLS.map(|name| (name, None));
-    tools.chain([("crm_simulate", Some(crm_simulate::command()))]).chain(of_ring).collect()
-}
-
 /// Runs a subcommand that only programs call, if `arguments` names one. They start with the program's name.
 pub fn run_hidden<E>(program: &Program<E>, arguments: &[OsString]) -> Option<ExitCode> {
     Some(match arguments.get(1)?.to_str()? {
@@ -185,7 +184,6 @@ pub fn run_hidden<E>(program: &Program<E>, arguments: &[OsString]) -> Option<Exi
             .inspect_err(|error| eprintln!("{error}"))
             .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS),
         cluster_ipc::check::SUBCOMMAND => drill::cli::check(),
-        postgresql::SUBCOMMAND => postgresql::main(&arguments[2..]),
         completion::SUBCOMMAND => completion::run((program.command)(), &arguments[1..]),
         _ => return None,
     })

@@ -13,6 +13,7 @@ use cluster_configuration::directories::local_state;
 mod cfgtool;
 mod cmapctl;
 mod cpgtool;
+pub mod daemon;
 mod quorumtool;
 
 /// The names of these tools.

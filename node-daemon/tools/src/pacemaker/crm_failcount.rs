@@ -59,7 +59,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
             Ok(node) => node,
             Err(error) => {
                 eprintln!("crm_failcount: {error}");
-                return local_node::exit_of(&error);
+                return exit::of_connection(&error);
             }
         },
     };

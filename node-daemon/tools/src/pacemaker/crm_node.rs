@@ -46,7 +46,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let code = execute(command, &matches, &mut out).unwrap_or_else(|error| {
         out.error(format!("crm_node: Could not connect to controller: {error}"));
-        local_node::exit_of(&error)
+        exit::of_connection(&error)
     });
     out.finish(code)
 }
@@ -140,7 +140,7 @@ fn info(command: &str, answer: &Document, out: &mut Output) -> u8 {
 fn remove(name: &str, out: &mut Output) -> u8 {
     if let Err(error) = removal::purge_attributes(&Place::from_environment(), name) {
         out.error(format!("crm_node: Could not remove {name} from the attribute manager: {error}"));
-        return local_node::exit_of(&error);
+        return exit::of_connection(&error);
     }
     let mut source = match Source::open("crm_node") {
         Ok(source) => source,

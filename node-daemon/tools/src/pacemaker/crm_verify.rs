@@ -223,8 +223,7 @@ fn advise(document: &Document, is_live: bool, out: &mut Output) {
     let agents = InstalledAgents::default();
     let environment = VotesArguments::default().complete(&Native, Environment::default(), document);
     let assumptions = environment.unwrap_or_default().assumptions();
-    let ring =
-        if is_live { crate::commands::status::cli::local_ring_addresses() } else { Vec::new() };
+    let ring = if is_live { crate::commands::status::local_ring_addresses() } else { Vec::new() };
     let findings = lint_all(document, source::now(), &assumptions, &agents, &ring);
     let (findings, _) = Suppression::split(findings, document, &[]);
     // The scheduler's messages are the ordinary output of this tool.

@@ -68,7 +68,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let code = done.unwrap_or_else(|error| {
         out.error(format!("error: Could not connect: {error}"));
-        local_node::exit_of(&error)
+        exit::of_connection(&error)
     });
     out.finish(code)
 }

@@ -2,13 +2,22 @@
 
 use cluster_client::cib::CibError;
 use cluster_client::fencer::Ended;
-use cluster_client::{Cause, Error, ErrorKind};
+use cluster_client::{Cause, ClientError, Error, ErrorKind};
 pub use understudy_policy::exit::*;
+
+/// The exit code for a failed request to a daemon.
+pub fn of_connection(error: &ClientError) -> u8 {
+    match error {
+        ClientError::Timeout(_) => TIMEOUT,
+        ClientError::Message(_) | ClientError::Handshake(_) => PROTOCOL,
+        _ => DISCONNECTED,
+    }
+}
 
 /// The exit code for the error of a typed call.
 pub fn of_error(error: &Error) -> u8 {
     match (error.details(), error.kind()) {
-        (Some(Cause::Connection(error)), _) => crate::local_node::exit_of(error),
+        (Some(Cause::Connection(error)), _) => of_connection(error),
         (Some(Cause::Cib(CibError::Refused { code, .. })), _) => of_cib(*code),
         (Some(Cause::Fencer(ended)), _) => of_fencer(ended),
         (_, ErrorKind::Timeout) => TIMEOUT,

@@ -37,8 +37,7 @@ use std::ffi::OsString;
 use cib_model::Document;
 use clap::Command;
 
-use crate::commands::check;
-use crate::source;
+use crate::{corosync, source};
 
 /// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
 pub struct Tool {
@@ -64,7 +63,7 @@ pub const TOOLS: &[Tool] = &[
     tool("attrd_updater", attrd_updater::run, attrd_updater::command),
     tool("cibadmin", cibadmin::run, cibadmin::command),
     tool("cibsecret", cibsecret::cli::run, cibsecret::cli::command),
-    tool("corosync", check::run_as_corosync, check::classic_command),
+    tool("corosync", corosync::daemon::run, corosync::daemon::command),
     tool("crm_attribute", crm_attribute::run, crm_attribute::command),
     tool("crm_diff", crm_diff::run, crm_diff::command),
     tool("crm_error", crm_error::run, crm_error::command),

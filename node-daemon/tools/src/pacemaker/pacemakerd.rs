@@ -35,7 +35,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
             eprintln!(
                 "pacemakerd: Could not request shutdown of existing Pacemaker instance: {error}"
             );
-            return local_node::exit_of(&error);
+            return exit::of_connection(&error);
         }
     } else {
         eprintln!(

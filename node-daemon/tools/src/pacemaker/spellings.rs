@@ -283,7 +283,7 @@ mod tests {
     #[test]
     fn every_option_of_pacemaker_2_1_is_accepted_with_its_kind_of_value() {
         let list = include_str!("../../tests/options-2.1.txt").replace("\n ", " ");
-        let links = crate::commands::links();
+        let links = crate::internal::links();
         let mut wrong = Vec::new();
         for line in list.lines().filter(|line| !line.starts_with('#')) {
             let (tool, options) = line.split_once(' ').unwrap();

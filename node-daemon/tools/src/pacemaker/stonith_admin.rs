@@ -143,7 +143,7 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     };
     execute(&mut fencer, command, subject, matches, out).unwrap_or_else(|error| {
         out.error(format!("stonith_admin: {error}"));
-        local_node::exit_of(&error)
+        exit::of_connection(&error)
     })
 }
 

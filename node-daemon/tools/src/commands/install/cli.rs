@@ -52,7 +52,12 @@ enum Part {
 }
 
 /// Installs or removes; `program` is the command line of this program, and `links` are its other names.
-pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCode {
+pub fn run(
+    arguments: &Arguments,
+    program: Command,
+    links: Vec<Link>,
+    daemons: Vec<&'static str>,
+) -> ExitCode {
     let Arguments { ref root, only, keep_stack, packaged, change, remove } = *arguments;
     let only = only.map(|part| match part {
         Part::Node => install::Part::Node,
@@ -62,7 +67,7 @@ pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCod
     });
     let options = Options { root, only, keep_stack, packaged, dry_run: change.dry_run, remove };
     change.run(command_name!("install"), |out| {
-        let commands = commands(program, links, root)?;
+        let commands = commands(program, links, daemons, root)?;
         let outcome = install::install(&options, &commands, &mut |event| print_event(event, out));
         let outcome = outcome.map_err(|error| Failure::new(Kind::Failed, error))?;
         if outcome.has_changed {
@@ -73,18 +78,19 @@ pub fn run(arguments: &Arguments, program: Command, links: Vec<Link>) -> ExitCod
     })
 }
 
-fn commands(program: Command, links: Vec<Link>, root: &Path) -> io::Result<Commands> {
+fn commands(
+    program: Command,
+    links: Vec<Link>,
+    daemons: Vec<&'static str>,
+    root: &Path,
+) -> io::Result<Commands> {
     let names = links.iter().map(|(name, _)| *name).collect();
     let own = [(PROGRAM, program.clone()), (LINK, crate::manual::named(program, LINK))];
     let links = links.into_iter().filter_map(|(name, command)| Some((name, command?.name(name))));
     let documents =
         links.chain(own).map(|(name, command)| Ok((name, documents(name, command, root)?)));
     let documents = documents.collect::<io::Result<_>>()?;
-    Ok(Commands {
-        links: names,
-        daemons: Vec::from_iter(crate::pacemaker::options::daemons()),
-        documents,
-    })
+    Ok(Commands { links: names, daemons, documents })
 }
 
 /// The completions and manual pages of a command.

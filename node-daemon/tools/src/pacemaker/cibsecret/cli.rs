@@ -151,7 +151,7 @@ fn failure(error: Error) -> (u8, String) {
             ErrorKind::PermissionDenied => exit::PERMISSION,
             _ => exit::ERROR,
         },
-        Error::Nodes(error) => local_node::exit_of(error),
+        Error::Nodes(error) => exit::of_connection(error),
         _ => exit::ERROR,
     };
     (code, error.to_string())

@@ -370,7 +370,7 @@ pub fn run_as_standby(arguments: &[OsString]) -> u8 {
             Ok(node) => node,
             Err(error) => {
                 eprintln!("crm_standby: {error}");
-                return local_node::exit_of(&error);
+                return exit::of_connection(&error);
             }
         },
     };

@@ -80,7 +80,7 @@ impl Subject {
             Some(node) => node,
             None if source.is_live() => local_node::name("crm_attribute").map_err(|error| {
                 out.error(format!("crm_attribute: Could not determine the local node: {error}"));
-                local_node::exit_of(&error)
+                exit::of_connection(&error)
             })?,
             None => local_node::host_name(),
         };

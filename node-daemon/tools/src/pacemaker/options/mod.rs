@@ -140,8 +140,8 @@ pub fn is_daemon(name: &str) -> bool {
 }
 
 /// The names of the Pacemaker daemons that have metadata.
-pub fn daemons() -> impl Iterator<Item = &'static str> {
-    DAEMONS.iter().map(|(name, ..)| *name)
+pub fn daemons() -> Vec<&'static str> {
+    DAEMONS.iter().map(|(name, ..)| *name).collect()
 }
 
 /// `pacemaker-schedulerd metadata` and the like, and `pacemaker-controld version`.

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-pub(crate) use crate::commands::status::local_ring_addresses;
 use cib_model::Document;
 use cluster_configuration::program;
 use cluster_infrastructure::Environment;

@@ -15,7 +15,7 @@ use crossterm::terminal::{self, Clear, ClearType};
 use crossterm::{cursor, queue};
 use policy_engine::lint::Suppression;
 
-pub(crate) use self::collect::{live_facts_with, local_ring_addresses};
+pub(crate) use self::collect::live_facts_with;
 use self::screen::Size;
 use crate::arguments::{StateDirectory, duration_in};
 
