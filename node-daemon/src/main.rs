@@ -118,8 +118,8 @@ fn main() -> ExitCode {
         _ if is_node && args[1] == "subsystem" => {
             supervisor::run_subsystem(&SubsystemCli::parse_from(&args[1..]).arguments)
         }
-        _ if args.get(1).is_some_and(|word| word == tools::POSTGRESQL) => {
-            tools::postgresql(&args[2..])
+        _ if args.get(1).is_some_and(|word| word == cluster_postgresql::SUBCOMMAND) => {
+            cluster_postgresql::main(&args[2..])
         }
         _ => tools::run_hidden(&PROGRAM, &args).unwrap_or_else(|| match parse(&args).command {
             Command::Tool(command) => command.run(&PROGRAM),

@@ -21,7 +21,6 @@
 mod commands;
 mod corosync;
 mod pacemaker;
-mod postgresql;
 
 // Access to the cluster and to other hosts.
 mod calls;
@@ -58,7 +57,6 @@ pub mod internal {
     pub use crate::manual::{Sections, TASKS, named};
     pub use crate::pacemaker::crm_simulate::main_as_tool as crm_simulate;
     pub use crate::pacemaker::options::daemons;
-    pub use crate::postgresql::{SUBCOMMAND as POSTGRESQL, main as postgresql};
 
     /// The names of all tools with their options.
     pub fn links() -> Vec<Link> {
