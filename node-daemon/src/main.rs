@@ -9,10 +9,11 @@ use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use cluster_cli::Program;
 use cluster_configuration::program;
 use cluster_subsystems::cib::{CibFiles, LoadError};
 use cluster_subsystems::messaging::calls;
-use cluster_tools::internal::{self as tools, Program};
+use cluster_tools::internal as tools;
 use node_daemon::{remote, supervisor};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT};
 
@@ -29,7 +30,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Command {
     #[command(flatten)]
-    Tool(tools::Command),
+    Tool(cluster_cli::Command),
     /// Run this host as a cluster node
     Run(supervisor::RunCommand),
     /// Run this host as a Pacemaker Remote node
@@ -60,7 +61,7 @@ const PROGRAM: Program<LoadError> = Program {
 };
 
 /// Every name but its own under which this program is a command, with the options of those that have them from `clap`.
-fn links() -> Vec<tools::Link> {
+fn links() -> Vec<cluster_cli::Link> {
     let mut links = tools::links();
     links.extend(remote::LINK_NAMES.map(|name| (name, Some(remote::command()))));
     links
@@ -69,8 +70,9 @@ fn links() -> Vec<tools::Link> {
 fn parse(args: &[OsString]) -> Cli {
     let subcommand = args.get(1).and_then(|word| word.to_str());
     let parsed = if subcommand.is_some_and(understudy_policy::Command::has_subcommand) {
-        OfflineCli::try_parse_from(args)
-            .map(|offline| Cli { command: Command::Tool(tools::Command::Offline(offline.command)) })
+        OfflineCli::try_parse_from(args).map(|offline| Cli {
+            command: Command::Tool(cluster_cli::Command::Offline(offline.command)),
+        })
     } else {
         Cli::try_parse_from(args)
     };
@@ -79,12 +81,12 @@ fn parse(args: &[OsString]) -> Cli {
 
 /// Slower, because it rewrites usage and help for the name by which the binary was called.
 fn parse_with_help(args: &[OsString]) -> Cli {
-    let matches = tools::named(Cli::command(), program::name()).try_get_matches_from(args);
+    let matches = cluster_cli::named(Cli::command(), program::name()).try_get_matches_from(args);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| {
         if error.use_stderr() && args.get(1).is_some_and(|word| word == "status" || word == "drill")
         {
             let _ = error.print();
-            std::process::exit(tools::STATUS_USAGE.into());
+            std::process::exit(cluster_cli::STATUS_USAGE.into());
         }
         with_nested_command(error, args).exit()
     })
@@ -121,10 +123,12 @@ fn main() -> ExitCode {
         _ if args.get(1).is_some_and(|word| word == cluster_postgresql::SUBCOMMAND) => {
             cluster_postgresql::main(&args[2..])
         }
-        _ => tools::run_hidden(&PROGRAM, &args).unwrap_or_else(|| match parse(&args).command {
-            Command::Tool(command) => command.run(&PROGRAM),
-            Command::Run(command) => supervisor::run_command(&command),
-            Command::Remote(arguments) => remote::run(&arguments),
-        }),
+        _ => {
+            cluster_cli::run_hidden(&PROGRAM, &args).unwrap_or_else(|| match parse(&args).command {
+                Command::Tool(command) => command.run(&PROGRAM),
+                Command::Run(command) => supervisor::run_command(&command),
+                Command::Remote(arguments) => remote::run(&arguments),
+            })
+        }
     }
 }

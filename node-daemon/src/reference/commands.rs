@@ -1,8 +1,8 @@
 //! The pages from the `clap` definitions.
 
 use clap::{Arg, Command, CommandFactory};
+use cluster_cli::{self as manual, Sections};
 use cluster_configuration::program::LINK;
-use cluster_tools::internal::{self as manual, Sections};
 
 use super::{Page, code};
 use crate::{Cli, links};

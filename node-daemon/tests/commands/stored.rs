@@ -265,7 +265,7 @@ fn a_stopped_roll_is_read_with_all_its_fields() {
         let cib = stored.cib("roll.xml");
         let options = Settings::unconditional(&cib).options();
         let json = options.get("understudy-roll").unwrap();
-        let record: cluster_tools::internal::RollRecord = serde_json::from_str(json).unwrap();
+        let record: cluster_cli::RollRecord = serde_json::from_str(json).unwrap();
         assert_eq!(Some(&*record.summary()), options.get("understudy-roll-summary"));
         let read = serde_json::to_value(record).unwrap();
         assert!(covers(&read, &serde_json::from_str(json).unwrap()), "{read}");

@@ -12,7 +12,7 @@ const ATTRIBUTES: &str = "cib-model/src/attribute_table/manager.rs";
 const CALLS: &str = "node-daemon/subsystems/src/messaging/calls/mod.rs";
 const CREDENTIALS: &str = "node-daemon/page/src/credentials.rs";
 const FILES: &str = "node-daemon/policy/src/limits.rs";
-const JOINS: &str = "node-daemon/tools/src/join_channel/listener.rs";
+const JOINS: &str = "node-daemon/cli/src/join_channel/listener.rs";
 const OUTBOX: &str = "node-daemon/ipc/src/server/outbox.rs";
 const MEMBERS: &str = "node-daemon/policy/src/input/members.rs";
 const PARSER: &str = "cib-model/src/document/guard.rs";
@@ -51,8 +51,8 @@ const ROWS: &[(&str, &[Constant])] = &[
     ("valid join tokens of a node", &[(JOINS, "MAX_TOKENS:")]),
     ("connections for a join that have not shown a token", &[(JOINS, "MAX_UNAUTHENTICATED:"), (JOINS, "HELLO_TIMEOUT:")]),
     ("file that a join copies; all of them, in base64", &[
-        ("node-daemon/tools/src/commands/join/admit.rs", "MAX_FILE:"),
-        ("node-daemon/tools/src/join_channel/channel.rs", "MAX_MESSAGE:"),
+        ("node-daemon/cli/src/commands/join/admit.rs", "MAX_FILE:"),
+        ("node-daemon/cli/src/join_channel/channel.rs", "MAX_MESSAGE:"),
     ]),
     ("socket buffers", &[("cpg/src/driver/load.rs", "SOCKET_BUFFER:")]),
     ("CIB document", &[

@@ -93,8 +93,7 @@ fn commands() -> BTreeSet<String> {
         }
     }
     let mut names = BTreeSet::new();
-    let all =
-        cluster_tools::internal::Command::augment_subcommands(clap::Command::new("understudy"));
+    let all = cluster_cli::Command::augment_subcommands(clap::Command::new("understudy"));
     collect(&all, "", &mut names);
     names
 }

@@ -1,9 +1,7 @@
-//! The CLI tools of a cluster node: replacements for the Pacemaker and corosync tools, selected by link name, and
-//! Understudy's own commands.
+//! Replacements for the CLI tools of Pacemaker and corosync, selected by link name.
 //!
 //! [`TOOLS`] talk to the node's daemons through [`cluster_ipc`] or, where applicable, work on the file that `CIB_file`
-//! names. [`run`] runs one by name. The subcommands of `node-daemon` are in this crate too, but their Rust API is
-//! internal.
+//! names. [`run`] runs one by name.
 //!
 //! # Example
 //! A program that is the tool by whose name it is called; `examples/tool.rs` is one that takes the name as its first
@@ -15,46 +13,21 @@
 //! assert!(cluster_tools::run("ls", &words).is_none());
 //! ```
 
-#![deny(unsafe_code)]
+#![forbid(unsafe_code)]
 
-// What a user can run.
-mod commands;
 mod corosync;
 mod pacemaker;
-
-// Access to the cluster and to other hosts.
-mod calls;
-mod fencing_events;
-mod host;
-mod join_channel;
-mod local_node;
-mod parallel;
-mod peers;
-mod setup;
-mod shell;
-mod source;
-mod unit_log;
-
-// Options, output and help.
-mod arguments;
-mod completion;
-mod manual;
-mod pipeline;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 pub use pacemaker::{TOOLS, Tool};
 
-/// What the binary `node-daemon` and its tests need.
+/// What the binary `node-daemon` needs.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::commands::install::cli::Link;
-    pub use crate::commands::roll::Record as RollRecord;
-    pub use crate::commands::status::cli::USAGE as STATUS_USAGE;
-    pub use crate::commands::{Command, Program, run_hidden};
-    pub use crate::join_channel::{Channel, Kind, connect};
-    pub use crate::manual::{Sections, TASKS, named};
+    use cluster_cli::Link;
+
     pub use crate::pacemaker::crm_simulate::main_as_tool as crm_simulate;
     pub use crate::pacemaker::options::daemons;
 

@@ -4,7 +4,7 @@ use std::process::Command;
 
 const TLS: [&str; 2] = ["ring", "rustls"];
 const DAEMON_AND_DBUS: &str = "agent-process cluster-admin cluster-configuration cluster-controller \
-    cluster-ipc cluster-messages cluster-subsystems cluster-tools cpg node-daemon zbus";
+    cluster-ipc cluster-messages cluster-subsystems cluster-cli cluster-tools cpg node-daemon zbus";
 
 fn assert_lacks(package: &str, unwanted: impl IntoIterator<Item = &'static str>) {
     let arguments = format!("tree --frozen --edges no-dev --prefix none --package {package}");
@@ -27,6 +27,6 @@ fn the_policy_packages_build_no_daemon_or_dbus_and_tls_only_for_the_web_ui() {
 fn an_embedded_node_builds_no_command_and_no_reader_of_reports() {
     assert_lacks(
         "cluster-node",
-        ["cluster-tools", "understudy-policy", "clap", "rayon", "rcgen", "tar"],
+        ["cluster-cli", "cluster-tools", "understudy-policy", "clap", "rayon", "rcgen", "tar"],
     );
 }

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use cluster_cli::{Channel, Kind};
 use cluster_lab::{Lab, Machine, poll};
-use cluster_tools::internal::{Channel, Kind};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -127,8 +127,7 @@ impl Hosts {
     /// Applies as node 2, and takes the files.
     fn begin_join(&self, token: &str) -> Channel {
         let token = token.parse().unwrap();
-        let mut channel =
-            cluster_tools::internal::connect(&self.address(1), &token, Kind::Node).unwrap();
+        let mut channel = cluster_cli::connect(&self.address(1), &token, Kind::Node).unwrap();
         channel.receive::<Value>(LONG).unwrap();
         channel.send(&json!({"name": "n2", "addresses": [self.address(2)]})).unwrap();
         channel.receive::<Value>(LONG).unwrap();

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
+use cluster_cli::commands::ring::cli::order;
 use cluster_client::control::{Order, RingReport};
 
 use super::{Said, Words, failed, local_state, printed};
-use crate::commands::ring::cli::order;
 
 const NO_NODE: &str = "Could not initialize corosync configuration API error";
 

@@ -6,11 +6,11 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use anstream::println;
+use cluster_cli::commands::ring::cli::order;
 use cluster_client::control::{Code, Counters, Order, RingReport};
 use cluster_configuration::keys::KeyChange;
 
 use super::{Said, Words, failed, local_state, printed};
-use crate::commands::ring::cli::order;
 
 /// How often keys are looked at that are watched.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);

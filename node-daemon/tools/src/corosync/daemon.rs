@@ -4,9 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
+use cluster_cli::commands::check::usable;
 use cluster_configuration::settings::default_state;
-
-use crate::commands::check::usable;
 
 /// Status with which the classic daemon ends when its configuration cannot be used.
 const CLASSIC_UNUSABLE: u8 = 8;

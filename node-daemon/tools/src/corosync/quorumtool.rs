@@ -1,5 +1,6 @@
 //! `corosync-quorumtool`: shows the quorum status and changes votes.
 
+use cluster_cli::commands::ring::cli::{NOT_QUORATE, order};
 use cluster_client::control::Order;
 use std::io::{Write, stdout};
 use std::net::IpAddr;
@@ -11,7 +12,6 @@ use quorum::NodeId;
 use quorum::status::Report;
 
 use super::{Words, local_state};
-use crate::commands::ring::cli::{NOT_QUORATE, order};
 
 /// How often the state is looked at that is monitored.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);

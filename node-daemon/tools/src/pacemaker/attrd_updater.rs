@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use clap::{ArgMatches, Command};
+use cluster_cli::{local_node, source};
 use cluster_client::Error;
 use cluster_client::attributes::{Task, Update};
 use cluster_configuration::dialect;
@@ -11,7 +12,6 @@ use cluster_configuration::dialect;
 use super::command_line::{flag, given, last_given, long_value, text, tool, value};
 use super::exit;
 use super::output::Output;
-use crate::{local_node, source};
 
 const COMMANDS: [&str; 6] = ["update", "update-both", "update-delay", "query", "delete", "refresh"];
 

@@ -7,14 +7,14 @@ use cib_model::operation::{CallOptions, Operation, SECTIONS, empty_cib};
 use cib_model::schema::Schema;
 use cib_model::{Document, digest};
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_cli::source;
+use cluster_cli::source::{Call, Failure, Source};
 use cluster_configuration::dialect;
 
 use super::access_view::{View, show};
 use super::command_line::{flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::output::Output;
 use super::{exit, validity};
-use crate::source;
-use crate::source::{Call, Failure, Source};
 
 const COMMANDS: [&str; 13] = [
     "query",

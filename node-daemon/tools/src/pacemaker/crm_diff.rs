@@ -6,11 +6,11 @@ use std::path::Path;
 use cib_model::patch::{AttributeOrder, Patch, PatchFailure};
 use cib_model::{Document, digest};
 use clap::{ArgMatches, Command};
+use cluster_cli::source;
 
 use super::command_line::{flag, given, text, tool, value};
 use super::exit;
 use super::output::Output;
-use crate::source;
 
 pub fn command() -> Command {
     tool("crm_diff", "Compare two configurations, or apply a difference as a patch")

@@ -5,13 +5,13 @@ use std::ffi::OsString;
 use cib_model::scalar::parse_interval_ms;
 use cib_model::{Document, Score};
 use clap::Command;
+use cluster_cli::local_node;
+use cluster_cli::source::Source;
 use regex::Regex;
 
 use super::command_line::{flag, given, last_given, text, tool, value};
 use super::output::Output;
 use super::{command_line, crm_attribute, crm_resource, exit};
-use crate::local_node;
-use crate::source::Source;
 
 pub fn command() -> Command {
     tool("crm_failcount", "Query or delete the fail counts of a resource")
@@ -52,7 +52,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
     };
     let node = match command_line::text(&matches, "node") {
         Some(node) => node.to_owned(),
-        None if crate::source::file().is_some() => {
+        None if cluster_cli::source::file().is_some() => {
             local_node::of_agent().unwrap_or_else(local_node::host_name)
         }
         None => match local_node::name("crm_failcount") {

@@ -4,6 +4,9 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use clap::{ArgMatches, Command};
+use cluster_cli::commands::ring::removal;
+use cluster_cli::local_node;
+use cluster_cli::source::Source;
 use cluster_client::controller::{Request, payload};
 use cluster_client::{ClientError, Place};
 use cluster_configuration::dialect;
@@ -11,9 +14,6 @@ use cluster_configuration::dialect;
 use super::command_line::{flag, given, last_given, text, tool, value};
 use super::exit;
 use super::output::Output;
-use crate::commands::ring::removal;
-use crate::local_node;
-use crate::source::Source;
 
 /// The exit status of Pacemaker 2.1 for `--quorum` without quorum.
 const NO_QUORUM: u8 = 106;
@@ -62,7 +62,7 @@ fn execute(command: &str, matches: &ArgMatches, out: &mut Output) -> Result<u8, 
         out.error("The supplied command is considered dangerous.  To prevent accidental destruction of the cluster, the --force flag is required in order to proceed.");
         return Ok(exit::USAGE);
     }
-    if let Err(code) = crate::source::require_local("crm_node") {
+    if let Err(code) = cluster_cli::source::require_local("crm_node") {
         return Ok(code);
     }
     let mut controller = local_node::controller("crm_node")?;

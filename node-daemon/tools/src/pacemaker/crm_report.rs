@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use anstream::println;
 use cib_model::DateTime;
 use clap::{Arg, ArgMatches, Command};
+use cluster_cli::commands::report;
+use cluster_cli::commands::report::{Error, Event, Options, Selection};
+use cluster_cli::source;
 
-use crate::commands::report;
-use crate::commands::report::{Error, Event, Options, Selection};
 use crate::pacemaker::command_line::{flag, given, long_value, text, tool, value};
 use crate::pacemaker::{command_line, exit};
-use crate::source;
 
 pub fn command() -> Command {
     tool("crm_report", "Collect logs, configuration and state from a cluster for troubleshooting")
@@ -72,7 +72,7 @@ type Failed = (u8, String);
 
 fn seconds(matches: &ArgMatches, option: &str) -> Result<Option<i64>, Failed> {
     let (Some(text), now) = (text(matches, option), source::now()) else { return Ok(None) };
-    let time = match (DateTime::parse(text, now), crate::arguments::duration(text)) {
+    let time = match (DateTime::parse(text, now), cluster_cli::arguments::duration(text)) {
         (_, Ok(ago)) if text.ends_with(char::is_alphabetic) => {
             now.epoch().saturating_sub_unsigned(ago.as_secs())
         }

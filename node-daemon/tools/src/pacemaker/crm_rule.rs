@@ -7,12 +7,12 @@ use cib_model::document::References;
 use cib_model::rule::{NextChange, Outcome, Rule, RuleInput};
 use cib_model::{DateTime, Document, Element};
 use clap::{ArgMatches, Command};
+use cluster_cli::source;
+use cluster_cli::source::Source;
 
 use super::command_line::{flag, given, text, tool, value};
 use super::output::Output;
 use super::{exit, iso8601};
-use crate::source;
-use crate::source::Source;
 
 pub fn command() -> Command {
     tool("crm_rule", "Show whether rules of the configuration are in effect")

@@ -10,12 +10,12 @@ use cib_model::operation::{Operation, empty_cib};
 use cib_model::patch::{AttributeOrder, Patch};
 use cib_model::schema::Schema;
 use clap::{ArgMatches, Command};
+use cluster_cli::source;
+use cluster_cli::source::{Call, Source};
 
 use super::command_line::{flag, given, last_given, text, tool, value};
 use super::output::{Output, escape, verbatim};
 use super::{exit, patch_text, validity};
-use crate::source;
-use crate::source::{Call, Source};
 
 const COMMANDS: [&str; 11] = [
     "which",

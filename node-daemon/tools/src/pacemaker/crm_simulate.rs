@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
+use cluster_cli::host::Native;
 use understudy_policy::simulate::{self, Arguments, Voice};
 
-use crate::host::Native;
 use crate::pacemaker::exit;
 
 /// The command line of `crm_simulate`.

@@ -6,12 +6,12 @@ use std::ffi::OsString;
 use cib_model::operation::{CallOptions, Operation};
 use cib_model::{Document, Element};
 use clap::{ArgMatches, Command};
+use cluster_cli::source;
+use cluster_cli::source::{Call, Failure, Source};
 
 use super::command_line::{flag, given, last_given, text, tool, value};
 use super::exit;
 use super::output::Output;
-use crate::source;
-use crate::source::{Call, Failure, Source};
 
 const XPATH: u32 = CallOptions::XPATH.0;
 

@@ -7,6 +7,9 @@ use std::path::Path;
 use cib_model::{Document, schema, validate};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use cluster_admin::installed::InstalledAgents;
+use cluster_cli::host::Native;
+use cluster_cli::source;
+use cluster_cli::source::{Source, cause};
 use cluster_infrastructure::Environment;
 use policy_engine::explain::advice::Topic;
 use policy_engine::lint::{Code, Suppression, lint_all};
@@ -18,9 +21,6 @@ use understudy_policy::votes::VotesArguments;
 use super::command_line::{flag, given, text, tool, value};
 use super::exit;
 use super::output::{Output, escape};
-use crate::host::Native;
-use crate::source;
-use crate::source::{Source, cause};
 
 /// Findings that are printed; the others are counted.
 const MOST_FINDINGS: usize = 100;
@@ -223,7 +223,8 @@ fn advise(document: &Document, is_live: bool, out: &mut Output) {
     let agents = InstalledAgents::default();
     let environment = VotesArguments::default().complete(&Native, Environment::default(), document);
     let assumptions = environment.unwrap_or_default().assumptions();
-    let ring = if is_live { crate::commands::status::local_ring_addresses() } else { Vec::new() };
+    let ring =
+        if is_live { cluster_cli::commands::status::local_ring_addresses() } else { Vec::new() };
     let findings = lint_all(document, source::now(), &assumptions, &agents, &ring);
     let (findings, _) = Suppression::split(findings, document, &[]);
     // The scheduler's messages are the ordinary output of this tool.

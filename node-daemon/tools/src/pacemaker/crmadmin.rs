@@ -6,6 +6,8 @@ use std::time::Duration;
 use cib_model::Document;
 use cib_model::settings::MetaAttribute;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_cli::local_node;
+use cluster_cli::source::Source;
 use cluster_client::controller::{Request, payload};
 use cluster_client::supervisor::Supervisor;
 use cluster_client::{ClientError, Place};
@@ -13,8 +15,6 @@ use cluster_client::{ClientError, Place};
 use super::command_line::{flag, last_given, text, tool, value};
 use super::output::Output;
 use super::{command_line, exit};
-use crate::local_node;
-use crate::source::Source;
 
 /// No DC is elected yet.
 const NO_DC: u8 = 113;
@@ -52,7 +52,7 @@ pub fn run(arguments: &[OsString]) -> u8 {
         .map_or(cluster_client::TIMEOUT, Duration::from_millis);
     let command = last_given(&matches, &["status", "pacemakerd", "dc_lookup", "nodes"]);
     if command.is_some_and(|command| command != "nodes")
-        && let Err(code) = crate::source::require_local("crmadmin")
+        && let Err(code) = cluster_cli::source::require_local("crmadmin")
     {
         return out.finish(code);
     }
@@ -129,7 +129,7 @@ pub fn friendly(state: &str) -> &str {
 
 fn supervisor(matches: &ArgMatches, out: &mut Output) -> Result<u8, ClientError> {
     let (state, at) = ping_supervisor(text(matches, "ipc-name").unwrap_or("crmadmin"))?;
-    let date = policy_engine::report::tables::date(at, crate::source::now());
+    let date = policy_engine::report::tables::date(at, cluster_cli::source::now());
     if out.quiet {
         out.line(&state);
     } else {

@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use cib_model::DateTime;
 use cib_model::date::{DateError, Duration};
 use clap::{ArgMatches, Command};
+use cluster_cli::source;
 
 use super::command_line::{flag, given, last_given, text, tool, value};
 use super::exit;
 use super::output::Output;
-use crate::source;
 
 pub fn command() -> Command {
     tool("iso8601", "Parse and display ISO 8601 dates, durations and periods")

@@ -36,8 +36,9 @@ use std::ffi::OsString;
 
 use cib_model::Document;
 use clap::Command;
+use cluster_cli::source;
 
-use crate::{corosync, source};
+use crate::corosync;
 
 /// A Pacemaker or corosync CLI tool that the binary implements when invoked through a link of that name.
 pub struct Tool {

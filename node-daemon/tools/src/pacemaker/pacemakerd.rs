@@ -9,7 +9,6 @@ use cluster_client::supervisor::Supervisor;
 use super::command_line::{flag, given, tool};
 use super::output::Output;
 use super::{exit, version};
-use crate::local_node;
 
 /// How long all services of a node may take to stop.
 const WAIT_LIMIT: Duration = Duration::from_secs(30 * 60);

@@ -6,6 +6,8 @@ use std::time::Duration;
 use clap::{ArgMatches, Command};
 use cluster_admin::installed;
 use cluster_admin::installed::{fence_metadata, paths, plugins};
+use cluster_cli::fencing_events::{Detail, FencingEvent, State};
+use cluster_cli::{fencing_events, local_node};
 use cluster_client::controller::{Controller, Request, payload};
 use cluster_client::fencer::{Ended, Fencer, element};
 use cluster_client::{Cause, ClientError, Cluster, Fence, Place};
@@ -17,8 +19,6 @@ use fencing::secret::Parameters;
 use super::command_line::{flag, given, long_value, text, tool, value};
 use super::exit;
 use super::output::{Output, escape};
-use crate::fencing_events::{Detail, FencingEvent, State};
-use crate::{fencing_events, local_node};
 
 /// Forget past operations.
 const CLEAN_UP: u32 = 1 << 19;
@@ -121,7 +121,7 @@ fn ask(command: &str, matches: &ArgMatches, out: &mut Output) -> u8 {
     if needs_agent {
         return agent_missing(out);
     }
-    if let Err(code) = crate::source::require_local("stonith_admin") {
+    if let Err(code) = cluster_cli::source::require_local("stonith_admin") {
         return code;
     }
     let name = match text(matches, "tag") {
@@ -437,7 +437,7 @@ fn last(
     let newest = done.max_by_key(|event| event.completed_ns);
     match newest.and_then(FencingEvent::epoch) {
         Some(when) => {
-            let date = policy_engine::report::tables::date(when, crate::source::now());
+            let date = policy_engine::report::tables::date(when, cluster_cli::source::now());
             out.line(format!("Node {target} last fenced at: {date}"));
         }
         None => out.line(format!("Node {target} has never been fenced")),

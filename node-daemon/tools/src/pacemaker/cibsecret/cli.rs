@@ -12,13 +12,13 @@ use anstream::println;
 use clap::{Arg, ArgMatches, Command};
 use cluster_admin::calls::secrets;
 use cluster_admin::calls::secrets::{Name, Store};
+use cluster_cli::source;
+use cluster_cli::source::Source;
 use cluster_configuration::directories::local_state;
 
 use crate::pacemaker::cibsecret::{Error, Event, Options};
 use crate::pacemaker::command_line::{flag, given, long_value, text, tool};
 use crate::pacemaker::{cibsecret, command_line, crm_resource, exit};
-use crate::source::Source;
-use crate::{local_node, source};
 
 const ABOUT: &str = "Keep passwords and other secret parameters of resources out of the CIB
 

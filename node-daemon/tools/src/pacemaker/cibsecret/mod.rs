@@ -10,13 +10,12 @@ use std::time::Duration;
 use cib_text::digest::md5_hex;
 use cluster_admin::calls::secrets::{List, Name, Store, get, names};
 use cluster_admin::calls::{CallError, ask_when_free, secrets};
+use cluster_cli::peers;
+use cluster_cli::peers::Unreachable;
+use cluster_cli::shell::quoted;
 use cluster_client::ClientError;
 use cluster_configuration::settings::secrets_of;
 use cluster_types::files::FileError;
-
-use crate::peers;
-use crate::peers::Unreachable;
-use crate::shell::quoted;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Replaces the directory `$d` once the tar archive on standard input is complete.

@@ -10,6 +10,8 @@ use cib_model::Document;
 use cib_model::operation::CallOptions;
 use cib_model::settings::hold::Holder;
 use clap::{ArgMatches, Command};
+use cluster_cli::local_node;
+use cluster_cli::source::{Failure, Source};
 use cluster_client::attributes::Update;
 use cluster_client::edit::attribute::{Selector, Setting, missing_entry};
 use regex::Regex;
@@ -21,8 +23,6 @@ use super::command_line::{
 use super::options::{self, Listing};
 use super::output::Output;
 use super::{command_line, exit};
-use crate::local_node;
-use crate::source::{Failure, Source};
 
 pub fn command() -> Command {
     tool("crm_attribute", "Query and update node attributes and cluster options")
@@ -363,7 +363,7 @@ pub fn run_as_standby(arguments: &[OsString]) -> u8 {
     };
     let node = match text(&matches, "node") {
         Some(node) => node.to_owned(),
-        None if crate::source::file().is_some() => {
+        None if cluster_cli::source::file().is_some() => {
             local_node::of_agent().unwrap_or_else(local_node::host_name)
         }
         None => match local_node::name("crm_standby") {

@@ -2,13 +2,13 @@
 
 use cib_model::operation::Operation;
 use cib_model::settings::MetaAttribute;
+use cluster_cli::local_node;
+use cluster_cli::source::{Failure, Source};
 use cluster_client::edit::attribute::{Selector, Setting, query};
 use regex::Regex;
 
-use crate::local_node;
 use crate::pacemaker::exit;
 use crate::pacemaker::output::Output;
-use crate::source::{Failure, Source};
 
 /// The settings that a command line selects.
 pub struct Subject {

@@ -7,13 +7,13 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::{fs, io};
 
 use clap::ArgMatches;
+use cluster_cli::source;
 
 use super::live::{News, gather, listen};
 use super::{View, page, report};
 use crate::pacemaker::command_line::{given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::{Format, Output};
-use crate::source;
 
 /// Marks the process in the background, which is this program started again.
 pub const BACKGROUND: &str = "UNDERSTUDY_MON_DAEMON";

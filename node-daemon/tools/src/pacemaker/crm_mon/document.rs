@@ -3,6 +3,7 @@
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, ElementId};
 use cib_text::without_number;
+use cluster_cli::source;
 use policy_engine::report::snapshot::{PrimitiveStatus, ResourceStatus, Snapshot};
 use policy_engine::report::tables::date;
 use policy_engine::report::xml;
@@ -14,7 +15,6 @@ use super::{Look, View, fencing};
 use crate::pacemaker::cluster_option;
 use crate::pacemaker::crm_resource::leaves;
 use crate::pacemaker::output::Output;
-use crate::source;
 
 fn word(yes: bool) -> &'static str {
     if yes { "true" } else { "false" }

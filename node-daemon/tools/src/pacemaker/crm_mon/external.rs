@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use cib_model::{Document, Element};
 use clap::ArgMatches;
+use cluster_cli::fencing_events::{FencingEvent, State};
 use cluster_client::Event;
 use lrm::outcome::{ExecStatus, alert_text};
 
 use super::daemon::BACKGROUND;
 use super::fencing::Fencing;
-use crate::fencing_events::{FencingEvent, State};
 use crate::pacemaker::command_line::{given, text};
 
 /// The `CRM_notify_*` variables of one run, without that prefix.
@@ -46,7 +46,7 @@ impl Agent {
     }
 
     fn follow_fencing(&self, interval: Duration) {
-        let mut newest = i128::from(crate::source::now().epoch()) * 1_000_000_000;
+        let mut newest = i128::from(cluster_cli::source::now().epoch()) * 1_000_000_000;
         loop {
             let (history, since) = (Fencing::ask(), newest);
             for event in history.events().iter().rev().filter(|event| event.state != State::Pending)

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cib_model::{Document, ElementId};
+use cluster_cli::fencing_events::{self, Detail, FencingEvent, State};
 use cluster_client::Place;
 use cluster_client::fencer::Fencer;
 use policy_engine::report::text::Entry;
@@ -10,7 +11,6 @@ use policy_engine::report::xml;
 
 use super::sections::{Section, Sections};
 use super::{Look, View};
-use crate::fencing_events::{self, Detail, FencingEvent, State};
 
 /// How long the fencer may take: the rest of the status is there without it.
 const WAIT_LIMIT: Duration = Duration::from_secs(5);

@@ -6,13 +6,13 @@ use std::thread;
 use std::time::Duration;
 
 use clap::ArgMatches;
+use cluster_cli::local_node;
 use crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
 use crossterm::terminal::{self, Clear, ClearType, EnterAlternateScreen, LeaveAlternateScreen};
 use crossterm::{cursor, execute, queue, style};
 
 use super::external::Agent;
 use super::{Look, View, listing};
-use crate::local_node;
 use crate::pacemaker::exit;
 
 /// Changes within this time are shown together.

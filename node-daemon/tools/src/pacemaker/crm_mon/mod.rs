@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use cib_model::{Document, schema};
 use clap::{ArgMatches, Command};
+use cluster_cli::source::Source;
+use cluster_cli::{local_node, source};
 use cluster_configuration::dialect;
 use policy_engine::report::monitor::{Monitored, monitor_some};
 use policy_engine::report::selection::Filter;
@@ -25,8 +27,6 @@ use self::sections::{Section, Sections};
 use super::command_line::{flag, given, last_given, long_flag, long_value, text, tool, value};
 use super::output::{Format, Output};
 use super::{command_line, crmadmin, exit};
-use crate::source::Source;
-use crate::{local_node, source};
 
 /// Title of the section with negative location constraints.
 const BANS: &str = "Negative Location Constraints";

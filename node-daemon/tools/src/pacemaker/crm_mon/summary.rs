@@ -2,6 +2,7 @@
 
 use cib_model::Document;
 use cib_model::settings::ClusterOption;
+use cluster_cli::source;
 use policy_engine::report::monitor::Monitored;
 use policy_engine::report::monitor::NoQuorumPolicy;
 use policy_engine::report::tables::date;
@@ -11,7 +12,6 @@ use super::sections::Section;
 use super::{Look, View};
 use crate::pacemaker::cluster_option;
 use crate::pacemaker::crmadmin::friendly;
-use crate::source;
 
 /// An attribute of the CIB.
 pub fn attribute<'d>(cib: &'d Document, name: &str) -> &'d str {

@@ -4,6 +4,7 @@ use std::time::SystemTime;
 
 use cib_model::operation::Operation;
 use clap::ArgMatches;
+use cluster_cli::source;
 use cluster_client::Constraint;
 use cluster_client::edit::{Edit, location};
 use cluster_client::fencer::element;
@@ -13,7 +14,6 @@ use super::{Work, failed, queries, refused};
 use crate::pacemaker::command_line::{given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::Output;
-use crate::source;
 
 fn code(result: Result<(), u8>) -> u8 {
     result.err().unwrap_or(exit::OK)

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use cib_model::scalar::parse_interval_ms;
 use clap::ArgMatches;
+use cluster_cli::local_node;
 use cluster_client::{Cause, Cleaned, Cleanup, Error, ErrorKind, Pending};
 use policy_engine::report::snapshot::PrimitiveStatus;
 
 use super::changes::known_node;
 use super::{Work, failed, queries, why};
-use crate::local_node;
 use crate::pacemaker::command_line::{given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::Output;

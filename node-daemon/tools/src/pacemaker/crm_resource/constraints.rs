@@ -2,13 +2,13 @@
 
 use cib_model::Document;
 use clap::ArgMatches;
+use cluster_cli::source;
 use policy_engine::report::relations::{Colocated, Located, Relations, relations};
 
 use super::Work;
 use crate::pacemaker::command_line::given;
 use crate::pacemaker::exit;
 use crate::pacemaker::output::Output;
-use crate::source;
 
 /// Shows a resource's constraints; with `all`, also those of the resources that it is colocated with.
 pub fn show(work: &Work, matches: &ArgMatches, name: &str, all: bool, out: &mut Output) -> u8 {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ArgMatches;
+use cluster_cli::{local_node, source};
 use lrm::agent::{AgentSpec, Standard};
 use lrm::driver::{Driver, DriverConfig};
 use lrm::executor::{EventKind, OperationResult};
@@ -18,7 +19,6 @@ use super::{Work, failed};
 use crate::pacemaker::command_line::{given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::{Output, escape};
-use crate::{local_node, source};
 
 /// How long an agent may take if nothing else is said.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -16,6 +16,8 @@ use std::ffi::OsString;
 
 use cib_model::{Document, Element, schema};
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use cluster_cli::source;
+use cluster_cli::source::{Failure, Source};
 use cluster_client::edit::{self, Edit};
 use policy_engine::report::inventory;
 use policy_engine::report::monitor::{Monitored, PrimitiveLine, monitor};
@@ -25,8 +27,6 @@ use super::command_line::{flag, given, last_given, long_flag, long_value, text, 
 use super::options::{self, Listing};
 use super::output::Output;
 use super::{command_line, exit};
-use crate::source;
-use crate::source::{Failure, Source};
 
 /// Commands; the last one given counts.
 const COMMANDS: [&str; 39] = [

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cib_model::operation::Operation;
 use cib_model::{Document, Element, Score};
 use clap::ArgMatches;
+use cluster_cli::source;
 use cluster_client::edit::Edit;
 use cluster_client::edit::resource::{self, Ambiguous, Settings, Targets};
 use policy_engine::report::relations::{Relations, relations};
@@ -14,7 +15,6 @@ use super::{Work, changes, failed, refused};
 use crate::pacemaker::command_line::{given, last_given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::{Output, escape};
-use crate::source;
 
 const META: &str = "meta_attributes";
 const UTILIZATION: &str = "utilization";

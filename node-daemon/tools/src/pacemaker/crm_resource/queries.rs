@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use cib_model::{Document, Element};
 use cib_text::without_number;
 use clap::ArgMatches;
+use cluster_cli::source;
 use cluster_client::leaves;
 use cluster_configuration::dialect;
 use policy_engine::report::digests::digests;
@@ -20,7 +21,6 @@ use super::{Work, failed, refused};
 use crate::pacemaker::command_line::text;
 use crate::pacemaker::exit;
 use crate::pacemaker::output::{Output, escape};
-use crate::source;
 
 /// The primitives that are a resource or in it, and whether they are active.
 pub fn primitives<'w>(work: &'w Work, name: &str) -> Vec<&'w PrimitiveStatus> {

@@ -11,6 +11,8 @@ use cib_text::without_number;
 use clap::ArgMatches;
 use cluster_admin::pipeline;
 use cluster_admin::pipeline::Error;
+use cluster_cli::source;
+use cluster_cli::source::Failure;
 use cluster_client::Place;
 use cluster_client::edit::resource::Settings;
 use policy_engine::Options;
@@ -23,8 +25,6 @@ use super::{Work, failed, leaves, queries};
 use crate::pacemaker::command_line::{given, text};
 use crate::pacemaker::exit;
 use crate::pacemaker::output::Output;
-use crate::source;
-use crate::source::Failure;
 
 /// How long stopping and starting may take together, if nothing else is said, besides what operations may
 /// take.
@@ -192,7 +192,8 @@ fn restart_instance(
         confirm: &|| true,
         is_cancelled: &|| interrupt.has_arrived(),
     };
-    let Err(error) = crate::commands::resource::restart(clone, Some(node), &options, &mut |_| {})
+    let Err(error) =
+        cluster_cli::commands::resource::restart(clone, Some(node), &options, &mut |_| {})
     else {
         return Ok(());
     };

@@ -2,13 +2,13 @@
 
 use cib_model::settings::ClusterOption;
 use cib_model::{Document, Element, ElementId};
+use cluster_cli::source;
 use policy_engine::Options;
 use policy_engine::report::snapshot::PrimitiveStatus;
 
 use super::{Work, queries};
 use crate::pacemaker::output::Output;
 use crate::pacemaker::{cluster_option, exit};
-use crate::source;
 
 /// What keeps a resource from running or from being promoted, as configured.
 #[derive(Debug, Default)]

@@ -136,7 +136,7 @@ fn tell(option: &Described, present: Option<&str>, out: &mut Output) {
 
 /// Whether this is the name of a Pacemaker daemon for which only `metadata` is implemented.
 pub fn is_daemon(name: &str) -> bool {
-    daemons().any(|daemon| daemon == name)
+    DAEMONS.iter().any(|(known, ..)| *known == name)
 }
 
 /// The names of the Pacemaker daemons that have metadata.

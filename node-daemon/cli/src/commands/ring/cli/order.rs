@@ -14,31 +14,31 @@ const PERSISTENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Expected votes, from 1.
-pub(crate) fn expected_votes(text: &str) -> Result<u32, String> {
+pub fn expected_votes(text: &str) -> Result<u32, String> {
     let wrong = "New expected votes value was not valid, try a positive number";
     text.parse().ok().filter(|votes| *votes > 0).ok_or_else(|| wrong.to_owned())
 }
 
 /// Votes of a node, from 0.
-pub(crate) fn votes(text: &str) -> Result<u32, String> {
+pub fn votes(text: &str) -> Result<u32, String> {
     let wrong = "New votes value was not valid, try a positive number or zero";
     text.parse().map_err(|_| wrong.to_owned())
 }
 
 /// A node by name or id; 0 is nobody.
-pub(crate) fn node(text: &str) -> Result<String, String> {
+pub fn node(text: &str) -> Result<String, String> {
     let wrong = "The nodeid was not valid, try a positive number";
     (text.parse() != Ok(0u32)).then(|| text.to_owned()).ok_or_else(|| wrong.to_owned())
 }
 
 /// A node by its id alone.
-pub(crate) fn number_of_node(text: &str) -> Result<u32, String> {
+pub fn number_of_node(text: &str) -> Result<u32, String> {
     let wrong = "The nodeid was not valid, try a positive number";
     text.parse().ok().filter(|id| *id > 0).ok_or_else(|| wrong.to_owned())
 }
 
-/// [`carry_out`] for corosync's tools. Returns the exit status.
-pub(crate) fn run(state: &Path, order: &Order) -> u8 {
+/// Changes votes or shuts the node down, for corosync's tools. Returns the exit status.
+pub fn run(state: &Path, order: &Order) -> u8 {
     carry_out(state, order).inspect_err(|reason| eprintln!("{reason}")).map_or(FAILURE, |()| 0)
 }
 
@@ -56,7 +56,7 @@ pub(super) fn carry_out(state: &Path, order: &Order) -> Result<(), String> {
 }
 
 /// The answer. If there is none, the error is printed.
-pub(crate) fn ask(state: &Path, order: &Order) -> Option<Answer> {
+pub fn ask(state: &Path, order: &Order) -> Option<Answer> {
     let program = cluster_configuration::program::name();
     persistently(state, order).inspect_err(|error| eprintln!("{program} ring: {error}")).ok()
 }

@@ -50,7 +50,7 @@ pub(crate) fn run(shell: &[&str], line: &str, input: &[u8]) -> Result<Vec<u8>, E
 }
 
 /// A text as one word of a shell.
-pub(crate) fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     // Only a NUL cannot be quoted, and `Command` rejects that.
     shlex::Quoter::new().allow_nul(true).quote(text).unwrap_or_default().into_owned()
 }

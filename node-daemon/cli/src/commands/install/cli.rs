@@ -181,7 +181,9 @@ mod tests {
     fn every_document_has_a_path_of_its_own_and_the_mark() {
         let program = Command::new("node-daemon").subcommand(Command::new("run"));
         let documents =
-            commands(program, crate::commands::links(), Path::new("/")).unwrap().documents;
+            commands(program, cluster_tools::internal::links(), Vec::new(), Path::new("/"))
+                .unwrap()
+                .documents;
         let mut texts = std::collections::BTreeMap::new();
         for (path, text) in documents.values().flatten() {
             let text = String::from_utf8_lossy(text);

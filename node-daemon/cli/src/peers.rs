@@ -18,7 +18,7 @@ pub struct Unreachable {
 }
 
 /// The name of this node, and those of the other nodes that the controller or messaging knows.
-pub(crate) fn list(state: &Path, client: &str) -> Result<(String, Vec<String>), ClientError> {
+pub fn list(state: &Path, client: &str) -> Result<(String, Vec<String>), ClientError> {
     let known =
         Controller::connect(&Place::from_environment(), client).and_then(|mut controller| {
             let all =
@@ -45,7 +45,7 @@ pub(crate) fn list(state: &Path, client: &str) -> Result<(String, Vec<String>), 
 }
 
 /// Runs a command line at `destination` with `rsh`, or else with ssh.
-pub(crate) fn run(
+pub fn run(
     rsh: Option<&str>,
     destination: &str,
     line: &str,
@@ -60,7 +60,7 @@ pub(crate) fn run(
 }
 
 /// Adds a file that only root may read.
-pub(crate) fn append(
+pub fn append(
     archive: &mut tar::Builder<impl std::io::Write>,
     path: &Path,
     content: &[u8],

@@ -3,33 +3,33 @@
 //! The work takes options and a callback for its `Event`s, and returns a result or its `Error`. It does not print,
 //! prompt or exit.
 
-pub mod adopt;
-pub mod agent;
-pub mod alert;
-pub mod arbiter;
+pub(crate) mod adopt;
+pub(crate) mod agent;
+pub(crate) mod alert;
+pub(crate) mod arbiter;
 pub mod check;
-pub mod claims;
-pub mod cluster;
-pub mod demo;
-pub mod drill;
-pub mod force_start;
-pub mod init;
-pub mod install;
-pub mod join;
-pub mod keygen;
-pub mod maintenance;
-pub mod node;
-pub mod page;
+pub(crate) mod claims;
+pub(crate) mod cluster;
+pub(crate) mod demo;
+pub(crate) mod drill;
+pub(crate) mod force_start;
+pub(crate) mod init;
+pub(crate) mod install;
+pub(crate) mod join;
+pub(crate) mod keygen;
+pub(crate) mod maintenance;
+pub(crate) mod node;
+pub(crate) mod page;
 pub mod report;
 pub mod resource;
 pub mod ring;
-pub mod roll;
-pub mod rollback;
-pub mod self_healing;
+pub(crate) mod roll;
+pub(crate) mod rollback;
+pub(crate) mod self_healing;
 pub mod status;
-pub mod token;
-pub mod watchdog;
-pub mod why;
+pub(crate) mod token;
+pub(crate) mod watchdog;
+pub(crate) mod why;
 
 use std::ffi::OsString;
 use std::fmt::Display;
