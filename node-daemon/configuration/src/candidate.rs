@@ -6,7 +6,9 @@ use std::time::Duration;
 use cluster_ipc::control::admin::Answer;
 use cpg::driver::DriverConfiguration;
 use cpg::security::Key;
-use quorum::device::net::{Credentials, NetSettings, TlsMode};
+#[cfg(feature = "arbiter")]
+pub use quorum::device::net::Credentials;
+use quorum::device::net::{NetSettings, TlsMode};
 use quorum::options::{NodeVotes, Section, Settings};
 
 use crate::staged::Staged;
@@ -28,6 +30,23 @@ const LOCAL_KEYS: [&str; 10] = [
     "quorum.device.net.tls_file",
     "quorum.votes",
 ];
+
+/// Without the feature, [`NodeSettings::device`] refuses a quorum device, so there are no credentials.
+#[cfg(not(feature = "arbiter"))]
+#[derive(Debug, Clone, PartialEq)]
+pub enum Credentials {}
+
+#[cfg(not(feature = "arbiter"))]
+#[expect(missing_docs, reason = "they are those of `quorum`")]
+impl Credentials {
+    pub fn of(_: &NetSettings) -> Result<Option<Credentials>, std::convert::Infallible> {
+        Ok(None)
+    }
+
+    pub fn need_conversion(_: &NetSettings) -> bool {
+        false
+    }
+}
 
 /// The quorum device's settings with its certificate.
 #[derive(Debug, Clone, PartialEq)]
@@ -244,7 +263,7 @@ impl Device {
 
 impl NodeSettings {
     /// The quorum device's certificate and key; `None` with `tls: off`.
-    #[expect(
+    #[allow(
         clippy::disallowed_methods,
         reason = "for an NSS database, only commands and the threads of a reload call it"
     )]

@@ -396,7 +396,7 @@ impl NodeSettings {
     /// The quorum device, if the given quorum settings include one.
     ///
     /// # Errors
-    /// When the device's configuration is invalid.
+    /// When the device's configuration is invalid, or the feature `arbiter` is off.
     pub fn device(
         &self,
         section: &Section,
@@ -404,8 +404,14 @@ impl NodeSettings {
         settings: &Settings,
     ) -> Result<Option<NetSettings>, SettingsError> {
         let cluster = self.cluster.cluster_name.as_deref();
-        NetSettings::read(section, settings, nodes, cluster)
-            .map_err(|error| self.wrong(error.key(), &error))
+        let device = NetSettings::read(section, settings, nodes, cluster)
+            .map_err(|error| self.wrong(error.key(), &error))?;
+        if device.is_some() && cfg!(not(feature = "arbiter")) {
+            let cause =
+                "an arbiter needs the feature `arbiter` of cluster-node, which this program lacks";
+            return Err(self.wrong(Some("model"), &cause));
+        }
+        Ok(device)
     }
 
     /// The settings for the ring, its links and sockets. The ring's state is persisted in `state_directory`.

@@ -93,6 +93,7 @@ impl Builder {
 
     /// Uses the arbiter on this host, whose vote decides between the halves of a split cluster. `credentials` is a PEM
     /// file with the cluster's certificate, its key and the arbiter's authority, which only its owner may read.
+    /// Without [the feature](crate#features) `arbiter`, [`start`](Builder::start) refuses it.
     pub fn arbiter(mut self, host: &str, credentials: impl Into<PathBuf>) -> Builder {
         let (host, tls_file) = (host.to_owned(), Some(credentials.into()));
         self.settings.ring.arbiter = Some(Device { host, port: None, algorithm: None, tls_file });

@@ -14,6 +14,7 @@ use cluster_infrastructure::Environment;
 use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy};
 use cluster_types::log;
 
+use crate::features::Features;
 use crate::lifecycle::Shared;
 use crate::{Error, Event};
 
@@ -38,6 +39,7 @@ pub(crate) fn parse(text: &[u8]) -> Result<Policy, Error> {
     let policy = Policy::parse(text).map_err(Error::policy)?;
     // Finds invalid references, which a plan would find only once the cluster has formed.
     policy.check_offline().map_err(Error::policy)?;
+    Features::BUILT.check(&policy.to_cib().map_err(Error::policy)?)?;
     Ok(policy)
 }
 

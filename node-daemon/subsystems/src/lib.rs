@@ -26,6 +26,7 @@ pub mod executor;
 
 pub mod fencer;
 
+#[cfg(feature = "remote")]
 pub mod remote_node;
 
 pub mod messaging;

@@ -5,7 +5,6 @@
 //! `understudy arbiter` or `corosync-qnetd` (feature `net`).
 
 mod arbiter;
-#[cfg(feature = "net")]
 pub mod net;
 
 use std::sync::{Arc, Mutex, PoisonError};

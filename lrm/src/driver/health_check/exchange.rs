@@ -16,6 +16,7 @@ const DRAIN: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub(super) struct Exchange {
     stream: TcpStream,
+    #[cfg(feature = "https")]
     tls: Option<Box<rustls::ClientConnection>>,
     /// The addresses to try if this connection fails, and the error of an earlier one. `None` once it is established.
     connecting: Option<(std::vec::IntoIter<SocketAddr>, Option<io::Error>)>,
@@ -68,6 +69,9 @@ fn connect(
 
 impl Exchange {
     pub(super) fn open(target: &Target, addresses: Vec<SocketAddr>) -> io::Result<Exchange> {
+        if target.has_tls && cfg!(not(feature = "https")) {
+            return Err(io::Error::other("this program was built without the feature `https`"));
+        }
         let (mut addresses, mut error) = (addresses.into_iter(), None);
         let stream = connect(&mut addresses, &mut error)?;
         let unsent = target.path.as_ref().map(|path| {
@@ -76,10 +80,12 @@ impl Exchange {
             )
             .into_bytes()
         });
+        #[cfg(feature = "https")]
         let tls =
             target.has_tls.then(|| super::tls::client(&target.host)).transpose()?.map(Box::new);
         Ok(Exchange {
             stream,
+            #[cfg(feature = "https")]
             tls,
             connecting: Some((addresses, error)),
             unsent,
@@ -103,15 +109,27 @@ impl Exchange {
     /// Waits for the socket. Returns false if the deadline has passed.
     fn sleep(&self, deadline: Instant) -> bool {
         let left = deadline.saturating_duration_since(Instant::now());
-        let is_reading = self.connecting.is_none()
-            && match &self.tls {
-                Some(tls) => !tls.wants_write(),
-                None => self.unsent.as_ref().is_some_and(Vec::is_empty),
-            };
+        let is_reading = self.connecting.is_none() && !self.wants_write();
         let interest = if is_reading { PollFlags::IN } else { PollFlags::OUT };
         // The caller tries again after an interruption.
         let _ = poll(&mut [PollFd::new(&self.stream, interest)], left.try_into().ok().as_ref());
         !left.is_zero()
+    }
+
+    fn wants_write(&self) -> bool {
+        #[cfg(feature = "https")]
+        if let Some(tls) = &self.tls {
+            return tls.wants_write();
+        }
+        !self.unsent.as_ref().is_some_and(Vec::is_empty)
+    }
+
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        #[cfg(feature = "https")]
+        if let Some(tls) = &mut self.tls {
+            return rustls::Stream::new(&mut **tls, &mut self.stream).read(buffer);
+        }
+        self.stream.read(buffer)
     }
 
     fn advance(&mut self) -> io::Result<()> {
@@ -125,19 +143,18 @@ impl Exchange {
             }
         }
         let Some(unsent) = &mut self.unsent else { return Ok(()) };
+        #[cfg(feature = "https")]
+        if let Some(tls) = &mut self.tls {
+            // This only buffers; reading sends it.
+            tls.writer().write_all(&std::mem::take(unsent))?;
+        }
         while !unsent.is_empty() {
-            let count = match &mut self.tls {
-                Some(tls) => tls.writer().write(unsent)?,
-                None => self.stream.write(unsent)?,
-            };
+            let count = self.stream.write(unsent)?;
             unsent.drain(..count);
         }
         let mut buffer = [0; 4096];
         let status = loop {
-            let count = match &mut self.tls {
-                Some(tls) => rustls::Stream::new(&mut **tls, &mut self.stream).read(&mut buffer)?,
-                None => self.stream.read(&mut buffer)?,
-            };
+            let count = self.read(&mut buffer)?;
             self.received.extend(&buffer[..count]);
             match final_status(&self.received)? {
                 Some(status) => break status,

@@ -4,6 +4,7 @@ mod command;
 mod exchange;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "https")]
 mod tls;
 
 use std::io::{self, ErrorKind};

@@ -129,7 +129,8 @@ fn unsafe_options(cib: &Document, findings: &mut Findings) {
     }
 }
 
-fn needs_remote_key(element: Element<'_>) -> bool {
+/// Whether this element of a configuration makes a remote node, a guest node or a bundle's node.
+pub fn needs_remote_key(element: Element<'_>) -> bool {
     let has = |name, value| element.attribute(name) == Some(value);
     match element.name() {
         "primitive" => has("provider", "pacemaker") && has("type", "remote"),

@@ -10,6 +10,7 @@ mod files;
 mod network;
 mod ports;
 mod quorum;
+#[cfg(feature = "remote")]
 mod remote_key;
 mod services;
 mod unit_files;
@@ -18,7 +19,7 @@ mod watchdog;
 
 pub use self::quorum::quorum_warnings;
 pub use agents::agent_warnings;
-pub use cib::unsupported;
+pub use cib::{needs_remote_key, unsupported};
 pub use cluster_configuration::environment::Environment;
 pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;
@@ -100,6 +101,7 @@ fn check_host(node: &NodeSettings, environment: &Environment, built_in: &[&str])
     quorum::check(node, &mut findings);
     variables::check(environment, variables::Daemon::Cluster, &mut findings);
     files::check(node, &mut findings);
+    #[cfg(feature = "remote")]
     remote_key::check(environment, &mut findings);
     cib::check(node, environment, built_in, &mut findings);
     findings

@@ -3,8 +3,9 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use cluster_configuration::candidate::Credentials;
 use cluster_configuration::{NodeSettings, SettingsError};
-use quorum::device::net::{Credentials, NetAlgorithm, NetSettings, TlsMode};
+use quorum::device::net::{NetAlgorithm, NetSettings, TlsMode};
 use quorum::notice::Notice;
 use quorum::options::{NodeVotes, Section, Settings, TieBreaker};
 use quorum::votes::majority;
@@ -217,7 +218,7 @@ fn check_device(node: &NodeSettings, device: &NetSettings, findings: &mut Findin
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "arbiter"))]
 mod tests {
     use cluster_configuration::settings::{LogSettings, Places};
 

@@ -18,7 +18,7 @@ use cluster_policy::time::LOCAL;
 use cluster_subsystems::attributes::Attributes;
 use cluster_subsystems::cib::{BackgroundStore, CibFiles, CibManager};
 use cluster_subsystems::clients::Server;
-use cluster_subsystems::executor::{ExecutorSubsystem, NetworkLinks, RealExecutor};
+use cluster_subsystems::executor::{ExecutorSubsystem, RealExecutor};
 use cluster_subsystems::fencer::{BootMark, FencerSubsystem, RealAgents, WatchdogCheck};
 use cluster_subsystems::scheduler::Scheduler;
 use cluster_subsystems::scheduler::inputs::InputFiles;
@@ -26,7 +26,6 @@ use cluster_subsystems::transport::make_private;
 use cluster_types::log;
 use fencing::process::{ProcessDriver, SecretStore};
 use lrm::driver::{AgentPaths, DriverConfig};
-use lrm::remote::KEY_FILE;
 use mio::event::Event;
 use mio::unix::SourceFd;
 use mio::{Interest, Registry, Token};
@@ -189,10 +188,17 @@ pub(crate) fn run_with(
             // Programs that spoke with an executor before this one are to connect anew.
             let (from, to) = (Address { node: me, subsystem }, Target::Here(SubsystemId::Clients));
             outbox.post(Envelope { from, to, body: RelayAnswer::Began.into() });
-            let key = variable("PCMK_authkey_location").unwrap_or_else(|| KEY_FILE.to_owned());
-            let ciphers = variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
-            let links = NetworkLinks::new(name, key.into(), &ciphers);
-            let executor = |local| ExecutorSubsystem::new(name, local).with_links(Box::new(links));
+            let executor = |local| ExecutorSubsystem::new(name, local);
+            #[cfg(feature = "remote")]
+            let executor = |local| {
+                let key = variable("PCMK_authkey_location");
+                let key = key.as_deref().unwrap_or(lrm::remote::KEY_FILE);
+                let ciphers =
+                    variable("PCMK_tls_priorities").unwrap_or_else(|| "NORMAL".to_owned());
+                let links =
+                    cluster_subsystems::executor::NetworkLinks::new(name, key.into(), &ciphers);
+                executor(local).with_links(Box::new(links))
+            };
             match program {
                 None => inside.run(
                     me,

@@ -134,7 +134,7 @@ impl Links for NoLinks {
     }
 
     fn poll_event(&mut self) -> Option<(String, LinkEvent)> {
-        let reason = "this node connects to no Pacemaker Remote nodes".to_owned();
+        let reason = "this program lacks the feature `remote` of cluster-node".to_owned();
         self.0.pop().map(|node| (node, LinkEvent::Failed { reason, is_final: true }))
     }
 

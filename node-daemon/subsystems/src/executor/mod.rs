@@ -10,6 +10,7 @@ mod links;
 mod local;
 mod memory;
 mod metadata;
+#[cfg(feature = "remote")]
 mod network;
 mod programs;
 mod proxied_clients;
@@ -18,6 +19,7 @@ mod slow;
 
 pub use links::{LinkEvent, LinkOrder, Links, NoLinks};
 pub use local::{LocalExecutor, RealExecutor};
+#[cfg(feature = "remote")]
 pub use network::NetworkLinks;
 pub(crate) use programs::relay_answer;
 

@@ -446,19 +446,5 @@ impl Messaging {
     }
 }
 
-impl cluster_ipc::control::report::Source for Messaging {
-    fn votes(&self) -> &Votes {
-        &self.votes
-    }
-
-    fn name_of(&self, id: u32) -> String {
-        Messaging::name_of(self, id)
-    }
-
-    fn joins(&self) -> BTreeMap<u32, u32> {
-        self.joins.iter().map(|(node, count)| (node.get(), *count)).collect()
-    }
-}
-
 #[cfg(test)]
 mod tests;

@@ -137,7 +137,7 @@ fn nodes(report: &RingReport) -> String {
                 out,
                 "   LINK: {} udp ({from}->{to}) enabled{connected} mtu: {}",
                 path.link,
-                path.data_mtu()
+                cpg::link::data_mtu(path.mtu as usize)
             );
         }
         out.push('\n');

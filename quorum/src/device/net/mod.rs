@@ -10,28 +10,44 @@
 //!
 //! The heuristics ([`Checks`]) run on membership changes, on connecting, and periodically with `mode: on`. The arbiter
 //! prefers partitions whose nodes pass them.
+//!
+//! Without the feature `net`, only the settings are here.
+#![cfg_attr(not(feature = "net"), allow(dead_code, rustdoc::broken_intra_doc_links))]
 
+mod heuristics;
+mod settings;
+
+pub use heuristics::{CheckCommand, Checks};
+pub use settings::{IpVersion, NetAlgorithm, NetError, NetSettings, PORT, TLS_FILE, TlsMode};
+
+#[cfg(feature = "net")]
 mod client;
+#[cfg(feature = "net")]
 mod commands;
+#[cfg(feature = "net")]
 #[doc(hidden)]
 pub mod der;
+#[cfg(feature = "net")]
 mod driver;
+#[cfg(feature = "net")]
 mod embedded;
-mod heuristics;
+#[cfg(feature = "net")]
 mod message;
+#[cfg(feature = "net")]
 mod nss;
+#[cfg(feature = "net")]
 #[doc(hidden)]
 pub mod server;
-mod settings;
+#[cfg(feature = "net")]
 mod socket;
+#[cfg(feature = "net")]
 mod tls;
 
-pub use client::{Client, DEVICE_NAME, Input, NetNotice, Output, Problem};
-pub use driver::{NetDevice, NetDeviceError, Wake};
-pub use embedded::EmbeddedDevice;
-pub use heuristics::{CheckCommand, Checks};
-pub use message::{
-    Complaint, HEADER, ListKind, MAX_LENGTH, Malformed, Message, Stream, Tls, Verdict,
+#[cfg(feature = "net")]
+pub use {
+    client::{Client, DEVICE_NAME, Input, NetNotice, Output, Problem},
+    driver::{NetDevice, NetDeviceError, Wake},
+    embedded::EmbeddedDevice,
+    message::{Complaint, HEADER, ListKind, MAX_LENGTH, Malformed, Message, Stream, Tls, Verdict},
+    tls::{Credentials, TlsError},
 };
-pub use settings::{IpVersion, NetAlgorithm, NetError, NetSettings, PORT, TlsMode};
-pub use tls::{Credentials, TLS_FILE, TlsError};

@@ -7,8 +7,9 @@ use crate::id::NodeId;
 use crate::options::{NodeVotes, Section, Settings, TieBreaker};
 
 use super::heuristics::{CheckKeys, Checks};
-use super::tls::TLS_FILE;
 
+/// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
+pub const TLS_FILE: &str = "/etc/corosync/qdevice/net/qdevice-net-node.pem";
 /// Port of the arbiter daemon.
 pub const PORT: u16 = 5403;
 /// The arbiter's default bounds of the heartbeat interval.

@@ -24,10 +24,8 @@ use rustls::{
 use super::der::common_name;
 use super::nss;
 use super::server::{NATIVE_PROTOCOL, SERVER_NAME};
-use super::settings::{NetSettings, TlsMode};
+use super::settings::{NetSettings, TLS_FILE, TlsMode};
 
-/// The default of `net.tls_file`: the NSS database `nssdb` beside this path, or else this PEM file.
-pub const TLS_FILE: &str = "/etc/corosync/qdevice/net/qdevice-net-node.pem";
 /// Where corosync's tools and `pcs` keep the certificate.
 const NSS_DIRECTORY: &str = "/etc/corosync/qdevice/net/nssdb";
 /// The longest PEM file that is read, in bytes.

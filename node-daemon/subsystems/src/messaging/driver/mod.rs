@@ -10,6 +10,7 @@ mod events;
 pub mod health;
 pub mod logging;
 mod reload;
+mod report;
 mod resolver;
 mod ring_floor;
 mod ring_time;
@@ -360,11 +361,12 @@ impl RingLoop {
 
     fn report(&self, date: &str) -> RingReport {
         let now = self.driver.now();
-        RingReport::of(&self.messaging, self.driver.endpoint(), now, date)
-            .with_misses(self.driver.schedule_misses())
-            .with_configuration(self.running.node.cluster(), self.running.node.map())
-            .with_names(&self.messaging)
-            .with_keys(self.own_keys.iter())
+        let mut ring = report::snapshot(&self.messaging, self.driver.endpoint(), now, date);
+        report::add_misses(&mut ring, self.driver.schedule_misses());
+        report::add_configuration(&mut ring, self.running.node.cluster(), self.running.node.map());
+        report::add_names(&mut ring, &self.messaging);
+        report::add_keys(&mut ring, self.own_keys.iter());
+        ring
     }
 
     /// Kills hung subsystems. False if one is a thread of this process.

@@ -46,7 +46,7 @@ pub(super) fn nodes(report: &RingReport) -> Vec<NodeLinks> {
         let link = |link: &crate::messaging::LinkReport| Link {
             number: link.link,
             connected: link.connected,
-            mtu: u32::try_from(link.data_mtu()).unwrap_or(u32::MAX),
+            mtu: u32::try_from(cpg::link::data_mtu(link.mtu as usize)).unwrap_or(u32::MAX),
             own: own_address(link.link),
             other: address(node, link.link),
         };
