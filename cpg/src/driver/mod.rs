@@ -68,7 +68,6 @@ use interfaces::LocalEnds;
 use mio::{Events, Poll, Registry, Token};
 use numbers::Numbers;
 use outbound::Outbound;
-use ring::rand::{SecureRandom, SystemRandom};
 use socket::LinkSocket;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
@@ -513,7 +512,7 @@ mod tests;
 
 fn random_bytes<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
-    let filled = SystemRandom::new().fill(&mut bytes);
+    let filled = getrandom::fill(&mut bytes);
     filled
         .map(|()| bytes)
         .map_err(|_| io::Error::other("failed to get random numbers from the operating system"))

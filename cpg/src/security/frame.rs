@@ -3,8 +3,8 @@
 
 use super::key::{Key, KeyId, Keyring, SLOTS};
 use crate::identity::NodeId;
+use aws_lc_rs::aead::{Aad, LessSafeKey, Nonce};
 use bytes::{BufMut, BytesMut};
-use ring::aead::{Aad, LessSafeKey, Nonce};
 
 const MAGIC: u16 = 0xc9d7;
 const VERSION: u8 = 1;

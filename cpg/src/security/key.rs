@@ -1,7 +1,7 @@
 //! Shared keys, and the keyring that allows rotating them without downtime.
 
-use ring::aead::{self, LessSafeKey, UnboundKey};
-use ring::hkdf;
+use aws_lc_rs::aead::{self, LessSafeKey, UnboundKey};
+use aws_lc_rs::hkdf;
 use std::fmt;
 
 /// Shortest and longest shared key, in bytes.

@@ -6,18 +6,12 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
 
 use crate::calls::{Call, Here};
 
 const PATTERN: &str = "Noise_N_25519_ChaChaPoly_SHA256";
 /// Noise's limit for a message.
 const MAX_MESSAGE: usize = 65535;
-
-fn noise<'k>() -> Result<snow::Builder<'k>, snow::Error> {
-    let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
-    Ok(snow::Builder::with_resolver(PATTERN.parse()?, Box::new(resolver)))
-}
 
 fn private_key_file(here: &Here) -> PathBuf {
     here.state.join("ring/rotation")
@@ -33,7 +27,9 @@ impl Call for Recipient {
     type Error = io::Error;
 
     fn answer(self, here: &Here) -> io::Result<Vec<u8>> {
-        let pair = noise().and_then(|it| it.generate_keypair()).map_err(io::Error::other)?;
+        let pair = cluster_noise::builder(PATTERN)
+            .and_then(|it| it.generate_keypair())
+            .map_err(io::Error::other)?;
         crate::files::write(&private_key_file(here), &pair.private, 0o600)?;
         Ok(pair.public)
     }
@@ -42,7 +38,7 @@ impl Call for Recipient {
 pub fn seal(secret: &[u8], recipient: &[u8]) -> io::Result<Vec<u8>> {
     let mut message = vec![0; MAX_MESSAGE];
     let mut write = || {
-        noise()?
+        cluster_noise::builder(PATTERN)?
             .remote_public_key(recipient)?
             .build_initiator()?
             .write_message(secret, &mut message)
@@ -56,7 +52,10 @@ pub fn open(message: &[u8], here: &Here) -> io::Result<Vec<u8>> {
     fs::remove_file(private_key_file(here))?;
     let mut secret = vec![0; MAX_MESSAGE];
     let mut read = || {
-        noise()?.local_private_key(&private)?.build_responder()?.read_message(message, &mut secret)
+        cluster_noise::builder(PATTERN)?
+            .local_private_key(&private)?
+            .build_responder()?
+            .read_message(message, &mut secret)
     };
     let length =
         read().map_err(|_| io::Error::other("another change of the key is in progress"))?;

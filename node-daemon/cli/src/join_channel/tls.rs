@@ -93,7 +93,7 @@ pub(crate) fn is_wrong_key(error: &io::Error) -> bool {
 }
 
 fn hash(public_key: &[u8]) -> KeyHash {
-    let digest = ring::digest::digest(&ring::digest::SHA256, public_key);
+    let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, public_key);
     std::array::from_fn(|at| digest.as_ref()[at])
 }
 

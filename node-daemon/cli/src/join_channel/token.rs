@@ -6,8 +6,8 @@ use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fmt, io};
 
+use aws_lc_rs::hmac;
 use data_encoding::BASE32_NOPAD;
-use ring::hmac;
 
 use crate::join_channel::tls;
 
@@ -50,7 +50,7 @@ pub enum TokenError {
 
 pub(crate) fn random<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
-    let filled = ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes);
+    let filled = getrandom::fill(&mut bytes);
     filled.map(|()| bytes).map_err(|_| io::Error::other("no random numbers"))
 }
 

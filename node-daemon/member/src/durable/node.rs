@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ring::rand::SystemRandom;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::background::Snapshots;
@@ -112,8 +111,7 @@ impl<S: StateMachine> Node<S> {
             Origin::State(state) => ((state, None), None),
         };
         let listener = transport::listen(&cluster.listening_addresses(me))?;
-        let seed = ring::rand::generate(&SystemRandom::new())
-            .map(|bytes| u64::from_le_bytes(bytes.expose()))
+        let seed = getrandom::u64()
             .map_err(|_| Error::system(std::io::Error::other("failed to get random numbers")))?;
         let (timeout, compaction) =
             (cluster.timeout(), COMPACTION + seed as usize % (COMPACTION / 2));

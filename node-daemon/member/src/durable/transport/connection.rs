@@ -9,12 +9,11 @@ use std::io::{self, Read, Write};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use aws_lc_rs::hmac;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use cluster_noise::{HandshakeState, TransportState};
 use mio::net::TcpStream;
-use ring::hmac;
 use rustix::net::sockopt::set_socket_linger;
-use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
-use snow::{HandshakeState, TransportState};
 
 use super::MAX_MESSAGE;
 use crate::durable::roster::Instance;
@@ -41,14 +40,16 @@ impl Credentials {
         Credentials { key: derived.as_ref().try_into().expect("SHA-256 has 32 bytes"), me }
     }
 
-    fn handshake(&self, is_initiator: bool) -> Result<HandshakeState, snow::Error> {
-        let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
-        let builder = snow::Builder::with_resolver(PATTERN.parse()?, Box::new(resolver));
-        let builder = builder.prologue(PROLOGUE)?.psk(0, &self.key)?;
+    fn handshake(&self, is_initiator: bool) -> Result<HandshakeState, cluster_noise::Error> {
+        let builder = cluster_noise::builder(PATTERN)?.prologue(PROLOGUE)?.psk(0, &self.key)?;
         if is_initiator { builder.build_initiator() } else { builder.build_responder() }
     }
 
-    fn introduce(&self, noise: &mut HandshakeState, to: &mut BytesMut) -> Result<(), snow::Error> {
+    fn introduce(
+        &self,
+        noise: &mut HandshakeState,
+        to: &mut BytesMut,
+    ) -> Result<(), cluster_noise::Error> {
         let mut message = [0; HANDSHAKE + TAG];
         let length = noise.write_message(&self.me.0.to_be_bytes(), &mut message)?;
         to.put_u16(length as u16);
@@ -113,7 +114,7 @@ impl Connection {
         now: Duration,
     ) -> io::Result<Connection> {
         stream.set_nodelay(true)?;
-        let unusable = |error: snow::Error| io::Error::other(error.to_string());
+        let unusable = |error: cluster_noise::Error| io::Error::other(error.to_string());
         let noise = credentials.handshake(origin != Origin::Accepted).map_err(unusable)?;
         Ok(Connection {
             stream,
