@@ -2,8 +2,6 @@
 
 use std::fmt::{self, Write};
 
-use md5::{Digest, Md5};
-
 use crate::escape::{Place, write_escaped};
 
 /// Names that are never part of a digest, besides all that start with `CRM_meta_`.
@@ -16,14 +14,14 @@ pub const META_TIMEOUT: &str = "CRM_meta_timeout";
 
 /// The MD5 digest of a text or bytes, as 32 lowercase hexadecimal digits.
 pub fn md5_hex(input: impl AsRef<[u8]>) -> String {
-    let mut digester = Digester(Md5::new());
-    digester.0.update(input);
+    let mut digester = Digester(md5::Context::new());
+    digester.0.consume(input);
     digester.finish()
 }
 
 /// The MD5 digest of the text that `write` produces, computed without buffering the text.
 pub fn md5_of_written(write: impl FnOnce(&mut Digester) -> fmt::Result) -> String {
-    let mut digester = Digester(Md5::new());
+    let mut digester = Digester(md5::Context::new());
     write(&mut digester).expect("a digester accepts every text");
     digester.finish()
 }
@@ -60,8 +58,13 @@ fn write_parameters<'a>(
 }
 
 /// Feeds text to MD5 as it is written.
-#[derive(Debug)]
-pub struct Digester(Md5);
+pub struct Digester(md5::Context);
+
+impl fmt::Debug for Digester {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Digester").finish_non_exhaustive()
+    }
+}
 
 impl Digester {
     fn finish(self) -> String {
@@ -77,7 +80,7 @@ impl Digester {
 
 impl Write for Digester {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.0.update(text);
+        self.0.consume(text);
         Ok(())
     }
 }

@@ -2,7 +2,6 @@
 
 mod agents;
 mod commands;
-mod dependencies;
 mod history;
 mod inputs;
 mod layouts;
