@@ -1,4 +1,4 @@
-//! The lists of intended differences and of known faults, from `differences/`.
+//! The list of intended differences, from `differences/`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -9,8 +9,6 @@ use super::facts::parts;
 
 pub static INTENDED: LazyLock<Vec<Entry>> =
     LazyLock::new(|| parse(include_str!("../../differences/intended.txt")).unwrap());
-pub static KNOWN_FAULTS: LazyLock<Vec<Entry>> =
-    LazyLock::new(|| parse(include_str!("../../differences/known-faults.txt")).unwrap());
 
 /// The pattern that replaces each `{NAME}`.
 type Bindings = BTreeMap<String, String>;
@@ -41,13 +39,13 @@ struct Conditions {
     any: Vec<&'static str>,
 }
 
-/// Removes the facts that the lists explain, and returns the entries' names.
+/// Removes the facts that the list explains, and returns the entries' names.
 pub(super) fn explain(facts: &mut Vec<String>, evidence: &[String]) -> BTreeSet<&'static str> {
     let mut names = BTreeSet::new();
     facts.retain(|fact| {
         let explains =
             |entry: &&Entry| entry.rules.iter().any(|rule| rule.explains(fact, evidence));
-        let entry = INTENDED.iter().chain(&*KNOWN_FAULTS).find(explains);
+        let entry = INTENDED.iter().find(explains);
         names.extend(entry.map(|entry| entry.name));
         entry.is_none()
     });

@@ -16,7 +16,7 @@ mod shrink;
 
 pub use compare::{Comparison, Difference, compare};
 pub use generate::generate;
-pub use lists::{Entry, INTENDED, KNOWN_FAULTS};
+pub use lists::{Entry, INTENDED};
 pub use schedulers::disagreements;
 pub use shrink::shrink;
 

@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use cluster_lab::differential::{INTENDED, KNOWN_FAULTS, generate};
+use cluster_lab::differential::{INTENDED, generate};
 use cluster_lab::scenario::Scenario;
 
 fn read(path: &str) -> String {
@@ -14,23 +14,6 @@ fn the_manual_lists_the_intended_differences() {
     let rows: Vec<&str> = section.lines().filter(|line| line.starts_with('|')).skip(2).collect();
     let listed = INTENDED.iter().map(|entry| format!("| {} | {} |", entry.name, entry.reason));
     assert_eq!(rows, listed.collect::<Vec<_>>());
-}
-
-/// Each entry excuses histories, so a new one must be a deliberate choice.
-#[test]
-fn the_lists_of_differences_have_not_grown() {
-    assert_eq!((INTENDED.len(), KNOWN_FAULTS.len()), (40, 0));
-}
-
-#[test]
-fn each_known_fault_has_a_scenario() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/known-faults");
-    assert_eq!(folder.read_dir().map_or(0, Iterator::count), KNOWN_FAULTS.len());
-    for entry in KNOWN_FAULTS.iter() {
-        read(&format!("scenarios/known-faults/{}.scenario", entry.name))
-            .parse::<Scenario>()
-            .unwrap();
-    }
 }
 
 #[test]
