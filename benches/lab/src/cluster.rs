@@ -25,6 +25,8 @@ pub struct Setup {
     /// The content of the CIB's sections of these names.
     pub resources: String,
     pub constraints: String,
+    /// Changes the CIB before the nodes get it.
+    pub edit_cib: fn(String) -> String,
 }
 
 impl Setup {
@@ -39,6 +41,7 @@ impl Setup {
             options,
             resources,
             constraints,
+            edit_cib: |cib| cib,
         }
         // Long enough for a host that runs several clusters and a compiler.
         .corosync("totem.token", 2000)
@@ -95,7 +98,7 @@ impl Setup {
         let node = |number| format!(r#"<node id="{number}" uname="{}"/>"#, node_name(number));
         let nodes: String = (1..=self.nodes).map(node).collect();
         let options = cib::pairs("cib-bootstrap-options", &self.options);
-        cib::document(&options, &nodes, &self.resources, &self.constraints)
+        (self.edit_cib)(cib::document(&options, &nodes, &self.resources, &self.constraints))
     }
 }
 

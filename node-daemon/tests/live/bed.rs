@@ -7,6 +7,12 @@ use cluster_lab::{
     TIMEOUT, cib, node_name, wait_for, wait_until,
 };
 
+/// Nodes of this build, with the defaults of `init`.
+pub fn setup(nodes: usize) -> Setup {
+    let stack = Stack::Understudy(env!("CARGO_BIN_EXE_node-daemon").into());
+    Setup { edit_cib: crate::init_defaults::add_to, ..Setup::new(stack, nodes) }
+}
+
 pub struct Bed {
     pub setup: Setup,
     /// Cluster options.
@@ -19,8 +25,12 @@ pub struct Bed {
 
 impl Bed {
     pub fn of(nodes: usize) -> Bed {
-        let setup = Setup::new(Stack::Understudy(env!("CARGO_BIN_EXE_node-daemon").into()), nodes);
-        Bed { setup, options: vec![("stonith-enabled", "true")], resources: None, devices: None }
+        Bed {
+            setup: setup(nodes),
+            options: vec![("stonith-enabled", "true")],
+            resources: None,
+            devices: None,
+        }
     }
 
     pub fn three() -> Bed {

@@ -1,15 +1,14 @@
 //! The scenarios in `benches/lab/scenarios` and a few random histories, compared with the installed Pacemaker.
 
-use cluster_lab::Stack;
 use cluster_lab::differential::{compare, generate};
-use cluster_lab::scenario::{Player, Scenario};
+use cluster_lab::scenario::Scenario;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_node-daemon");
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../benches/lab/scenarios");
 const STEPS: usize = 15;
 const PACEMAKER_REPLAYS: usize = 2;
 
-fn read(name: &str) -> Scenario {
+pub fn read(name: &str) -> Scenario {
     std::fs::read_to_string(format!("{FOLDER}/{name}.scenario")).unwrap().parse().unwrap()
 }
 
@@ -18,15 +17,6 @@ fn agrees(scenario: &Scenario) {
     let result = compare(scenario, BINARY.as_ref(), PACEMAKER_REPLAYS);
     let is_complete = result.difference.is_none() && !result.ended_early;
     assert!(is_complete && result.errors.is_empty(), "{result}");
-}
-
-/// For what Understudy promises beyond Pacemaker.
-fn holds(scenario: &Scenario) {
-    let mut player = Player::new(scenario, &Stack::Understudy(BINARY.into()));
-    for step in &scenario.steps {
-        let seen = player.step(step);
-        assert!(seen.errors().next().is_none(), "{step}: {seen:#?}");
-    }
 }
 
 macro_rules! tests {
@@ -42,20 +32,13 @@ macro_rules! tests {
 tests! {
     agent_change: agrees(&read("agent-change")),
     agent_change_remote: agrees(&read("agent-change-remote")),
-    agent_change_beside_maintenance: holds(&read("agent-change-beside-maintenance")),
-    agent_change_frozen: holds(&read("agent-change-frozen")),
-    agent_change_restart: holds(&read("agent-change-restart")),
     cleanup: agrees(&read("cleanup")),
     crm_resource: agrees(&read("crm-resource")),
     failover: agrees(&read("failover")),
     fenced_before_quorum: agrees(&read("fenced-before-quorum")),
     maintenance_after_migration: agrees(&read("maintenance-after-migration")),
-    nameless: holds(&read("nameless")),
-    notify_remote: holds(&read("notify-remote")),
-    overtaking: holds(&read("overtaking")),
     promotion: agrees(&read("promotion")),
     slow_start: agrees(&read("slow-start")),
-    unblock: holds(&read("unblock")),
     unique_to_anonymous: agrees(&read("unique-to-anonymous")),
     seed_13: agrees(&generate(13, STEPS)),
     seed_14: agrees(&generate(14, STEPS)),

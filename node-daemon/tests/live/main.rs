@@ -9,8 +9,11 @@ mod daily;
 mod differential;
 mod directed;
 mod embedded;
+#[path = "../shared/init_defaults.rs"]
+mod init_defaults;
 mod machines;
 mod order;
 mod postgresql;
 mod predictions;
 mod scenarios;
+mod scripted;

@@ -27,7 +27,10 @@ fn start_pacemaker(lab: &Lab, more_resources: &str) {
     let machines = lab.machines();
     let (nodes, remotes) = machines.split_at(2);
     let file = setup::encrypted_ring(nodes).set("quorum.two_node", 1);
-    setup::configure(&machines, &file.unset("nodelist.node#1.name").unset("nodelist.node#2.name"));
+    setup::configure_as_pacemaker(
+        &machines,
+        &file.unset("nodelist.node#1.name").unset("nodelist.node#2.name"),
+    );
     lab.start_ssh();
     run_on_all(remotes, &format!("systemd-run -p Restart=always {UNPACKED}/pacemaker-remoted"));
     run_on_all(nodes, "systemctl start corosync pacemaker");
@@ -146,7 +149,7 @@ fn sbd_still_fences_and_dlm_is_refused() {
 fn release_refuses_or_converts_what_pacemaker_lacks() {
     let (_lab, nodes) = setup::boot(["n1"]);
     setup::install_binary(&nodes);
-    setup::configure(&nodes, &setup::encrypted_ring(&nodes));
+    setup::configure_as_pacemaker(&nodes, &setup::encrypted_ring(&nodes));
     let [node] = &nodes;
     node.write(
         "/etc/systemd/system/app.service",

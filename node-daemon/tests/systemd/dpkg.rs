@@ -27,7 +27,7 @@ const UNTIL_COPIED: &str =
 /// A stopped Pacemaker node.
 fn host() -> (Lab, Machine) {
     let (lab, nodes) = setup::boot(["n1"]);
-    setup::configure(&nodes, &setup::encrypted_ring(&nodes));
+    setup::configure_as_pacemaker(&nodes, &setup::encrypted_ring(&nodes));
     setup::provide_package(&lab);
     let [node] = nodes;
     (lab, node)

@@ -236,7 +236,7 @@ fn a_restart_is_no_failure_and_a_shutdown_moves_units_in_any_order() {
         ("echo.socket", "[Socket]\nListenStream=7000\nAccept=yes\n".into()),
         ("echo@.service", "[Service]\nExecStart=/bin/sleep 4343\n".into()),
     ]);
-    n1.run("systemctl enable suite; understudy self-healing on");
+    n1.run("systemctl enable suite");
     load(
         &n1,
         &format!(

@@ -2,6 +2,8 @@
 //!
 //! The tests need root, and what `.ci/install` installs.
 
+#[path = "../shared/init_defaults.rs"]
+mod init_defaults;
 mod setup;
 
 mod adopt;

@@ -85,7 +85,7 @@ fn crmsh_pcs_and_paf_work_without_pacemaker() {
 fn a_running_pacemaker_is_adopted_and_purged() {
     let (lab, nodes) = setup::boot(["n1"]);
     let [node] = &nodes;
-    setup::configure(&nodes, &setup::encrypted_ring(&nodes));
+    setup::configure_as_pacemaker(&nodes, &setup::encrypted_ring(&nodes));
     node.run("systemctl enable --now corosync pacemaker");
     setup::provide_package(&lab);
     start_resources(node);

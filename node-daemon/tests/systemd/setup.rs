@@ -47,11 +47,20 @@ pub fn encrypted_ring(nodes: &[Machine]) -> CorosyncConf {
         .set("totem.crypto_hash", "sha256")
 }
 
-/// Writes `corosync.conf`, the keys, and a CIB without resources.
+/// Writes `corosync.conf`, the keys, and a CIB that has the defaults of `init` and no resources.
 pub fn configure(machines: &[Machine], file: &CorosyncConf) {
+    configure_with(machines, file, crate::init_defaults::add_to);
+}
+
+/// The same with Pacemaker's defaults, which an adopted cluster keeps.
+pub fn configure_as_pacemaker(machines: &[Machine], file: &CorosyncConf) {
+    configure_with(machines, file, |cib| cib);
+}
+
+fn configure_with(machines: &[Machine], file: &CorosyncConf, edit: fn(String) -> String) {
     // Pacemaker would wait 20 s for a DC at each start, and throttle itself by the host's load.
     let options = [("dc-deadtime", "5s"), ("load-threshold", "9000%")];
-    let cib = cib::document(&cib::pairs("cib-bootstrap-options", &options), "", "", "");
+    let cib = edit(cib::document(&cib::pairs("cib-bootstrap-options", &options), "", "", ""));
     for machine in machines {
         machine.write("/etc/corosync/corosync.conf", file.to_string());
         machine.write("/var/lib/pacemaker/cib/cib.xml", &cib);

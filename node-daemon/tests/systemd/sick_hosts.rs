@@ -86,7 +86,7 @@ fn first_disturbance(is_understudy: bool) -> Option<String> {
         node.run("mkdir -p /usr/lib/ocf/resource.d/lab");
         node.write("/usr/lib/ocf/resource.d/lab/Db", AGENT);
     }
-    setup::configure(&nodes, &ring.set("totem.token", 6000));
+    setup::configure_as_pacemaker(&nodes, &ring.set("totem.token", 6000));
     let _disks = nodes.each_ref().map(attach_state_disk);
     run_on_all(
         &nodes,

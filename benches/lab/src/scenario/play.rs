@@ -31,7 +31,12 @@ pub struct Player {
 impl Player {
     /// Starts the scenario's cluster, which has only the fence device `power`.
     pub fn new(scenario: &Scenario, stack: &Stack) -> Player {
-        let player = Player::build(scenario, Setup::new(stack.clone(), scenario.shape.nodes));
+        Player::with_setup(scenario, |nodes| Setup::new(stack.clone(), nodes))
+    }
+
+    /// The same on the setup that `setup` gives for the scenario's number of nodes.
+    pub fn with_setup(scenario: &Scenario, setup: impl FnOnce(usize) -> Setup) -> Player {
+        let player = Player::build(scenario, setup(scenario.shape.nodes));
         player.start(&scenario.shape.machines());
         player.cluster.settle();
         player

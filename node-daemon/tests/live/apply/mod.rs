@@ -28,6 +28,8 @@ fn cluster_of(stack: Stack) -> Cluster {
         // The first election waits this long, and corosync spends less CPU time.
         setup = setup.option("dc-deadtime", "2s").corosync("totem.seqno_unchanged_const", 3);
         setup = setup.corosync("totem.token", 10000);
+    } else {
+        setup.edit_cib = crate::init_defaults::add_to;
     }
     setup.resources = cib::fence_device("power", "node1 node2 node3", &[]);
     let cluster = setup.build();

@@ -69,7 +69,6 @@ fn a_rollback_clears_failures_and_ends_a_trial() {
 fn a_healed_resource_returns_to_its_preferred_node_only_by_a_cleanup() {
     let cluster = shop().settled();
     let node = &cluster.nodes()[0];
-    node.run("node-daemon self-healing on");
     cluster.agents().inject("app.start", Fault::Exit(1));
     node.run("crm_resource -r app --fail -N node1");
     node.until("(node-daemon status --json || true) | grep 'The next attempt'");

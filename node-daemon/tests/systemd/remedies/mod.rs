@@ -3,10 +3,9 @@
 mod case;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 use cluster_lab::{Kind, Lab, Machine};
-use regex::Regex;
+use policy_engine::lint::Code;
 
 use self::case::{Case, case, check_all, perform};
 use crate::setup;
@@ -162,7 +161,7 @@ fn cluster(names: &[&str], key: &str, value: u32) -> Lab {
     let file = nodes.iter().fold(setup::encrypted_ring(&nodes), |file, node| {
         file.set(&format!("nodelist.node#{}.ring1_addr", node.number()), node.address_on(1))
     });
-    setup::configure(&nodes, &file.set(key, value));
+    setup::configure_as_pacemaker(&nodes, &file.set(key, value));
     setup::install_binary(&nodes);
     setup::run_on_all(&nodes, "systemctl start understudy");
     nodes[0].until_online(&names.join(" "));
@@ -202,24 +201,19 @@ fn for_hosts() {
     check_all(&lab, &of_hosts());
 }
 
-/// Every code that the checks name is reported with a command in some situation.
+/// The findings about a configuration or a forecast. Their remedy is an edit, for which `status` prints no command.
+const WITHOUT_COMMAND: &str = "unknown-option unknown-meta-attribute unknown-agent unknown-parameter unknown-operation unknown-node \
+    unknown-attribute invalid-value missing-parameter duplicate-resource duplicate-setting \
+    ineffective-setting former-name short-timeout duplicate-operation invalid-fencing-level no-monitor \
+    ineffective-constraint contradiction dependency-cycle order-without-colocation not-promotable \
+    no-node quorum-ignored scheduler wrong-fence-target fence-race any-instance no-notify misread-number \
+    invalid-calendar parameter-type unexpanded-variable ring-address other-cluster missing-agent \
+    unsupported-setting power-loss service-down broken-expectation unconfirmed";
+
 #[test]
 fn every_code_has_a_case() {
-    let mut paths =
-        vec![PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/policy/src/health/checks"))];
-    let mut source = String::new();
-    while let Some(path) = paths.pop() {
-        match path.read_dir() {
-            Ok(entries) => paths.extend(entries.map(|entry| entry.unwrap().path())),
-            Err(_) => source += &std::fs::read_to_string(path).unwrap(),
-        }
-    }
-    let pattern = Regex::new(r"\bCode::([A-Z]\w+)").unwrap();
-    let mut codes: BTreeSet<_> =
-        pattern.captures_iter(&source).map(|it| it[1].to_lowercase()).collect();
-    assert!(codes.contains("noquorum"), "the pattern no longer finds the codes");
-    for case in [of_resources(), of_nodes(), of_hosts()].iter().flatten() {
-        codes.remove(&case.finding.split(' ').next().unwrap().replace('-', ""));
-    }
-    assert!(codes.is_empty(), "no case runs the commands of {codes:?}");
+    let cases = [of_resources(), of_nodes(), of_hosts()];
+    let run = cases.iter().flatten().map(|case| case.finding.split(' ').next().unwrap());
+    let covered = BTreeSet::from_iter(run.chain(WITHOUT_COMMAND.split(' ')));
+    assert_eq!(BTreeSet::from_iter(Code::ALL.iter().map(|code| code.as_str())), covered);
 }
