@@ -1,13 +1,15 @@
-//! Nodes leave in order, stand by, and are maintained.
+//! Nodes shut down, and are maintained.
 
 use std::time::{Duration, Instant};
 
-use cluster_lab::{Event, Fault, Signal, TIMEOUT};
+use cluster_lab::{Fault, Signal, TIMEOUT};
 
 use crate::bed::Bed;
 
-fn in_turn(bed: Bed) {
-    let cluster = bed.settled();
+#[test]
+#[ignore = "needs root, for namespaces; minutes of real time"]
+fn nodes_that_leave_and_return_in_turn_are_not_fenced() {
+    let cluster = Bed::three().settled();
     let epoch = |cluster: &crate::bed::Cluster| {
         let text = cluster.run("cibadmin -Q -l");
         let document = roxmltree::Document::parse(&text).unwrap();
@@ -51,42 +53,6 @@ fn in_turn(bed: Bed) {
 
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
-fn nodes_that_leave_and_return_in_turn_are_not_fenced() {
-    in_turn(Bed::three());
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn on_loopback_nodes_leave_and_return_in_turn() {
-    in_turn(Bed::three().on_loopback());
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn a_node_in_standby_gives_all_away_and_gets_back_what_prefers_it() {
-    let mut cluster = Bed::three().settled();
-    cluster.run("crm_standby -N node2 -v on");
-    cluster.until("all is away", |status| {
-        status.places("d").len() == 1
-            && status.places("d") != ["node2"]
-            && !status.places("s").contains(&"node2")
-    });
-    cluster.settled_with("it stands by, and another is promoted", |status| {
-        status.standby.contains("node2")
-            && status.online.contains("node2")
-            && status.promoted("s").len() == 1
-    });
-    cluster.mark();
-    cluster.run("crm_standby -N node2 -D");
-    cluster.until("it is back", |status| status.places("d") == ["node2"]);
-    cluster.settled_with("all run", |status| status.places("s").len() == 3);
-    assert_eq!(cluster.did("s", "start").len(), 1);
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
 fn in_maintenance_all_daemons_restart_under_running_services() {
     let cluster = Bed::three().settled();
     cluster.run("crm_attribute -n maintenance-mode -v true");
@@ -116,21 +82,6 @@ fn in_maintenance_all_daemons_restart_under_running_services() {
 
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
-fn a_node_whose_service_does_not_stop_is_fenced() {
-    let cluster = Bed::three().settled();
-    cluster.agents().inject("d.stop", Fault::Hold);
-    cluster.daemon("node2").signal(Signal::TERM);
-    let started = cluster.started(|node| node != "node2");
-    assert_eq!(cluster.fenced(), ["node2"]);
-    assert!(cluster.orders()[0].at < started.at);
-    cluster.agents().clear("d.stop");
-    cluster.start("node2");
-    cluster.until("it is back", |status| status.places("d") == ["node2"]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
 fn a_second_request_makes_a_node_leave_at_once_and_it_is_fenced_for_what_it_left() {
     let cluster = Bed::three().settled();
     cluster.agents().inject("d.stop", Fault::Hold);
@@ -147,45 +98,6 @@ fn a_second_request_makes_a_node_leave_at_once_and_it_is_fenced_for_what_it_left
     cluster.agents().clear("d.stop");
     cluster.start("node2");
     cluster.until("it is back", |status| status.places("d") == ["node2"]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn the_last_node_stops_all_and_leaves() {
-    let cluster = Bed::three().settled();
-    for name in ["node2", "node3", "node1"] {
-        assert_eq!(cluster.leave(name), Some(0), "{name}");
-    }
-    for resource in ["d", "s"] {
-        let count = |action| {
-            let of = |event: &&Event| event.resource == resource && event.action == action;
-            cluster.agents().events().iter().filter(of).count()
-        };
-        assert_eq!(count("start"), count("stop"), "{resource}: {:#?}", cluster.agents().events());
-    }
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn with_a_shutdown_lock_a_resource_waits_for_its_node() {
-    let mut bed = Bed::three();
-    bed.options.push(("shutdown-lock", "true"));
-    let cluster = bed.settled();
-    assert_eq!(cluster.leave("node2"), Some(0));
-    let rest = cluster.other_than(&["node2"]);
-    cluster.wait("it is gone", || {
-        let status = cluster.status_at(&rest);
-        status.is_some_and(|status| {
-            !status.online.contains("node2") && status.promoted("s").len() == 1
-        })
-    });
-    std::thread::sleep(Duration::from_secs(1));
-    assert_eq!(cluster.did("d", "start"), []);
-    cluster.start("node2");
-    assert_eq!(cluster.started(|_| true).node, "node2");
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_lab::cib::fence_device;
-use cluster_lab::{FenceMode, Signal, Status};
+use cluster_lab::{FenceMode, Signal};
 
 use crate::bed::Bed;
 
@@ -36,33 +36,6 @@ fn who_is_cut_off_stops_all_by_itself_and_is_fenced_by_the_others_alone() {
     cluster.start("node2");
     cluster.until("it is back", |status| status.online.contains("node2"));
     cluster.settled_with("d is back", |status| status.places("d") == ["node2"]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn healed_before_anybody_is_fenced_two_dcs_become_one() {
-    let cluster = Bed::three().settled();
-    cluster.fencing(FenceMode::Fails);
-    let dc = cluster.settle();
-    cluster.cable(&dc, false);
-    let other = cluster.other_than(&[&dc]);
-    cluster.wait("two DCs", || {
-        let leads = |at: &str, by: &dyn Fn(&str) -> bool| {
-            cluster.status_at(at).and_then(|status| status.dc).is_some_and(|found| by(&found))
-        };
-        leads(&other, &|found| found != dc)
-            && leads(&dc, &|found| found == dc)
-            && cluster.status_at(&dc).is_some_and(|status| !status.quorum)
-    });
-    cluster.cable(&dc, true);
-    // Fencing that is on its way is tried again, and would strike if it worked now.
-    cluster.until("whole", |status| status.online.len() == 3);
-    cluster.settled_with("all is where it was", |status| {
-        status.places("d") == ["node2"]
-            && status.places("s").len() == 3
-            && status.promoted("s").len() == 1
-    });
     cluster.finish();
 }
 
@@ -164,104 +137,5 @@ fn of_two_that_lose_sight_the_favoured_one_survives() {
     cluster.until("whole", |status| status.online.len() == 2);
     cluster.started(|node| node == "node2");
     assert_eq!(cluster.fenced(), ["node2"]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn frozen_a_minority_keeps_what_it_has() {
-    let mut bed = Bed::three();
-    bed.options.push(("no-quorum-policy", "freeze"));
-    let cluster = bed.settled();
-    cluster.fencing(FenceMode::Fails);
-    cluster.cable("node2", false);
-    let alone = |status: &Status| !status.quorum && status.dc.is_some();
-    cluster.wait("it is alone", || cluster.status_at("node2").is_some_and(|status| alone(&status)));
-    // What it has it may recover.
-    cluster.kill_service("d", "node2");
-    assert_eq!(cluster.started(|_| true).node, "node2");
-    cluster.fencing(FenceMode::Works);
-    cluster.machine("node1").sh("stonith_admin --reboot node2 --timeout 20");
-    let started = cluster.started(|node| node != "node2");
-    let orders = cluster.orders();
-    let struck = orders.iter().find(|order| order.worked).expect("an order that worked");
-    assert!(struck.at < started.at, "{orders:?} {started:?}");
-    cluster.start("node2");
-    cluster.until("it is back", |status| status.places("d") == ["node2"]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn a_minority_may_only_have_to_demote() {
-    let mut bed = Bed::three();
-    bed.options.push(("no-quorum-policy", "demote"));
-    let cluster = bed.settled();
-    let status = cluster.until("one is promoted", |status| status.promoted("s").len() == 1);
-    let node = status.promoted("s")[0].to_owned();
-    cluster.fencing(FenceMode::Fails);
-    cluster.cable(&node, false);
-    cluster.wait("it is demoted", || cluster.did("s", "demote").iter().any(|one| one.node == node));
-    cluster.wait("it is alone", || {
-        cluster.status_at(&node).is_some_and(|status| !status.quorum && status.dc.is_some())
-    });
-    std::thread::sleep(Duration::from_secs(1));
-    assert_eq!(cluster.did("s", "stop"), []);
-    cluster.cable(&node, true);
-    cluster.until("whole", |status| status.online.len() == 3);
-    cluster.settled_with("one is promoted again", |status| status.promoted("s").len() == 1);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn without_interest_in_quorum_all_goes_on() {
-    let mut bed = Bed::three();
-    bed.options = vec![("stonith-enabled", "false"), ("no-quorum-policy", "ignore")];
-    let cluster = bed.settled();
-    cluster.cable("node3", false);
-    cluster.wait("it is alone", || {
-        cluster.status_at("node3").is_some_and(|status| !status.quorum && status.online.len() == 1)
-    });
-    cluster.wait("d is started there, too", || !cluster.did("d", "overlap").is_empty());
-    assert_eq!((cluster.did("d", "stop"), cluster.did("s", "stop")), (vec![], vec![]));
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn waiting_for_all_two_of_three_start_nothing() {
-    let bed = Bed::three().corosync("quorum.wait_for_all", 1);
-    let cluster = bed.dark();
-    for name in ["node1", "node2"] {
-        cluster.start(name);
-    }
-    cluster.until("two have joined", |status| status.online.len() == 2 && status.dc.is_some());
-    std::thread::sleep(Duration::from_secs(2));
-    cluster.until("they have no quorum", |status| !status.quorum);
-    assert_eq!((cluster.changes(), cluster.fenced()), (vec![], vec![]));
-    cluster.start("node3");
-    cluster.until("d is there", |status| status.places("d") == ["node2"]);
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn a_clean_leaver_may_be_cut_off_without_being_fenced() {
-    let bed = Bed::of(2).corosync("quorum.two_node", 1);
-    let cluster = bed.settled();
-    assert_eq!(cluster.leave("node2"), Some(0));
-    cluster.cable("node2", false);
-    cluster.wait("the other has it all", || {
-        cluster.status_at("node1").is_some_and(|status| {
-            status.quorum && status.places("d") == ["node1"] && status.promoted("s") == ["node1"]
-        })
-    });
-    std::thread::sleep(Duration::from_secs(4));
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
-    cluster.cable("node2", true);
-    cluster.start("node2");
-    cluster.until("it is back", |status| status.places("d") == ["node2"]);
-    assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }

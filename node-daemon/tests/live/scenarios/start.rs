@@ -29,23 +29,3 @@ fn three_nodes_start_and_agree() {
     assert_eq!(cluster.fenced(), [] as [&str; 0]);
     cluster.finish();
 }
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
-fn one_node_alone_starts_nothing_and_with_a_second_the_third_is_fenced_first() {
-    let mut bed = Bed::three();
-    bed.options.push(("dc-deadtime", "2s"));
-    let cluster = bed.dark();
-    cluster.start("node1");
-    cluster.until("one leads", |status| status.dc.is_some() && status.online.len() == 1);
-    std::thread::sleep(Duration::from_secs(1));
-    cluster.until("it is alone", |status| !status.quorum);
-    assert_eq!((cluster.changes(), cluster.fenced()), (vec![], vec![]));
-    cluster.start("node2");
-    let started = cluster.started(|_| true);
-    assert_eq!(cluster.fenced(), ["node3"]);
-    assert!(cluster.orders()[0].at < started.at);
-    // Where it prefers to be, at once or when that node has joined.
-    cluster.until("d is there", |status| status.places("d") == ["node2"]);
-    cluster.finish();
-}

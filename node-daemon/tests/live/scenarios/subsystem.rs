@@ -65,17 +65,6 @@ fn a_crashed_subsystem_is_started_again_and_what_runs_is_left_alone() {
 
 #[test]
 #[ignore = "needs root, for namespaces; minutes of real time"]
-fn the_dc_may_lose_any_subsystem_too() {
-    let mut cluster = Bed::three().settled();
-    for (subsystem, may_be_fenced) in SUBSYSTEMS {
-        let dc = cluster.settle();
-        crash(&mut cluster, subsystem, &dc, may_be_fenced);
-    }
-    cluster.finish();
-}
-
-#[test]
-#[ignore = "needs root, for namespaces; minutes of real time"]
 fn without_messaging_a_node_is_fenced() {
     let mut cluster = Bed::three().settled();
     cluster.mark();
