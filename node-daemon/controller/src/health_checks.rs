@@ -104,3 +104,11 @@ impl HealthChecks {
         }
     }
 }
+
+#[test]
+fn a_check_that_has_passed_under_0_6_0_still_counts() {
+    let stored = include_str!("../../tests/stored/0.6.0/files/health-checks");
+    let checks = HealthChecks::restored(stored, Box::new(drop));
+    let digest = health_check_digest("app", "command: true", 5000);
+    assert_eq!(checks.results, [("app".to_owned(), (digest, Passed))].into());
+}

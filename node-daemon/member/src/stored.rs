@@ -27,7 +27,7 @@ fn content(mut node: Node<Store>) -> Vec<String> {
 
 #[test]
 fn the_log_the_backup_and_the_node_lists_are_read_whole() {
-    let releases = ["0.2.0", "0.3.0", "0.4.0", "0.5.0"];
+    let releases = ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
     // All children have exited before a node opens a descriptor that they could inherit.
     let directories = releases.map(|release| {
         let archive =

@@ -148,3 +148,11 @@ impl Crashes {
         self.joined.filter(|_| !self.interrupted.is_empty()).map(|joined| joined + RESUMPTION)
     }
 }
+
+#[test]
+fn the_record_of_0_6_0_counts_a_crash_for_each_active_resource() {
+    let stored = include_bytes!("../../tests/stored/0.6.0/files/crashes.v1");
+    let crashes = Crashes::new("anna", 7, stored, Box::new(|_| ()));
+    assert_eq!(crashes.record.crashes, ["api", "writer"].map(|id| (id.to_owned(), (1, 7))).into());
+    assert_eq!(crashes.interrupted, ["writer".to_owned()].into());
+}

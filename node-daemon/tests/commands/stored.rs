@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use cib_model::Document;
+use cib_model::configuration::policy_version;
 use cib_model::configuration::trial::{Baseline, Trial};
 use cib_model::settings::Settings;
 use cluster_incident::event::Event;
 use cluster_subsystems::cib::{CibFiles, LoadError, Loaded};
 use serde_json::Value;
 
-pub const RELEASES: [&str; 5] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"];
+pub const RELEASES: [&str; 6] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
 /// An unpacked archive of one release.
 pub struct Stored(tempfile::TempDir);
@@ -127,7 +128,7 @@ fn a_cib_of_an_old_schema_is_upgraded_as_its_release_did() {
 
 #[test]
 fn the_ring_number_and_the_expected_votes_are_read() {
-    for ((_, stored), sequence) in since("0.1.0").zip([4176, 4404, 4182, 4955, 2665]) {
+    for ((_, stored), sequence) in since("0.1.0").zip([4176, 4404, 4182, 4955, 2665, 4338]) {
         let ring = cpg::driver::RingStore::open(&stored.path("ring"), cpg::NodeId::new(1).unwrap());
         assert_eq!(ring.unwrap().sequence(), sequence);
         assert_eq!(quorum::store::Store::open(&stored.path("ring")).load().unwrap().tracking, 3);
@@ -270,4 +271,12 @@ fn a_stopped_roll_is_read_with_all_its_fields() {
         let read = serde_json::to_value(record).unwrap();
         assert!(covers(&read, &serde_json::from_str(json).unwrap()), "{read}");
     }
+}
+
+#[test]
+fn the_version_of_a_policy_still_describes_its_configuration() {
+    let stored = include_str!("../stored/0.6.0/files/policy-version.xml");
+    let read = |text: &str| policy_version::read(&Document::parse(text).unwrap());
+    assert_eq!(read(stored), Some((3, true)));
+    assert_eq!(read(&stored.replace("Writer", "Reader")), Some((3, false)));
 }

@@ -9,7 +9,8 @@ use crate::stored::{RELEASES, Stored};
 const FREEZE: &str = "[options]\nno-quorum-policy = \"freeze\"\n\n";
 
 fn each_release() -> impl Iterator<Item = Stored> {
-    RELEASES[1..].iter().map(|release| {
+    // Those that had `cluster-failover`.
+    RELEASES[1..5].iter().map(|release| {
         println!("release {release}");
         Stored::unpack(release, "failover")
     })

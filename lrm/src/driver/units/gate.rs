@@ -67,7 +67,10 @@ pub(super) fn is_installed() -> bool {
 pub(super) type List = Vec<Vec<String>>;
 
 pub(super) fn read_list() -> List {
-    let text = fs::read_to_string(LIST).unwrap_or_default();
+    parse_list(&fs::read_to_string(LIST).unwrap_or_default())
+}
+
+fn parse_list(text: &str) -> List {
     let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     lines.map(|line| line.split(' ').map(str::to_owned).collect()).collect()
 }
@@ -126,4 +129,11 @@ pub fn remove(keeps_overrides: bool) -> io::Result<()> {
     }
     or_missing(fs::remove_file(LIST))?;
     or_missing(fs::remove_dir_all(PERMITS))
+}
+
+#[test]
+fn the_stored_list_of_0_6_0_is_read() {
+    let stored = "../node-daemon/tests/stored/0.6.0/files/managed-units";
+    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(stored)).unwrap();
+    assert_eq!(parse_list(&text), [["app.service", "app.service"]]);
 }

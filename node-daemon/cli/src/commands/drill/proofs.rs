@@ -34,3 +34,12 @@ impl Call for Store {
         AtomicFile::new(&here.state.join(FILE)).write(text.as_bytes())
     }
 }
+
+#[test]
+fn the_stored_proofs_of_0_6_0_are_read_whole() {
+    let state = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/stored/0.6.0/files");
+    let (proofs, text) = (load(&state), fs::read_to_string(state.join(FILE)).unwrap());
+    assert!(matches!(&proofs[..], [proof] if proof.target == "cleo" && proof.holds));
+    let stored: serde_json::Value = serde_json::from_str(&text[HEADER.len()..]).unwrap();
+    assert_eq!(serde_json::to_value(proofs).unwrap(), stored);
+}

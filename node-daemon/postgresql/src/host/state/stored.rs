@@ -37,6 +37,7 @@ fn records_are_read_whole() {
         ("0.4.0/postgresql-mixed", 2, "anna", true),
         ("0.4.0/postgresql", 3, "bert", false),
         ("0.5.0/postgresql", 4, "anna", false),
+        ("0.6.0/postgresql", 2, "bert", false),
     ] {
         let stored = text(folder, "db-record");
         let record: Record = serde_json::from_str(&stored).unwrap();
@@ -50,7 +51,7 @@ fn records_are_read_whole() {
 
 #[test]
 fn the_files_of_a_copy_are_read_whole() {
-    for folder in ["0.4.0/postgresql", "0.5.0/postgresql"] {
+    for folder in ["0.4.0/postgresql", "0.5.0/postgresql", "0.6.0/postgresql"] {
         let state = super::read(&path(folder, "db.json")).unwrap();
         assert!(text(folder, "db.position").parse::<Lsn>().unwrap() > state.history.begin());
         let defaults = json!({ "pgdata": null, "started": null, "by_hand": false,

@@ -20,7 +20,7 @@ fn unpack(release: &str) -> tempfile::TempDir {
 
 #[test]
 fn claims_are_read_in_the_same_boot() {
-    for release in ["0.2.0", "0.3.0", "0.4.0", "0.5.0"] {
+    for release in ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"] {
         let directory = unpack(release);
         let path = directory.path().join("claims");
         let (mut bytes, boot) = (fs::read(&path).unwrap(), fs::read(BOOT_ID).unwrap());
@@ -44,6 +44,7 @@ fn the_last_ring_has_its_stored_time_or_else_is_taken_to_be_recent() {
         ("0.3.0", 1799125620),
         ("0.4.0", 1799125620),
         ("0.5.0", 1799125620),
+        ("0.6.0", 1799560479),
     ] {
         let directory = unpack(release);
         let (time, _) = ring_time::open(&directory.path().join("ring"), now);

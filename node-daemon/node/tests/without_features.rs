@@ -1,0 +1,24 @@
+//! Has tests only in a build without default features: `.ci/long crates` makes one.
+#![cfg(not(any(feature = "arbiter", feature = "https", feature = "remote")))]
+
+use cluster_node::{Builder, Node};
+
+#[test]
+fn a_configuration_that_needs_a_feature_is_refused_by_its_name() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = |name: &str| -> Builder {
+        let port = cluster_lab::reserve_port();
+        let peers = [("anna", format!("127.0.0.1:{port}")), ("bert", format!("127.0.0.2:{port}"))];
+        Node::builder("anna", directory.path().join(name)).peers(peers).key([7; 128])
+    };
+    let check = "resource.web = { agent = 'ocf:rust:Web', meta.health-check = 'https://:443/' }";
+    for (builder, feature) in [
+        (node("a").arbiter("127.0.0.3", "credentials.pem"), "`arbiter`"),
+        (node("b").policy(check), "`https`"),
+        (node("c").policy("resource.far.agent = 'ocf:pacemaker:remote'"), "`remote`"),
+    ] {
+        let error = builder.start().unwrap_err().to_string();
+        assert!(error.contains(feature), "{error}");
+    }
+    node("d").start().unwrap().kill();
+}
