@@ -51,10 +51,8 @@ impl Agent<'_> {
             self.runtime.clear(flag);
         }
         self.runtime.reset_timers();
-        use Attribute::{
-            Ballot, Holds, Lag, Needs, Outage, Score, Standby, Summary, Vote, Waiting,
-        };
-        self.cluster.retract(&[Vote, Ballot, Score, Lag, Waiting, Summary, Outage, Needs, Holds]);
+        use Attribute::{Ballot, Holds, Lag, Needs, Outage, Score, Standby, Summary, Waiting};
+        self.cluster.retract(&[Ballot, Score, Lag, Waiting, Summary, Outage, Needs, Holds]);
         if !self.is_sole_candidate() {
             self.cluster.retract(&[Standby]);
         }
