@@ -9,13 +9,14 @@ pub const TIMEOUT: Duration = Duration::from_secs(120);
 pub fn poll<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     loop {
+        let began = Instant::now();
         let value = attempt();
         if value.is_some() || start.elapsed() > timeout {
             return value;
         }
-        // Most attempts start processes, so long waits back off.
-        let pause = start.elapsed() / 4;
-        std::thread::sleep(pause.clamp(Duration::from_millis(5), Duration::from_millis(400)));
+        // Most attempts start processes, so long waits back off, as do those on a busy host.
+        let pause = (start.elapsed() / 4).max(2 * began.elapsed());
+        std::thread::sleep(pause.clamp(Duration::from_millis(5), Duration::from_millis(500)));
     }
 }
 

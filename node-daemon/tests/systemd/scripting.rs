@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Subcommand;
-use cluster_lab::Machine;
+use cluster_lab::{Machine, in_parallel};
 use serde_json::Value;
 
 use crate::setup::{self, run_on_all};
@@ -44,7 +44,7 @@ struct Script<'s> {
 impl Script<'_> {
     fn state(&self) -> Vec<String> {
         let running = self.hosts.iter().filter(|host| host.is_on());
-        running.map(|host| host.sh(&format!("set +e; {STATE}")).stdout).collect()
+        in_parallel(running, |host| host.sh(&format!("set +e; {STATE}")).stdout)
     }
 
     /// Runs the command dry, then for real, and then again. Returns the document of the real run.
@@ -53,8 +53,12 @@ impl Script<'_> {
         let (own, command) = line
             .split_once(" -- ")
             .map_or((line, String::new()), |it| (it.0, format!("-- {}", it.1)));
-        let run = |options: &str, changed: bool| {
-            let before = (!changed || !options.is_empty()).then(|| self.state());
+        // The state after a run that has changed nothing is the one before the next.
+        let mut unchanged = None;
+        let mut run = |options: &str, changed: bool| {
+            let known = unchanged.take();
+            let before =
+                (!changed || !options.is_empty()).then(|| known.unwrap_or_else(|| self.state()));
             let line = format!("understudy {own} --json {options} {command}");
             let document: Value = serde_json::from_str(&host.run(&line)).expect(&line);
             assert_eq!(document["changed"], changed, "{line}: {document}");
@@ -66,6 +70,7 @@ impl Script<'_> {
             assert!(document["message"].is_string(), "{line}: {document}");
             if let Some(before) = before {
                 assert_eq!(before, self.state(), "{line} has changed something");
+                unchanged = Some(before);
             }
             document
         };
