@@ -11,7 +11,8 @@ fn a_configuration_that_needs_a_feature_is_refused_by_its_name() {
         let peers = [("anna", format!("127.0.0.1:{port}")), ("bert", format!("127.0.0.2:{port}"))];
         Node::builder("anna", directory.path().join(name)).peers(peers).key([7; 128])
     };
-    let check = "resource.web = { agent = 'ocf:rust:Web', meta.health-check = 'https://:443/' }";
+    let check =
+        "resource.web = { agent = 'ocf:rust:Web', meta.health-check = 'https://localhost/' }";
     for (builder, feature) in [
         (node("a").arbiter("127.0.0.3", "credentials.pem"), "`arbiter`"),
         (node("b").policy(check), "`https`"),
