@@ -39,7 +39,7 @@ pub enum Credentials {}
 #[cfg(not(feature = "arbiter"))]
 #[expect(missing_docs, reason = "they are those of `quorum`")]
 impl Credentials {
-    pub fn of(_: &NetSettings) -> Result<Option<Credentials>, std::convert::Infallible> {
+    pub fn of(_: &NetSettings) -> std::io::Result<Option<Credentials>> {
         Ok(None)
     }
 

@@ -218,7 +218,7 @@ fn check_device(node: &NodeSettings, device: &NetSettings, findings: &mut Findin
     }
 }
 
-#[cfg(all(test, feature = "arbiter"))]
+#[cfg(test)]
 mod tests {
     use cluster_configuration::settings::{LogSettings, Places};
 

@@ -4,6 +4,7 @@
 
 mod checks;
 mod connections;
+#[cfg(feature = "remote")]
 mod conversation;
 mod gate;
 mod links;
@@ -21,6 +22,7 @@ pub use links::{LinkEvent, LinkOrder, Links, NoLinks};
 pub use local::{LocalExecutor, RealExecutor};
 #[cfg(feature = "remote")]
 pub use network::NetworkLinks;
+#[cfg(feature = "remote")]
 pub(crate) use programs::relay_answer;
 
 use std::collections::{BTreeMap, BTreeSet};

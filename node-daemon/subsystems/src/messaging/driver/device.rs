@@ -17,9 +17,9 @@ use cluster_types::log;
 use cluster_types::threads::inherit;
 use mio::{Registry, Token, Waker};
 use quorum::Votes;
-use quorum::device::net::{
-    Credentials, NetAlgorithm, NetDevice, NetDeviceError, NetNotice, NetSettings, TlsMode,
-};
+use quorum::device::QuorumDevice;
+pub use quorum::device::net::NetDeviceError as Error;
+use quorum::device::net::{Credentials, NetAlgorithm, NetDevice, NetNotice, NetSettings, TlsMode};
 use quorum::options::TieBreaker;
 use quorum::votes::NodeState;
 
@@ -146,7 +146,7 @@ impl DeviceHost {
         Ok(false)
     }
 
-    pub(super) fn client(&self, device: Option<&Device>) -> Result<Option<Client>, NetDeviceError> {
+    pub(super) fn client(&self, device: Option<&Device>) -> Result<Option<Client>, Error> {
         let Some(Device { settings, credentials }) =
             device.filter(|device| !device.lacks_key()).cloned()
         else {
@@ -176,9 +176,12 @@ impl DeviceHost {
     }
 
     /// Shows this client's status from now on, and returns it for messaging.
-    pub(super) fn activate(&mut self, client: Option<Client>) -> Option<Box<NetDevice>> {
+    pub(super) fn activate(
+        &mut self,
+        client: Option<Client>,
+    ) -> Option<Box<dyn QuorumDevice + Send>> {
         let (device, session) =
-            client.map(|client| (Box::new(client.device), client.session)).unzip();
+            client.map(|client| (Box::new(client.device) as _, client.session)).unzip();
         self.session = session;
         if self.session.is_none() {
             self.socket = None;

@@ -5,6 +5,7 @@ mod calls;
 mod claims_file;
 mod clients;
 mod control;
+#[cfg_attr(not(feature = "arbiter"), path = "no_device.rs")]
 mod device;
 mod events;
 pub mod health;
@@ -34,7 +35,6 @@ use cpg::driver::{Driver, DriverError, FIRST_FREE_TOKEN};
 use cpg::node::NodeEvent;
 use mio::{Token, Waker};
 use quorum::Votes;
-use quorum::device::net::NetDeviceError;
 use quorum::votes::Request;
 
 use crate::transport::clock::Clock;
@@ -59,9 +59,11 @@ const NO_CALLER: u64 = 0;
 /// Most messages that are handled before the ring is polled again.
 const BATCH: usize = 512;
 /// The connection of the quorum device.
+#[cfg(feature = "arbiter")]
 const DEVICE: Token = Token(FIRST_FREE_TOKEN + 1);
 
 // Listening sockets. The tokens of their connections follow each.
+#[cfg(feature = "arbiter")]
 const DEVICE_STATUS: Token = Token(FIRST_FREE_TOKEN + 32);
 const CONTROL: Token = Token(FIRST_FREE_TOKEN + 64);
 const SUBSYSTEM_SOCKET: Token = Token(1 << 16);
@@ -118,7 +120,7 @@ pub enum RingError {
     Votes(String),
     /// The quorum device cannot be used.
     #[error("quorum device: {0}")]
-    Device(#[from] NetDeviceError),
+    Device(#[from] device::Error),
     /// A system call failed.
     #[error(transparent)]
     System(#[from] io::Error),
@@ -227,7 +229,7 @@ impl RingLoop {
     fn convert_device_key(&mut self) -> Result<(), RingError> {
         if self.device.convert(self.running.device.as_mut())? {
             let client = self.device.client(self.running.device.as_ref())?;
-            let device = self.device.activate(client).map(|device| device as _);
+            let device = self.device.activate(client);
             self.messaging.start_device(self.now(), device);
         }
         Ok(())

@@ -376,7 +376,7 @@ impl RingLoop {
         }
         let device = match loaded.device == self.running.device {
             true => DeviceChange::Keep,
-            false => DeviceChange::Replace(self.device.activate(client).map(|device| device as _)),
+            false => DeviceChange::Replace(self.device.activate(client)),
         };
         let (own, nameless) = node.nameless();
         self.messaging.expect_names(own, nameless);
