@@ -43,6 +43,12 @@ impl Bed {
         self
     }
 
+    /// For a test of what clears a failure: a retry would otherwise do that at any moment.
+    pub fn without_self_healing(mut self) -> Bed {
+        self.options.push((cib_model::self_healing::OPTION, "false"));
+        self
+    }
+
     pub fn corosync(self, path: &str, value: impl ToString) -> Bed {
         Bed { setup: self.setup.corosync(path, value), ..self }
     }

@@ -29,7 +29,7 @@ fn unannounced_restarts_and_fencing_are_named() {
 #[test]
 #[ignore = "needs root"]
 fn a_rollback_clears_failures_and_ends_a_trial() {
-    let cluster = shop().settled();
+    let cluster = shop().without_self_healing().settled();
     let node = &cluster.nodes()[0];
     cluster.edit_policy("slow", r#"s/"20s"/"21s"/"#);
     cluster.edit_policy("red", r#"/^.resource.app.$/a params.colour = "red""#);

@@ -6,7 +6,7 @@ use crate::bed::Bed;
 #[test]
 #[ignore = "needs root"]
 fn start_stop_and_cleanup_reach_their_goal_or_report_why_not() {
-    let cluster = shop().settled();
+    let cluster = shop().without_self_healing().settled();
     cluster.refuses("resource stop shpo", "did you mean shop?");
     cluster.refuses("resource stop node1", "is a node");
     cluster.refuses("resource stop s:0", "is part of s");
