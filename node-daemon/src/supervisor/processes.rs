@@ -78,7 +78,7 @@ fn run_messaging(node: &NodeSettings, clock: Clock) -> io::Result<Ending> {
     let tell = move |request| {
         let signal = match request {
             SupervisorRequest::FollowLog => Signal::HUP,
-            SupervisorRequest::ShutDown => Signal::TERM,
+            SupervisorRequest::ShutDown | SupervisorRequest::GiveUp => Signal::TERM,
         };
         let told = instance::supervisor(&state)
             .and_then(|supervisor| Ok(kill_process(supervisor, signal)?));

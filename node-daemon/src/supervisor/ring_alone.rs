@@ -88,7 +88,8 @@ fn serve(node: &NodeSettings) -> io::Result<u8> {
     let state = node.state.clone();
     let tell = move |request| match (request, instance::supervisor(&state)) {
         (SupervisorRequest::FollowLog, Ok(supervisor)) => signal(supervisor, Signal::HUP),
-        (SupervisorRequest::FollowLog, Err(_)) => {}
+        (SupervisorRequest::GiveUp, Ok(supervisor)) => signal(supervisor, Signal::TERM),
+        (SupervisorRequest::FollowLog | SupervisorRequest::GiveUp, Err(_)) => {}
         (SupervisorRequest::ShutDown, _) => stop(),
     };
     let ending = ring.telling(Box::new(tell)).run(&mailboxes).map_err(io::Error::other)?;

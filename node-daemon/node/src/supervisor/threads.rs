@@ -156,7 +156,7 @@ impl Threads {
         let spawner = Spawner { news: news.clone(), cause: Arc::default() };
         let tell = move |request| match request {
             SupervisorRequest::FollowLog => {} // it is the same process
-            SupervisorRequest::ShutDown => send_news(&news, News::Stop),
+            SupervisorRequest::ShutDown | SupervisorRequest::GiveUp => send_news(&news, News::Stop),
         };
         let mailboxes = spawner.ring(node, clock, Box::new(tell), embedded)?;
         let mut threads = Threads {

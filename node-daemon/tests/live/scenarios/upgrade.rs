@@ -1,7 +1,7 @@
 //! A rolling upgrade from the last release, and back.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::Duration;
 use std::{env, fs};
@@ -235,23 +235,59 @@ fn random_faults_during_an_upgrade_and_a_downgrade_run_nothing_twice() {
     cluster.finish();
 }
 
-#[test]
-#[ignore = "needs root and .ci/previous-release"]
-fn a_release_that_is_too_old_is_refused_in_both_directions() {
-    let (last, directory) = (Release::previous().daemon(), tempfile::tempdir().unwrap());
-    // The last release, with the version of the one before it in the binary.
+/// Copies the last release into `directory`, with the version of the one before it in the binary. Returns the copy, and
+/// the words with which a node names that release.
+fn too_old(directory: &Path) -> (PathBuf, String) {
+    let last = Release::previous().daemon();
     let printed = std::process::Command::new(&last).arg("--version").output().unwrap().stdout;
     let version = String::from_utf8(printed).unwrap().split_whitespace().nth(1).unwrap().to_owned();
     let minor: u32 = version.split('.').nth(1).unwrap().parse().unwrap();
     let replacement = version.replacen(&format!(".{minor}."), &format!(".{}.", minor - 1), 1);
     assert_eq!(replacement.len(), version.len());
-    let named = format!("runs release {replacement}");
     let pattern = regex::bytes::Regex::new(&regex::escape(&version)).unwrap();
-    let too_old = directory.path().join("node-daemon");
+    let copy = directory.join("node-daemon");
     let content = fs::read(&last).unwrap();
-    fs::write(&too_old, pattern.replace_all(&content, replacement.as_bytes())).unwrap();
-    fs::set_permissions(&too_old, fs::metadata(&last).unwrap().permissions()).unwrap();
+    fs::write(&copy, pattern.replace_all(&content, replacement.as_bytes())).unwrap();
+    fs::set_permissions(&copy, fs::metadata(&last).unwrap().permissions()).unwrap();
+    (copy, format!("runs release {replacement}"))
+}
 
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn a_node_does_not_wait_for_a_dc_that_is_too_old() {
+    let directory = tempfile::tempdir().unwrap();
+    let (too_old, named) = too_old(directory.path());
+    let mut cluster = cluster_of(&too_old);
+    cluster.settled_with("d runs on node2", |status| status.places("d") == ["node2"]);
+    assert_eq!(cluster.leave("node3"), Some(0));
+    cluster.mark();
+    // The DC has no time for the node, as if the two did not understand each other.
+    cluster.run("crm_attribute -n batch-limit -v 1");
+    cluster.agents().inject("e.start", cluster_lab::Fault::Hold);
+    let start = "<op id='e-start' name='start' interval='0' timeout='1h'/></operations>";
+    cluster.create("resources", &Bed::service("e", "", 60).replace("</operations>", start));
+    cluster.wait("the DC is busy", || cluster.agents().is_delayed("e.start"));
+    // Otherwise it would meet the others before its controller has started.
+    cluster.cable("node3", false);
+    Stack::Understudy(CURRENT.into()).install(&cluster.machine("node3"));
+    cluster.start("node3");
+    let daemon = cluster.daemon("node3");
+    let starts = || daemon.log().matches("S_STARTING -> S_PENDING").count();
+    cluster.wait("it has started again", || starts() == 2);
+    cluster.cable("node3", true);
+    cluster.wait("it has left", || !daemon.is_running());
+    assert!(daemon.log().contains(&named), "{}", daemon.log());
+    cluster.machine("node3").cut_power();
+    cluster.agents().clear("e.start");
+    cluster.settled_with("the others continue", |status| status.online.len() == 2);
+    assert_eq!((cluster.did("d", "stop"), cluster.fenced()), (vec![], vec![]));
+}
+
+#[test]
+#[ignore = "needs root and .ci/previous-release"]
+fn a_release_that_is_too_old_is_refused_in_both_directions() {
+    let directory = tempfile::tempdir().unwrap();
+    let (too_old, named) = too_old(directory.path());
     for (running, joining, loggers, refused) in [
         (Path::new(CURRENT), &*too_old, &["node1", "node2"][..], "node3"),
         (&too_old, CURRENT.as_ref(), &["node3"], "node"),

@@ -54,6 +54,8 @@ use crate::messaging::{Messaging, RingReport, TaskLease};
 
 /// The longest wait for a clean leave.
 const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
+/// Separates two requests to shut down, which may travel as signals.
+const GIVE_UP_DELAY: Duration = Duration::from_secs(1);
 /// The requester of a request that no client has made.
 const NO_CALLER: u64 = 0;
 /// Most messages that are handled before the ring is polled again.
@@ -85,6 +87,7 @@ pub struct RingLoop {
     is_view_stale: bool,
     /// The node is shutting down because of its `config_version`, or of another node's release.
     is_outdated: bool,
+    give_up_at: Option<Duration>,
     health: HealthChecks,
     links: events::LinkWatch,
     /// User-defined cmap keys.
@@ -104,6 +107,8 @@ pub enum SupervisorRequest {
     FollowLog,
     /// Shut the node down cleanly.
     ShutDown,
+    /// Follows `ShutDown`: leave without waiting for the DC. The node is fenced if it leaves resources running.
+    GiveUp,
 }
 
 /// A fatal error of the messaging subsystem.
@@ -210,6 +215,7 @@ impl RingLoop {
             clients,
             is_view_stale: true,
             is_outdated: false,
+            give_up_at: None,
             health: HealthChecks::default(),
             links: events::LinkWatch::default(),
             own_keys: OwnKeys::default(),
@@ -318,6 +324,7 @@ impl RingLoop {
                 return Ok(Ending::Failed);
             }
             self.drain(mailboxes)?;
+            self.stop_if_too_new();
             self.stop_if_outdated();
             if let Some(by) = self.messaging.killed_by() {
                 log::error!("Killed by node {by} : Killed by corosync-cfgtool");
@@ -329,14 +336,25 @@ impl RingLoop {
         }
     }
 
-    /// A starting node that meets a higher `config_version` shuts down, as corosync does: by its outdated node list
-    /// it might have quorum alone.
-    fn stop_if_outdated(&mut self) {
+    /// The node may not understand a DC of such a release. Waiting for it would make its probes time out, and it would
+    /// then stop the resources on the other nodes.
+    fn stop_if_too_new(&mut self) {
+        let now = self.now().elapsed;
         if self.messaging.is_too_new() && !std::mem::replace(&mut self.is_outdated, true) {
             // During the start, the supervisor kills this process at once.
             log::logger().flush();
             (self.notify_supervisor)(SupervisorRequest::ShutDown);
+            self.give_up_at = Some(now + GIVE_UP_DELAY);
         }
+        // The health checks wake the loop every second.
+        if self.give_up_at.take_if(|at| *at <= now).is_some() {
+            (self.notify_supervisor)(SupervisorRequest::GiveUp);
+        }
+    }
+
+    /// A starting node that meets a higher `config_version` shuts down, as corosync does: by its outdated node list
+    /// it might have quorum alone.
+    fn stop_if_outdated(&mut self) {
         let newer = self.driver.endpoint().node().protocol().newer_version();
         if let Some(newer) = newer.filter(|newer| !self.is_outdated && !self.recovers_to(*newer)) {
             self.is_outdated = true;
