@@ -53,7 +53,7 @@ stop_after_failure() {
 declare -A background_jobs
 background() {
     export -f "${1?}" stage skip use_idle_time
-    results=$results setsid bash -c "SECONDS=$SECONDS; $1" >"$results/$1.log" 2>&1 &
+    results=$results setsid bash -euo pipefail -c "SECONDS=$SECONDS; $1" >"$results/$1.log" 2>&1 &
     background_jobs[$1]=$!
 }
 
