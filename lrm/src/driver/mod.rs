@@ -65,6 +65,10 @@ use crate::operation::{Action, CallId, ClientId, Interval, Request, Resource, Re
 use crate::outcome::{ExecStatus, OcfExit, Outcome, ProcessEnd, StartError, StartErrorKind};
 use crate::watch::Watcher;
 
+/// Whether health checks can use HTTPS.
+#[doc(hidden)]
+pub const HAS_HTTPS: bool = cfg!(feature = "https");
+
 /// Wakes the loop from another thread.
 const WAKE: Token = Token(usize::MAX);
 

@@ -33,6 +33,9 @@ pub mod node_list;
 
 pub mod reload;
 
+mod remote_nodes;
+pub use remote_nodes::makes_remote_node;
+
 pub mod candidate;
 
 pub mod edit;

@@ -12,9 +12,9 @@ use cluster_client::edit::Edit;
 use cluster_client::{Lifetime, Status, now};
 use cluster_infrastructure::Environment;
 use cluster_policy::{ApplyOptions, Context, Outcome, Plan, Policy};
+use cluster_subsystems::clients::missing_feature;
 use cluster_types::log;
 
-use crate::features::Features;
 use crate::lifecycle::Shared;
 use crate::{Error, Event};
 
@@ -39,8 +39,9 @@ pub(crate) fn parse(text: &[u8]) -> Result<Policy, Error> {
     let policy = Policy::parse(text).map_err(Error::policy)?;
     // Finds invalid references, which a plan would find only once the cluster has formed.
     policy.check_offline().map_err(Error::policy)?;
-    Features::BUILT.check(&policy.to_cib().map_err(Error::policy)?)?;
-    Ok(policy)
+    // The node would refuse it too, but only once the cluster has formed.
+    let cib = policy.to_cib().map_err(Error::policy)?;
+    missing_feature(cib.root()).map_or(Ok(policy), |reason| Err(Error::Policy(reason)))
 }
 
 /// Runs an administrative operation without a confirmation, and logs its notes.

@@ -1,6 +1,10 @@
 //! Has tests only in a build without default features: `.ci/long crates` makes one.
 #![cfg(not(any(feature = "arbiter", feature = "https", feature = "remote")))]
 
+use cib_model::Document;
+use cib_model::operation::Operation;
+use cluster_client::Place;
+use cluster_client::cib::{Call, Cib};
 use cluster_node::{Builder, Node};
 
 #[test]
@@ -21,5 +25,12 @@ fn a_configuration_that_needs_a_feature_is_refused_by_its_name() {
         let error = builder.start().unwrap_err().to_string();
         assert!(error.contains(feature), "{error}");
     }
-    node("d").start().unwrap().kill();
+
+    let running = node("d").start().unwrap();
+    let remote = "<resources><primitive id='far' class='ocf' provider='pacemaker' type='remote'/></resources>";
+    let call = Call { data: Some(Document::parse(remote).unwrap()), ..Call::default() };
+    let mut cib = Cib::connect(&Place::Directory(directory.path().join("d")), "test").unwrap();
+    let error = cib.call(Operation::Modify, &call).unwrap_err().to_string();
+    assert!(error.contains("`remote`"), "{error}");
+    running.kill();
 }

@@ -4,9 +4,9 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use cib_model::scalar::parse_boolean;
-use cib_model::settings::{ClusterOption, MetaAttribute, Settings};
+use cib_model::settings::{ClusterOption, Settings};
 use cib_model::{Document, Element, schema};
-use cluster_configuration::{NodeSettings, dialect, directories};
+use cluster_configuration::{NodeSettings, dialect, directories, makes_remote_node};
 
 use super::{Environment, Findings};
 
@@ -37,7 +37,8 @@ pub(super) fn check(
         unsafe_options(&cib, findings);
     }
     let key = environment.get("PCMK_authkey_location").unwrap_or("/etc/pacemaker/authkey");
-    if configuration(&cib).any(needs_remote_key) && matches!(Path::new(key).try_exists(), Ok(false))
+    if configuration(&cib).any(makes_remote_node)
+        && matches!(Path::new(key).try_exists(), Ok(false))
     {
         findings.warning(format!("{key} is missing: this node cannot connect to remote nodes"));
     }
@@ -126,17 +127,6 @@ fn unsafe_options(cib: &Document, findings: &mut Findings) {
         findings.warning(format!(
             "CIB: {name} is {value}: {consequence}, so a resource can run on two nodes"
         ));
-    }
-}
-
-/// Whether this element of a configuration makes a remote node, a guest node or a bundle's node.
-pub fn needs_remote_key(element: Element<'_>) -> bool {
-    let has = |name, value| element.attribute(name) == Some(value);
-    match element.name() {
-        "primitive" => has("provider", "pacemaker") && has("type", "remote"),
-        "bundle" => element.child("primitive").is_some(),
-        "nvpair" => has("name", MetaAttribute::RemoteNode.name()),
-        _ => false,
     }
 }
 

@@ -19,7 +19,7 @@ mod watchdog;
 
 pub use self::quorum::quorum_warnings;
 pub use agents::agent_warnings;
-pub use cib::{needs_remote_key, unsupported};
+pub use cib::unsupported;
 pub use cluster_configuration::environment::Environment;
 pub use cluster_configuration::findings::{Findings, with_next_step};
 pub use files::check_log_files;

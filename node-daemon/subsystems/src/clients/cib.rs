@@ -15,7 +15,7 @@ use super::legacy::{for_old_clients, from_old_client};
 use super::session::{Session, SessionId};
 use super::subscriptions::Subscriber;
 use super::tag::Tag;
-use super::{Clients, Kind, replies};
+use super::{Clients, Kind, missing_feature, replies};
 use crate::cib::concerns_one_node;
 
 /// The answer is discarded.
@@ -154,8 +154,12 @@ impl Clients {
         let asked = operation(root, &call);
         let modifies =
             !matches!(&asked, Ok(Asked::Nothing | Asked::Operation(CibOperation::Query { .. })));
+        let added =
+            root.child("cib_calldata").filter(|_| modifies && call.operation != "cib_delete");
+        call.reason = added.and_then(missing_feature);
         let asked = match asked {
             Ok(_) if modifies && session.endpoint == Endpoint::CibRead => Err(DENIED),
+            Ok(_) if call.reason.is_some() => Err(INVALID),
             other => other,
         };
         let (user, client) = (session.cib_user(named_user(root)), session.name());

@@ -10,6 +10,7 @@ mod authority;
 mod cib;
 mod controller;
 mod envelope;
+mod features;
 mod fencer;
 pub(crate) mod legacy;
 mod outage;
@@ -23,6 +24,7 @@ mod supervisor;
 mod tag;
 
 pub use cluster_ipc::{Access, Channel, Credentials};
+pub use features::missing_feature;
 pub use server::{MAX_MEMORY, Server};
 pub use session::SessionId;
 
