@@ -82,6 +82,11 @@ fn only_the_holder_starts_a_unit_except_in_maintenance_or_by_force() {
     n2.run("systemctl stop understudy; understudy force-start app; systemctl start understudy");
     n2.until("! systemctl is-active app");
     n2.run(&is_blocked("app"));
+    // No stop by the cluster ends this permit, but only the probe.
+    n2.run("systemctl stop understudy; understudy force-start app; systemctl stop app; systemctl start understudy");
+    n1.until_online("n1 n2 n3");
+    n1.settle();
+    n2.run(&is_blocked("app"));
 
     n1.run("crm --force configure delete home app");
     [&n1, &n2, &n3]

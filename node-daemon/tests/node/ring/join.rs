@@ -165,6 +165,15 @@ fn three_hosts_form_a_cluster_with_the_right_votes_at_each_step() {
     let links = |n| format!("--address {} --address {}", hosts.address(n), hosts.address(100 + n));
     let tokens = hosts.init(&format!("--token-timeout 2s {}", links(1)));
     hosts.expect_votes(1, (1, 1, false));
+    let policy = hosts.run(1, "export -L").unwrap().replace('"', "");
+    for default in [
+        "migration-threshold = 3",
+        "resource-stickiness = 1",
+        "understudy-fence-race-delay = 10s",
+        "understudy-self-healing = true",
+    ] {
+        assert!(policy.lines().any(|line| line == default), "no {default} in {policy}");
+    }
     assert_fails(hosts.set_up(1, "init --name lab"), "already a running cluster node");
     let again = |options| hosts.set_up(1, &format!("init {options} {}", links(1)));
     assert!(again("--name lab").unwrap().contains("nothing was changed"));
